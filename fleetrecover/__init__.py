@@ -6,11 +6,7 @@ import codecs
 import io
 import sys
 
-from fleetrecover import _compat
-
 __version__ = "0.7.0"
-
-_compat.install()
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -20,10 +16,10 @@ VARIABLES = ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG")
 """The locale variables in gettext's order. The first one that is set selects the language."""
 
 
-def of_locale(environment: Mapping[str, str]) -> str:
+def language_of_locale(environment: Mapping[str, str]) -> str:
     """Return the language of the environment's locale; English if there is no translation for it.
 
-    >>> of_locale({"LANG": "zh_CN.UTF-8"}), of_locale({"LANG": "zh_CN.UTF-8", "LC_ALL": "C"}), of_locale({})
+    >>> language_of_locale({"LANG": "zh_CN.UTF-8"}), language_of_locale({"LANG": "zh_CN.UTF-8", "LC_ALL": "C"}), language_of_locale({})
     ('zh', 'en', 'en')
     """
     found = next((environment[name] for name in VARIABLES if environment.get(name)), "")
@@ -42,3 +38,6 @@ def escape_unencodable() -> None:
     codecs.register_error("fleetrecover.escape", escape)
     if isinstance(sys.stdout, io.TextIOWrapper) and codecs.lookup(sys.stdout.encoding).name != "utf-8":
         sys.stdout.reconfigure(errors="fleetrecover.escape")
+
+
+from fleetrecover import _compat  # noqa: E402, F401 - last, because it adds the old names of this module too

@@ -1,7 +1,7 @@
 """Keep the names of earlier releases working, without a trace in the present modules.
 
-`install` adds an import hook. Once one of our modules has run, the hook gives it what the tables in `_legacy/` list for it: old
-names of functions, methods and attributes, and old keywords. The hook also serves the released modules that no longer exist.
+Importing this module adds an import hook. Once one of our modules has run, the hook gives it what the tables in `_legacy/` list
+for it: old names of functions, methods and attributes, and old keywords. It also serves the released modules that no longer exist.
 
 Type checkers do not see old names, and patching an old name has no effect. Our own code never uses them.
 """
@@ -30,7 +30,7 @@ PACKAGE = __name__.partition(".")[0]
 # --- the import hook ---
 
 
-def install() -> None:
+def _install() -> None:
     """Add the import hook, and give the package itself its old names."""
     sys.meta_path.insert(0, _Finder())
     _add_old_names(sys.modules[PACKAGE])
@@ -138,7 +138,7 @@ def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
         belongs_to_class = hasattr(value, "__get__") or new.isupper()
         setattr(owner, old, value if belongs_to_class else _forward_attribute(new))
 
-    def adopt_overrides(subclass: Any, /, **kwargs: Any) -> None:
+    def adopt_overrides(subclass: type, /, **kwargs: object) -> None:
         super(owner, subclass).__init_subclass__(**kwargs)
         for old, new in renames.items():
             if old in vars(subclass) and new not in vars(subclass):
@@ -211,3 +211,6 @@ def _accept_old_arguments(present: Any, adapter: str, clash: tuple[int, type] | 
 
     vars(call)["adapter"] = adapter
     return call
+
+
+_install()

@@ -90,5 +90,5 @@ OVERTIME = 30.0
 """How long a command may exceed its timeout while its node is still sending the output."""
 SNAPSHOTS = 6 * 3600.0
 """Inspecting all snapshots of one node. Compressed ones are fetched in full."""
-LOOK = 3600.0
+NODE_SURVEY = 3600.0
 """One complete survey of one node, even if it keeps responding."""

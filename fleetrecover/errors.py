@@ -28,7 +28,7 @@
         └── TooMuch       its output exceeded the size or time limit: see bounds.py
 
 A RemoteError that escapes before anything was changed means that the state is unknown: 12. One that escapes
-afterwards leaves the work half done, so `changing` turns it into StoppedPartWay: 21. No other code makes that choice.
+afterwards leaves the work half done, so `report_as_stopped_part_way` turns it into StoppedPartWay: 21. No other code makes that choice.
 
 An error says which node or file, what is wrong, why, and the next command to type (`hint`).
 """
@@ -39,7 +39,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Self
 
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 
 
 class FleetRecoverError(Exception):
@@ -59,19 +59,19 @@ class FleetRecoverError(Exception):
         super().__init__(message)
         self.message = message
         self.hint = hint
-        self.problem = message  # without the assurance that `unchanged` adds
+        self.problem = message  # without the assurance that `with_nothing_changed` adds
         self.failures: Mapping[str, FleetRecoverError] = {}  # what has stopped the run on each host
         self.undoable = False  # whether the run's ending may offer `undo`
         self.guard = ""  # why the run did not continue without the hosts that have failed, as a sentence
 
-    def after(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
+    def record_failures(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
         """Record the failures that have stopped a run, and return the error. Their advice replaces `hint` in the ending."""
         self.failures = dict(failures)
         self.undoable = undoable
         return self
 
     @classmethod
-    def unchanged(cls, problem: str, *, hint: str | None = None) -> Self:
+    def with_nothing_changed(cls, problem: str, *, hint: str | None = None) -> Self:
         """Return the error with the assurance that nothing was changed. A run that is under way shows only `problem`."""
         error = cls(_("{message}; nothing was changed", message=problem), hint=hint)
         error.problem = problem
@@ -98,7 +98,7 @@ class FormatError(InputError):
 
     def __init__(self, message: str, *, source: str = "", offset: int | None = None, hint: str | None = None) -> None:
         place = source if offset is None else _("{source} at offset {offset}", source=source or "input", offset=offset)
-        super().__init__(formatted("{}: {}", place, message) if place else message, hint=hint)
+        super().__init__(format_text("{}: {}", place, message) if place else message, hint=hint)
         self.source = source
         self.offset = offset
         self.reason = message
@@ -167,12 +167,12 @@ class RemoteError(FleetRecoverError):
     code = 12
 
     def __init__(self, host: str, message: str, *, hint: str | None = None) -> None:
-        super().__init__(formatted("{}: {}", host, message), hint=hint)
+        super().__init__(format_text("{}: {}", host, message), hint=hint)
         self.host = host
         self.reason = message
 
 
-def without_host(host: str, message: str) -> str:
+def strip_host_prefix(host: str, message: str) -> str:
     """Return a message without the host that RemoteError puts first. Surveys and plans store only the whole text."""
     return message.removeprefix(f"{host}: ")
 
@@ -254,12 +254,12 @@ class OddAnswer(RemoteError, FormatError):
         self.offset = None
 
     @classmethod
-    def of(cls, host: str, error: FormatError, asked: str = "") -> OddAnswer:
+    def from_format_error(cls, host: str, error: FormatError, query: str = "") -> OddAnswer:
         """Convert a FormatError into an OddAnswer that names the host and the query."""
         if isinstance(error, OddAnswer):
             return error
-        prefix = "" if not asked or asked in error.source else f"{asked}: "
-        return cls(host, prefix + error.message, source=asked or error.source, hint=error.hint)
+        prefix = "" if not query or query in error.source else f"{query}: "
+        return cls(host, prefix + error.message, source=query or error.source, hint=error.hint)
 
 
 SAME_COMMAND = _("the same command again")
@@ -269,12 +269,12 @@ AGAIN = _("check the nodes with `fleetrecover survey`, then run the same command
 
 
 @contextmanager
-def changing(hint: str = AGAIN) -> Iterator[None]:
+def report_as_stopped_part_way(hint: str = AGAIN) -> Iterator[None]:
     """Mark a block that may change a node: a RemoteError or InputError that escapes it becomes StoppedPartWay."""
     try:
         yield
     except (RemoteError, InputError) as error:
         raise StoppedPartWay(
             _("stopped part-way: {error}", error=error.message),
-            hint=formatted("{}; {}", error.hint, hint) if error.hint else hint,
-        ).after({error.host: error} if isinstance(error, RemoteError) else {}) from error
+            hint=format_text("{}; {}", error.hint, hint) if error.hint else hint,
+        ).record_failures({error.host: error} if isinstance(error, RemoteError) else {}) from error

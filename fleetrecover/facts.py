@@ -136,12 +136,12 @@ class Container:
     writable_mounts: tuple[str, ...] = field(default=(), kw_only=True, compare=False)  # only if its settings are hidden
 
     @property
-    def vanishes(self) -> bool:
+    def is_removed_on_stop(self) -> bool:
         """Whether the container is removed when it stops, as with `--rm`."""
         return self.spec is not None and self.spec.auto_remove
 
     @property
-    def isolated(self) -> bool:
+    def is_isolated(self) -> bool:
         """Whether the container has no network, and so cannot be a member of a live cluster."""
         return self.network == "none"
 
@@ -156,77 +156,79 @@ class Container:
         return self.config.name if self.config else ""
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether its process can write to the data directory, now or at any moment without being started."""
         return self.state in ("running", "restarting", "paused", "starting")
 
     @property
-    def armed(self) -> bool:
+    def runs_or_autostarts(self) -> bool:
         """Whether the container runs or has a restart policy that starts it, at the latest after a reboot."""
-        return self.running or self.restart_policy not in ("no", "")
+        return self.is_running or self.restart_policy not in ("no", "")
 
     @property
-    def made_for(self) -> Role | None:
+    def created_for_role(self) -> Role | None:
         """The role that a run created the container for; None if fleetrecover did not create it."""
         return _ROLES.get(self.labels.get(ROLE_LABEL, ""))
 
     @property
-    def made_by(self) -> str | None:
+    def created_by_run(self) -> str | None:
         """The id of the run that created the container; None if fleetrecover did not create it."""
         return self.labels.get(RUN_LABEL)
 
     @property
     def role(self) -> Role | None:
         """The container's role in an open run; None for the node's own container and for its twin."""
-        return None if self.settled or self.made_for is Role.TWIN else self.made_for
+        return None if self.settled or self.created_for_role is Role.TWIN else self.created_for_role
 
     @property
     def run(self) -> str | None:
         """The id of the open run that created the container (from its label), or of the run that renamed it."""
-        if self.made_by is not None and not self.settled:
-            return self.made_by
-        return set_aside_by(self.name)
+        if self.created_by_run is not None and not self.settled:
+            return self.created_by_run
+        return run_id_of_backup_name(self.name)
 
     @property
-    def lies_aside(self) -> bool:
+    def is_inactive_backup(self) -> bool:
         """Whether a run renamed the container and nothing will start it. Such a backup is harmless whatever its flags."""
-        return self.kept_name is not None and not self.armed
+        return self.name_before_backup is not None and not self.runs_or_autostarts
 
     @property
-    def given_name(self) -> str:
+    def original_name(self) -> str:
         """The container's name, or its former name if a run renamed it as a backup."""
-        return self.kept_name or self.name
+        return self.name_before_backup or self.name
 
     @property
-    def kept_name(self) -> str | None:
+    def name_before_backup(self) -> str | None:
         """The name that the container had before a run renamed it as a backup; None if no run did."""
         name, found, _ = self.name.partition(KEPT_INFIX)
         return name if found else None
 
 
-def set_aside_by(name: str) -> str | None:
+def run_id_of_backup_name(name: str) -> str | None:
     """Return the id of the run that gave a container this backup name; None for any other name.
 
-    >>> set_aside_by("etcd.fleetrecover-r20270101T000000Z-0123-"), set_aside_by("etcd")
+    >>> run_id_of_backup_name("etcd.fleetrecover-r20270101T000000Z-0123-"), run_id_of_backup_name("etcd")
     ('r20270101T000000Z-0123', None)
     """
     _, found, run = name.partition(KEPT_INFIX)
     return run.rstrip("-") if found else None
 
 
-def settle(containers: Iterable[Container], keeps: Iterable[RunDir]) -> tuple[Container, ...]:
+def mark_permanent_containers(containers: Iterable[Container], run_dirs: Iterable[RunDir]) -> tuple[Container, ...]:
     """Return the containers with `settled` set on those that a closed or cleaned run left as the node's own.
 
     A joiner is temporary. It counts as the node's own only if the node has no other container that could be started.
     """
     there = tuple(containers)
-    open_runs = {run_dir.run for run_dir in keeps if not run_dir.closed}
+    open_runs = {run_dir.run for run_dir in run_dirs if not run_dir.is_closed}
 
-    def stays(container: Container, role: Role) -> bool:
-        return container.made_for is role and container.made_by not in open_runs
+    def is_from_closed_run(container: Container, role: Role) -> bool:
+        return container.created_for_role is role and container.created_by_run not in open_runs
 
-    has_own = any((c.made_for in (None, Role.TWIN) and not c.forced) or stays(c, Role.MEMBER) for c in there)
-    found = [stays(c, Role.MEMBER) or (not has_own and stays(c, Role.JOINING)) for c in there]
+    has_own = any(
+        (c.created_for_role in (None, Role.TWIN) and not c.forced) or is_from_closed_run(c, Role.MEMBER) for c in there
+    )
+    found = [is_from_closed_run(c, Role.MEMBER) or (not has_own and is_from_closed_run(c, Role.JOINING)) for c in there]
     return tuple(c if c.settled is own else replace(c, settled=own) for c, own in zip(there, found, strict=True))
 
 
@@ -247,7 +249,7 @@ class EtcdStatus:
     problem: str | None = None
 
     @property
-    def leader(self) -> bool:
+    def is_leader(self) -> bool:
         """Whether this member is the leader."""
         return self.leader_id == self.member_id != 0
 
@@ -263,7 +265,7 @@ class LiveMember:
     is_learner: bool
 
     @property
-    def started(self) -> bool:
+    def has_started(self) -> bool:
         """Whether the member has ever started and published its name."""
         return bool(self.name)
 
@@ -277,7 +279,7 @@ class Proof:
     `ended` and `last` are the term and index of the survivor's last entry. Each is 0 if it was not recorded.
 
     `revision` is the data's own, which can be compared with other disks. If the run raised it by `bump`, clients see
-    `served`, and `hash` is taken there.
+    `served_revision`, and `hash` is taken there.
     """
 
     revision: int
@@ -293,7 +295,7 @@ class Proof:
     last: int = field(default=0, kw_only=True)
 
     @property
-    def served(self) -> int:
+    def served_revision(self) -> int:
         """The revision at which the recovered cluster starts."""
         return self.revision + self.bump
 
@@ -349,7 +351,7 @@ class RunManifest:
     removed: tuple[str, ...] = field(default=(), kw_only=True)  # hosts whose etcd had logged its removal
     missed: tuple[tuple[str, Proof], ...] = field(default=(), kw_only=True)  # a repair's earlier recoveries
 
-    def chose(self, name: str) -> bool:
+    def is_on_survivor(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""
         return bool(self.survivor) and self.survivor == (self.host or name)
 
@@ -385,7 +387,7 @@ class KeptData:
     has_v2_keys: bool = field(default=False, kw_only=True)
 
     @property
-    def known(self) -> bool:
+    def has_known_position(self) -> bool:
         """Whether the revision or the commit index could be read. Without either, the contents are unknown."""
         return self.revision is not None or self.commit is not None
 
@@ -421,7 +423,7 @@ class RunDir:
     elsewhere_bytes: int = 0
     taken_back: Proof | None = None  # the proof of a reset whose copy an undo has moved out
     noted: Proof | None = None  # the proof of a finished run, as recorded on every host
-    stale: bool = False  # not marked as finished here, but has no work left: see `close_stale`
+    stale: bool = False  # not marked as finished here, but has no work left: see `mark_stale_runs_finished`
     problem: str | None = None
     bumped: bool = False  # the source of a reseed, with its revision raised
 
@@ -431,24 +433,24 @@ class RunDir:
         return self.pin
 
     @property
-    def closed(self) -> bool:
+    def is_closed(self) -> bool:
         """Whether the run is over on the node."""
         return self.finished or self.undone
 
     @property
-    def copying(self) -> bool:
+    def has_pending_copy(self) -> bool:
         """Whether a copy of the data is being made or is ready, and is not installed yet."""
         return self.partial or self.work or self.booted or self.reset
 
     @property
-    def reset_at(self) -> Proof | None:
+    def reset_proof(self) -> Proof | None:
         """The proof of the reset that the run continued from, if this node has a record of it."""
         return self.proof or self.taken_back or self.noted
 
     @property
-    def moved(self) -> bool:
+    def has_moved_data(self) -> bool:
         """Whether the run has moved or copied data on the node."""
-        return self.original or self.copying or self.proof is not None
+        return self.original or self.has_pending_copy or self.proof is not None
 
 
 @dataclass(frozen=True)
@@ -616,12 +618,12 @@ class Sighting:
     is_other_cluster: bool = False  # it is shown to be something else
 
     @property
-    def place(self) -> str:
+    def probe_key(self) -> str:
         """What was tried, as a key."""
         return f"{self.host or self.member_id} {self.address} {self.peer_port}"
 
     @property
-    def etcd_answers(self) -> bool:
+    def has_open_etcd_port(self) -> bool:
         """Whether one of etcd's ports is open. That does not show which program listens there."""
         return "open" in (self.client, self.peer)
 
@@ -663,7 +665,7 @@ class Supervisor:
     was_active: bool = False
 
     @property
-    def to_run(self) -> bool:
+    def was_active_before_run(self) -> bool:
         """Whether it was active before any run blocked it, and so must be started again afterwards."""
         return self.was_active if self.held_by else self.active
 
@@ -816,90 +818,95 @@ class NodeFacts:
         return self.host.name
 
     @property
-    def serves(self) -> EtcdStatus | None:
+    def status_if_healthy(self) -> EtcdStatus | None:
         """The etcd status if the member answered a linearizable read, which shows that it has quorum; else None."""
         return self.status if self.status is not None and self.status.healthy else None
 
     @property
-    def healthy(self) -> bool:
+    def is_healthy(self) -> bool:
         """Whether the member answered a linearizable read."""
-        return self.serves is not None
+        return self.status_if_healthy is not None
 
     @property
-    def has_member(self) -> bool:
+    def has_member_data(self) -> bool:
         """Whether the data directory holds a member's data; False if it could not be read."""
         return self.data is not None and self.data.has_member
 
     @property
-    def theirs(self) -> tuple[Container, ...]:
+    def own_containers(self) -> tuple[Container, ...]:
         """The node's own containers and their twins, without those that an open run created."""
         return tuple(container for container in self.containers if container.role is None)
 
     @property
-    def up(self) -> tuple[Container, ...]:
+    def running_containers(self) -> tuple[Container, ...]:
         """The containers in state "running" that have a network."""
-        return tuple(c for c in self.containers if c.state == "running" and not c.isolated)
+        return tuple(c for c in self.containers if c.state == "running" and not c.is_isolated)
 
     @property
-    def living(self) -> tuple[Container, ...]:
+    def active_containers(self) -> tuple[Container, ...]:
         """The containers that have a network and are running, restarting or paused."""
-        return tuple(c for c in self.containers if c.running and not c.isolated)
+        return tuple(c for c in self.containers if c.is_running and not c.is_isolated)
 
     @property
-    def accessible(self) -> bool:
+    def is_accessible(self) -> bool:
         """Whether etcd can be stopped on this node: the SSH login worked and the runtime's CLI responds."""
         return self.reachable and self.cli_version is not None
 
-    def keep(self, run: str) -> RunDir | None:
+    def run_dir(self, run: str) -> RunDir | None:
         """Return the directory of that run, if the node has one."""
-        return next((run_dir for run_dir in self.keeps if run_dir.run == run), None)
+        return next((run_dir for run_dir in self.run_dirs if run_dir.run == run), None)
 
-    def open_keeps(self) -> Iterator[RunDir]:
+    def open_run_dirs(self) -> Iterator[RunDir]:
         """Return the runs that began on this node and are neither finished nor undone."""
-        return (run_dir for run_dir in self.keeps if run_dir.pin and not run_dir.closed)
+        return (run_dir for run_dir in self.run_dirs if run_dir.manifest and not run_dir.is_closed)
 
     @cached_property
-    def _originals(self) -> dict[str, Container | None]:
-        """The cache of `original`, by name. Each plan calls it about a hundred times."""
+    def _original_container_cache(self) -> dict[str, Container | None]:
+        """The cache of `original_container`, by name. Each plan calls it about a hundred times."""
         return {}
 
-    def original(self, name: str) -> Container | None:
+    def original_container(self, name: str) -> Container | None:
         """Return the node's own etcd container: the one called `name`, or the one that a run renamed from `name`.
 
         There can be several renamed ones, because a supervisor may have created another since, or an earlier run may
         have left a backup. Prefer the one that had the name when an open run began, then the latest. If none has or had
         that name, take the one that is active or was when the open run began. A container that an open run renamed is
-        the original whatever its name was. `cluster.instances.own_name` determines `name`.
+        the original whatever its name was. `cluster.instances.own_instance_name` determines `name`.
         """
-        if name not in self._originals:
-            self._originals[name] = self._original(name)
-        return self._originals[name]
+        if name not in self._original_container_cache:
+            self._original_container_cache[name] = self._find_original_container(name)
+        return self._original_container_cache[name]
 
-    def _original(self, name: str) -> Container | None:
-        found = {identifier for run_dir in self.open_keeps() for identifier in run_dir.names}
+    def _find_original_container(self, name: str) -> Container | None:
+        found = {identifier for run_dir in self.open_run_dirs() for identifier in run_dir.names}
         stood = {
-            cid for run_dir in self.open_keeps() for cid, was in run_dir.names.items() if set_aside_by(was) is None
+            cid
+            for run_dir in self.open_run_dirs()
+            for cid, was in run_dir.names.items()
+            if run_id_of_backup_name(was) is None
         }
-        theirs = self.theirs
+        theirs = self.own_containers
         named = [c for c in theirs if c.name == name]
-        aside = [c for c in theirs if c.kept_name == name]
+        aside = [c for c in theirs if c.name_before_backup == name]
         kept = sorted(aside, key=lambda c: (c.id in stood, c.id in found, c.created), reverse=True)
-        rest = [c for c in theirs if name not in (c.name, c.kept_name)]
+        rest = [c for c in theirs if name not in (c.name, c.name_before_backup)]
         others = sorted(
-            rest, key=lambda c: (self._lived(c), c.id in found or c.kept_name is None, c.created), reverse=True
+            rest,
+            key=lambda c: (self._is_or_was_active(c), c.id in found or c.name_before_backup is None, c.created),
+            reverse=True,
         )
         return next(iter([*named, *kept, *others]), None)
 
-    def _lived(self, container: Container) -> bool:
+    def _is_or_was_active(self, container: Container) -> bool:
         """Return whether a container runs or has a restart policy, now or when an open run began."""
         policies = [
             container.restart_policy,
-            *(run_dir.policies.get(container.id, "") for run_dir in self.open_keeps()),
+            *(run_dir.policies.get(container.id, "") for run_dir in self.open_run_dirs()),
         ]
-        ran = any(container.id in run_dir.ran for run_dir in self.open_keeps())
-        return container.running or ran or any(policy not in ("no", "") for policy in policies)
+        ran = any(container.id in run_dir.ran for run_dir in self.open_run_dirs())
+        return container.is_running or ran or any(policy not in ("no", "") for policy in policies)
 
-    def named(self, name: str) -> Container | None:
+    def find_container(self, name: str) -> Container | None:
         """Return the container with exactly that name."""
         return next((c for c in self.containers if c.name == name), None)
 
@@ -939,7 +946,7 @@ class Hashes:
     keys: Mapping[str, KeyComparison] = field(default_factory=dict, kw_only=True)
 
     @property
-    def equal(self) -> bool | None:
+    def are_equal(self) -> bool | None:
         """Whether the members have the same content; None if a hash is missing or was taken after another compaction."""
         known = {value for value in self.found.values() if value is not None}
         compactions = {compacted for __, compacted in known}
@@ -969,19 +976,19 @@ class Survey:
     sightings: tuple[Sighting, ...] = field(default=(), kw_only=True)
 
     @cached_property
-    def answers(self) -> dict[Hashable, Any]:
+    def derived_cache(self) -> dict[Hashable, Any]:
         """A cache for values derived from this survey, which is immutable and is queried thousands of times."""
         return {}
 
     @cached_property
-    def healthy(self) -> tuple[NodeFacts, ...]:
+    def healthy_nodes(self) -> tuple[NodeFacts, ...]:
         """The nodes whose etcd has quorum."""
-        return tuple(node for node in self.nodes if node.healthy)
+        return tuple(node for node in self.nodes if node.is_healthy)
 
     @cached_property
-    def serving(self) -> tuple[EtcdStatus, ...]:
+    def healthy_statuses(self) -> tuple[EtcdStatus, ...]:
         """The status of each member that has quorum."""
-        return tuple(status for node in self.nodes if (status := node.serves) is not None)
+        return tuple(status for node in self.nodes if (status := node.status_if_healthy) is not None)
 
     def node(self, name: str) -> NodeFacts:
         """Return the facts of the host called `name`; KeyError if there is none."""
@@ -990,6 +997,6 @@ class Survey:
                 return node
         raise KeyError(name)
 
-    def at_hand(self, name: str) -> NodeFacts | None:
+    def accessible_node(self, name: str) -> NodeFacts | None:
         """Return the facts of the host called `name`; None if there is none or it is not accessible."""
-        return next((node for node in self.nodes if node.name == name and node.accessible), None)
+        return next((node for node in self.nodes if node.name == name and node.is_accessible), None)

@@ -20,7 +20,7 @@ class Tries:
     first: float
     longest: float
 
-    def stretched(self, factor: float) -> Tries:
+    def scale(self, factor: float) -> Tries:
         """Return the policy that goes on `factor` times as long."""
         return replace(self, attempts=round(self.attempts * factor), total=self.total * factor)
 
@@ -29,7 +29,7 @@ class Tries:
         return f"{self.attempts} tries in {self.total:g} s, {pauses} apart"
 
 
-def stretch_for(connect_timeout: float) -> float:
+def timeout_factor_for(connect_timeout: float) -> float:
     """Return the factor for every wait on a node: they all grow with the connection timeout, and never shrink."""
     return max(1.0, connect_timeout / CONNECT)
 
@@ -82,7 +82,7 @@ LOST_HOST = 30.0
 """The same while the cluster takes no writes, if the run can safely continue without the host."""
 READ = Tries(attempts=3, total=60.0, first=0.5, longest=5.0)
 """A read from a node that was unreachable, or whose connection dropped."""
-LOOK = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)
+SURVEY = Tries(attempts=3, total=60.0, first=0.5, longest=2.0)
 """A survey of a node whose connection dropped. A node that is unreachable from the start is not retried."""
 KILL_GRACE = 5
 """Between SIGTERM and SIGKILL, on the node, for a command that timed out."""
@@ -189,7 +189,7 @@ REMOVE = 300.0
 """Deleting a working copy."""
 BEAT = 10.0
 """Writing one heartbeat."""
-NEIGHBOUR = 30.0
+DEPENDENT = 30.0
 """Stopping or starting each dependent container, plus the same again for the whole command."""
 PEER_SILENCE = 10.0
 """How long a copy between two hosts may stand still before the data is sent through the workstation instead."""
@@ -206,12 +206,12 @@ S3_ATTEMPTS = 3
 """How often an S3 request is sent, or a download is started or resumed, before it fails."""
 
 
-def for_line(size: float) -> float:
+def download_timeout(size: float) -> float:
     """Return the timeout for a command that sends `size` bytes to this machine. A receiving command gets RUN more."""
     return RUN + size / LINE
 
 
-def for_bytes(size: float, least: float = CHANGE) -> float:
+def disk_io_timeout(size: float, least: float = CHANGE) -> float:
     """Return the timeout for a command that reads or writes `size` bytes: the time that a slow disk needs, plus `least`."""
     return least + size / BYTES_A_SECOND
 
@@ -220,7 +220,7 @@ def for_bytes(size: float, least: float = CHANGE) -> float:
 
 HEALTHY = 90.0
 """Until a started member answers a linearizable read. It covers an election and replaying gigabytes of WAL."""
-QUARANTINE = 120.0
+ISOLATED_BOOT = 120.0
 """Until an isolated copy responds."""
 TRIAL = 180.0
 """Until a restored snapshot responds in its trial boot, which opens it for the first time."""
@@ -248,7 +248,7 @@ HEAD_START = 20.0
 """Until the member with the most data runs after an undo. The others are started after it."""
 VERIFY_PAUSE = 2.0
 """The pause before a failed final check is repeated, while the cluster may still be settling."""
-VERIFY_LOOKS = 10
+VERIFY_ATTEMPTS = 10
 """The maximum number of final checks."""
 
 # --- polling intervals ---
@@ -263,7 +263,7 @@ POLL_HEALTH = 0.2
 """Polling a started member. While it has no leader, each poll takes STATUS_SOON."""
 POLL_STRICT = 0.1
 """An extra pause after "unhealthy cluster", since etcd needs its members to have been connected for 5 s."""
-POLL_QUARANTINE = 0.2
+POLL_ISOLATED = 0.2
 """Polling an isolated copy, which responds within half a second."""
 POLL_JOIN = 0.1
 """Polling a joining member."""
@@ -320,7 +320,7 @@ WAKE = 0.5
 """The same, when that thread normally signals the waiting one."""
 FEW_PACKETS = 0.002
 """The wait for an SSH channel's send window to reopen, which Paramiko does not signal."""
-PRACTICE_LOOK = 1.0
+PRACTICE_POLL = 1.0
 """The interval between health checks in an interactive drill."""
 PRACTICE_ANSWER = 2.0
 """One member's reply to such a check."""

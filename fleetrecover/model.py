@@ -39,9 +39,9 @@ class SshSettings:
     client: str = "paramiko"
 
     @property
-    def stretch(self) -> float:
+    def timeout_factor(self) -> float:
         """The factor by which `connect_timeout` lengthens every wait on a node."""
-        return limits.stretch_for(self.connect_timeout)
+        return limits.timeout_factor_for(self.connect_timeout)
 
 
 @dataclass(frozen=True)
@@ -127,7 +127,7 @@ class Fleet:
                 return host
         raise KeyError(name)
 
-    def root_engine(self, host: Host) -> str | None:
+    def root_granting_cli(self, host: Host) -> str | None:
         """Return the container CLI that gives its users root access on a host; None if the runtime gives none.
 
         Docker's daemon runs as root. Rootless Podman gives no root access, and rootful Podman needs sudo like any other
@@ -165,7 +165,7 @@ class Command:
     writes: tuple[str, int] | None = field(default=None, compare=False)
 
     @property
-    def display(self) -> str:
+    def display_text(self) -> str:
         """The text of the command that is safe to show and log."""
         return self.shown or self.script
 

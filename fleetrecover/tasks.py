@@ -15,46 +15,52 @@ import sys
 from collections.abc import Callable
 from typing import Any
 
-from fleetrecover import of_locale
+from fleetrecover import language_of_locale
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Degraded, InputError, QuorumLost, UsageError
-from fleetrecover.language import _, speak, told
-from fleetrecover.remote.fab import as_task, given_options, is_dry, list_tasks_in_order, prompted_secrets
-from fleetrecover.report._advice import with_inventory
+from fleetrecover.language import _, set_language, translate
+from fleetrecover.remote.fab import (
+    is_dry_run,
+    make_fabric_task,
+    read_fab_options,
+    read_prompted_secrets,
+    set_task_list_order,
+)
+from fleetrecover.report._advice import add_inventory_option
 
 Text = str | None
 
 
-def program(inventory: Text, *words: str, then: str = "") -> None:
-    """Run fleetrecover, and exit with its code if that is not 0. `then` is the next task, printed for codes 0, 10 and 11."""
+def run_fleetrecover(inventory: Text, *words: str, next_task: str = "") -> None:
+    """Run fleetrecover, and exit with its code if that is not 0. `next_task` is the next task, printed for codes 0, 10 and 11."""
     front = ["--inventory", inventory] if inventory else []
-    if settings.dry_run or "echo" in given_options():
+    if settings.dry_run or "echo" in read_fab_options():
         front.append("--verbose")  # prints each step's commands
-    code = root.run([*front, *words])
-    if then and code in (0, Degraded.code, QuorumLost.code):
-        print(with_inventory(told(_("next: `fab {task}`", task=then)), inventory), file=sys.stderr)
+    code = root.run_command_line([*front, *words])
+    if next_task and code in (0, Degraded.code, QuorumLost.code):
+        print(add_inventory_option(translate(_("next: `fab {task}`", task=next_task)), inventory), file=sys.stderr)
     if code:
         raise SystemExit(code)
 
 
-def again(dead: Text, survivor: Text) -> str:
+def format_repeated_options(dead: Text, survivor: Text) -> str:
     """Return the `--dead` and `--survivor` options to repeat in the next task."""
     given = {"dead": dead, "survivor": survivor}
     return "".join(f" --{name} {shlex.quote(value)}" for name, value in given.items() if value)
 
 
-def named(dead: Text, survivor: Text) -> list[str]:
+def dead_and_survivor_arguments(dead: Text, survivor: Text) -> list[str]:
     """Return fleetrecover's arguments for the comma-separated dead hosts and the survivor."""
     words = [word for name in (dead or "").split(",") if name for word in ("--dead", name)]
     return [*words, "--survivor", survivor] if survivor else words
 
 
-def step(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
+def run_step_command(name: str, inventory: Text, host: Text, dead: Text, survivor: Text, yes: Text) -> None:
     """Run one task through `fleetrecover step`."""
-    settings.by_hand = again(dead, survivor)
-    words = ["step", name, *(["--host", host] if host else []), *named(dead, survivor)]
-    program(inventory, *words, *(["--yes", yes] if yes else []))
+    settings.fab_options = format_repeated_options(dead, survivor)
+    words = ["step", name, *(["--host", host] if host else []), *dead_and_survivor_arguments(dead, survivor)]
+    run_fleetrecover(inventory, *words, *(["--yes", yes] if yes else []))
 
 
 HELP = {
@@ -66,7 +72,7 @@ HELP = {
     "container": _("Use this container instead of etcd's. It may be stopped."),
     "run": _("The run's id, or its last four characters."),
 }
-speak(of_locale(os.environ))
+set_language(language_of_locale(os.environ))
 
 
 _HONOURED = {"dry", "echo", "ssh-config", "collection", "search-root", "debug", "no-dedupe", "write-pyc"}
@@ -81,63 +87,65 @@ _INSTEAD = {
 
 def _apply_fabric_options(context: Any) -> None:
     """Honour Fabric's own options, or exit with a usage error that names the first one that would be ignored."""
-    given, secrets = given_options(), prompted_secrets(context)
+    given, secrets = read_fab_options(), read_prompted_secrets(context)
     for name in given:
         if name not in _HONOURED and name not in secrets:
             message = _("these tasks do not support Fabric's --{option}; nothing was changed", option=name)
             hint = _INSTEAD.get(name, _("run the same command without it"))
-            raise SystemExit(root.fail(UsageError(message, hint=hint)))
+            raise SystemExit(root.report_error(UsageError(message, hint=hint)))
     if "ssh-config" in given:
         os.environ["FLEETRECOVER_SSH_CONFIG"] = given["ssh-config"]
     try:
         for name, (kind, value) in secrets.items():
-            settings.credentials.give(kind, value, source=f"--{name}")
+            settings.credentials.set_secret(kind, value, source=f"--{name}")
     except InputError as error:
-        raise SystemExit(root.fail(error)) from error
-    settings.dry_run = is_dry(context)
+        raise SystemExit(root.report_error(error)) from error
+    settings.dry_run = is_dry_run(context)
 
 
 def runbook_task(body: Callable[..., None]) -> Any:
     """Make a Fabric task that checks Fabric's options first, and whose help is in the current language."""
-    body.__doc__ = told(body.__doc__ or "")
+    body.__doc__ = translate(body.__doc__ or "")
     taken = inspect.signature(body).parameters
-    helped = {name: told(help_text) for name, help_text in HELP.items() if name in taken}
+    helped = {name: translate(help_text) for name, help_text in HELP.items() if name in taken}
 
     @functools.wraps(body)
-    def checked(context: Any, *arguments: Any, **options: Any) -> None:
+    def run_with_fabric_options(context: Any, *arguments: Any, **options: Any) -> None:
         _apply_fabric_options(context)
         try:
             body(context, *arguments, **options)
         finally:
             settings.dry_run = False
 
-    return as_task(checked, body.__name__.replace("_", "-"), helped)
+    return make_fabric_task(run_with_fabric_options, body.__name__.replace("_", "-"), helped)
 
 
 @runbook_task
 def survey(_: Any, inventory: Text = None) -> None:
     """1. Show the state of every node (read only)."""
-    program(inventory, "survey", then="diagnose")
+    run_fleetrecover(inventory, "survey", next_task="diagnose")
 
 
 @runbook_task
 def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """2. Show the verdict, the survivor and the possible data loss (read only)."""
-    settings.by_hand = again(dead, survivor)
-    program(inventory, "diagnose", *named(dead, survivor))
+    settings.fab_options = format_repeated_options(dead, survivor)
+    run_fleetrecover(inventory, "diagnose", *dead_and_survivor_arguments(dead, survivor))
 
 
 @runbook_task
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """3. Show every step of the recovery with its exact commands (read only)."""
-    settings.by_hand = again(dead, survivor)
-    program(inventory, "plan", "--method", "reset", *named(dead, survivor))  # a reseed cannot be run step by step
+    settings.fab_options = format_repeated_options(dead, survivor)
+    run_fleetrecover(
+        inventory, "plan", "--method", "reset", *dead_and_survivor_arguments(dead, survivor)
+    )  # a reseed cannot be run step by step
 
 
 @runbook_task
 def run_config(_: Any, host: str, container: Text = None, inventory: Text = None) -> None:
     """4. Print the docker run command that recreates a host's container (read only)."""
-    program(inventory, "run-config", host, *(["--container", container] if container else []))
+    run_fleetrecover(inventory, "run-config", host, *(["--container", container] if container else []))
 
 
 @runbook_task
@@ -145,7 +153,7 @@ def fence(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """5. Stop every etcd, remove its restart policy and rename it."""
-    step("fence", inventory, host, dead, survivor, yes)
+    run_step_command("fence", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
@@ -153,13 +161,13 @@ def keep_data(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """6. Back up each node's data directory."""
-    step("keep-data", inventory, host, dead, survivor, yes)
+    run_step_command("keep-data", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
 def reset(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None) -> None:
     """7. Reset a copy of the survivor's data in isolation, and install it."""
-    step("reset", inventory, None, dead, survivor, yes)
+    run_step_command("reset", inventory, None, dead, survivor, yes)
 
 
 @runbook_task
@@ -167,7 +175,7 @@ def start(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """8. Start the survivor's container. At the end, start each member's original container."""
-    step("start", inventory, host, dead, survivor, yes)
+    run_step_command("start", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
@@ -175,7 +183,7 @@ def member_add(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """9. Check that the next member can start, then add it."""
-    step("member-add", inventory, host, dead, survivor, yes)
+    run_step_command("member-add", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
@@ -183,7 +191,7 @@ def join(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """10. Start the member that was added."""
-    step("join", inventory, host, dead, survivor, yes)
+    run_step_command("join", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
@@ -191,27 +199,27 @@ def promote(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
     """11. Promote the learner when it has caught up. Repeat from 9 for the next member."""
-    step("promote", inventory, host, dead, survivor, yes)
+    run_step_command("promote", inventory, host, dead, survivor, yes)
 
 
 @runbook_task
 def verify(_: Any, inventory: Text = None) -> None:
     """12. Check that the cluster is healthy and has no harmful leftovers (read only)."""
-    program(inventory, "verify")
+    run_fleetrecover(inventory, "verify")
 
 
 @runbook_task
 def undo(_: Any, run: str, inventory: Text = None, yes: Text = None) -> None:
     """13. Roll back a run, named by its id or the last four characters."""
-    program(inventory, "undo", run, *(["--yes", yes] if yes else []))
+    run_fleetrecover(inventory, "undo", run, *(["--yes", yes] if yes else []))
 
 
 RUNBOOK = (survey, diagnose, plan, run_config, fence, keep_data, reset, start, member_add, join, promote, verify, undo)
 
 
-def list_in_order() -> None:
+def order_task_listing() -> None:
     """Make `fab --list` show the tasks in the order of the runbook."""
-    list_tasks_in_order([each.name.replace("_", "-") for each in RUNBOOK])
+    set_task_list_order([each.name.replace("_", "-") for each in RUNBOOK])
 
 
-list_in_order()
+order_task_listing()

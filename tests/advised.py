@@ -23,8 +23,8 @@ RUNTIMES = (ContainerManualCommands, ServiceManualCommands, PodManualCommands)
 PROSE = ("of_version", "when_mute", "definition")
 """The methods of those classes that return a phrase."""
 
-MESSAGES = ("_", "N_", "NN_", "ngettext", "suggest", "formatted")
-ON_HOST = ("OnHost", "on_host", "ssh_command", "typed")
+MESSAGES = ("_", "N_", "NN_", "ngettext", "render_advice", "format_text")
+ON_HOST = ("OnHost", "format_ssh_line", "format_ssh_command", "typed")
 """The functions whose last argument is a command for a host."""
 
 OURS_OR_A_SETTING = re.compile(
@@ -59,9 +59,9 @@ def _in_call(call):
             yield from _in_message(f"`{given.get(field, '')}`")
     elif name in ON_HOST and call.args and _text(call.args[-1]):
         yield _text(call.args[-1])
-    elif name == "by_etcdctl":
+    elif name == "format_etcdctl_line":
         yield from (f"etcdctl {_text(words)}" for words in call.args[2:])
-    elif name == "kubectl":
+    elif name == "format_kubectl_command":
         yield f"kubectl {_text(call.args[0])} {{}}"
 
 
@@ -75,7 +75,7 @@ def _functions(owner):
 BUILT_ELSEWHERE = {
     "mv $aside $manifest": "commands/scripts/controller-manager.sh",
     "$(supervisor) start $FR_NAME": "commands/scripts/controller-manager.sh",
-    "retain_command": "diagnosis/terminating.py",
+    "format_retain_volumes_command": "diagnosis/terminating.py",
     "printf '%s": "remote/host_keys.py",
 }
 """Commands that are put together in a way that the search cannot follow: a piece of their source, and its file."""

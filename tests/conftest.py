@@ -44,7 +44,7 @@ def _english() -> Iterator[None]:
 def _no_known_passwords() -> Iterator[None]:
     """One test's passwords, such as "wrong", are not masked in the files of the next."""
     yield
-    _secrets.forget()
+    _secrets.clear_secrets()
 
 
 @pytest.fixture(autouse=True)
@@ -57,7 +57,7 @@ def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
 
     with pytest.MonkeyPatch.context() as patch:
         if not request.node.get_closest_marker("slow"):
-            patch.setattr(gobuild, "build", refuse)
+            patch.setattr(gobuild, "build_etcd", refuse)
         yield
 
 

@@ -83,7 +83,7 @@ def pytest_runtest_call() -> Iterator[None]:
 
 @pytest.fixture(scope="session")
 def empty_home(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    return tmp_path_factory.mktemp("home")
+    return tmp_path_factory.mktemp("find_home_directory")
 
 
 @pytest.fixture(autouse=True)
@@ -94,7 +94,7 @@ def _no_real_home(request: pytest.FixtureRequest, empty_home: Path) -> Iterator[
 
     with pytest.MonkeyPatch.context() as patch:
         for module in (tokens, parser):  # like ssh(1), they ignore $HOME
-            patch.setattr(module, "home", home)
+            patch.setattr(module, "find_home_directory", home)
         if request.node.get_closest_marker("slow"):  # pip and Go need their settings and caches
             patch.setenv("XDG_STATE_HOME", str(empty_home))
         else:

@@ -199,10 +199,10 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")
-            if function.__module__ == module.__name__ and typing.get_origin(gives) is Probe:
+            if (function.__module__, function.__name__) == (module.__name__, name) and typing.get_origin(gives) is Probe:
                 yield f"{module.__name__.rpartition('.')[2]}.{name}", _made(function)
     for name, method in inspect.getmembers(ctl, inspect.ismethod):
-        if typing.get_origin(typing.get_type_hints(method.__func__).get("return")) is Probe:
+        if method.__name__ == name and typing.get_origin(typing.get_type_hints(method.__func__).get("return")) is Probe:
             yield f"etcdctl.{name}", _made(method)
 
 

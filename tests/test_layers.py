@@ -165,14 +165,25 @@ def test_no_present_module_has_a_line_for_old_names():
     )
 
 
+def test_no_module_uses_an_old_name_of_its_own_for_something_else():
+    """An old program would get that other thing."""
+    for key, homes in MOVED.items():
+        module = f"fleetrecover.{key}".rstrip(".")
+        body = tree_of(MODULES[module]).body if module in MODULES else []
+        present = {node.name for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
+        present |= {each.asname or each.name for node in body if isinstance(node, ast.ImportFrom) for each in node.names}
+        renamed = {entry.partition("=")[0] for entries in homes.values() for entry in entries.split() if "=" in entry}
+        assert present & renamed == set(), module
+
+
 def test_our_own_code_uses_no_old_import_path():
     old = {
-        (f"fleetrecover.{module}", entry.partition("=")[0])
+        (f"fleetrecover.{module}".rstrip("."), entry.partition("=")[0])
         for module, homes in MOVED.items()
         for entries in homes.values()
         for entry in entries.split()
     }
-    removed = {f"fleetrecover.{module}" for module in MOVED} - MODULES.keys()
+    removed = {f"fleetrecover.{module}".rstrip(".") for module in MOVED} - MODULES.keys()
     used = [
         f"{path.relative_to(ROOT)}:{node.lineno}"
         for folder in ("fleetrecover", "benchmarks", "scripts", "tests")
@@ -359,7 +370,7 @@ def test_diagnosis_asks_replicas_and_runs_instead_of_reading_their_facts():
         f"{module}:{node.lineno} reads {node.attr}"
         for module in modules_of("diagnosis")
         for node in nodes_of(module, ast.Attribute)
-        if node.attr in ("consistent_index", "keeps")
+        if node.attr in ("consistent_index", "keeps", "run_dirs")
     ]
     assert read == []
 

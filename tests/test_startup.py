@@ -82,7 +82,7 @@ def test_a_subcommand_is_imported_on_demand(tmp_path: Path) -> None:
 def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
     """That alone takes most of the tenth of a second after which a person wonders."""
     code = (
-        "import json, sys; from fleetrecover.cli.entry import greet; said = greet(['diagnose']); "
+        "import json, sys; from fleetrecover.cli.entry import print_startup_line; said = print_startup_line(['diagnose']); "
         "print(json.dumps([said, sorted(sys.modules)]), flush=True)"
     )
     mine, theirs = os.openpty()

@@ -22,7 +22,7 @@ from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows import single_step
-from fleetrecover.flows._confirmed import is_confirmed
+from fleetrecover.flows._confirmed import was_plan_confirmed_earlier
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
@@ -91,7 +91,7 @@ def fab(monkeypatch):
     ],
 )
 def test_an_option_of_fabric_that_would_be_ignored_is_refused_by_name(fab, monkeypatch, capsys, line, named):
-    monkeypatch.setattr(root, "run", pytest.fail)
+    monkeypatch.setattr(root, "run_command_line", pytest.fail)
     assert fab(line) == 2
     assert f"{named};" in capsys.readouterr().err
 
@@ -103,7 +103,7 @@ def test_an_option_of_fabric_that_would_be_ignored_is_refused_by_name(fab, monke
 def test_a_secret_that_fabric_prompts_for_is_used_for_its_kind_only(fab, monkeypatch, option, kind):
     credentials = Credentials()
     monkeypatch.setitem(vars(settings), "credentials", credentials)
-    monkeypatch.setattr(root, "run", lambda _: 0)
+    monkeypatch.setattr(root, "run_command_line", lambda _: 0)
     assert fab(f"--prompt-for-{option} verify") == 0
     for each in (SecretKind.LOGIN, SecretKind.SUDO, SecretKind.PASSPHRASE):
         with credentials.dialogue() as dialogue:
@@ -114,7 +114,7 @@ def test_fabrics_ssh_config_is_used(fab, monkeypatch, tmp_path):
     config, used = tmp_path / "config", []
     config.touch()
     monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", "another")
-    monkeypatch.setattr(root, "run", lambda _: used.append(os.environ["FLEETRECOVER_SSH_CONFIG"]))
+    monkeypatch.setattr(root, "run_command_line", lambda _: used.append(os.environ["FLEETRECOVER_SSH_CONFIG"]))
     assert fab(f"-S {config} verify") == 0
     assert used == [str(config)]
 
@@ -125,7 +125,7 @@ def test_a_dry_task_prints_its_commands_and_takes_no_lock(fab, monkeypatch, caps
     monkeypatch.setenv("INVOKE_RUN_DRY", variable)
     monkeypatch.setenv("FABRIC_RUN_DRY", variable)
     with acted(Situation(survey)), monkeypatch.context() as patch:
-        patch.setattr("fleetrecover.flows.session.hold_nodes", pytest.fail)
+        patch.setattr("fleetrecover.flows.session.lock_nodes", pytest.fail)
         assert fab(f"{line} --yes {survey.fleet.cluster}") == 0
     shown = capsys.readouterr().err
     assert "docker stop" in shown
@@ -154,10 +154,10 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
         return tuple(StepResult(type(step).__name__, step.node, 0.1) for step in chosen)
 
     monkeypatch.setattr(recovery, "open_fleet", reached)
-    monkeypatch.setattr(single_step, "do_next", do_next)
+    monkeypatch.setattr(single_step, "run_task_steps", do_next)
     monkeypatch.setattr(settings, "_consoles", {})
     monkeypatch.setattr(settings, "json", False)
-    monkeypatch.setattr("fleetrecover.flows._confirmed.is_confirmed", lambda _: was_confirmed)
+    monkeypatch.setattr("fleetrecover.flows._confirmed.was_plan_confirmed_earlier", lambda _: was_confirmed)
     assert root.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
@@ -228,7 +228,7 @@ def test_read_only_tasks_also_name_the_next_task(
 ) -> None:
     monkeypatch.syspath_prepend(str(ROOT))
     tasks = importlib.import_module("tasks")
-    monkeypatch.setattr(settings, "by_hand", None)
+    monkeypatch.setattr(settings, "fab_options", None)
     monkeypatch.setattr(settings, "_consoles", {})
     with acted(Situation(lost(wiped=1, dead=1).survey())):
         tasks.survey.body(None)
@@ -247,13 +247,13 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
     document = plan_document(fleet.survey(), diagnosis, first)
     fleet.do(first.stage("fence").steps)
     _, second = planned(fleet, options)
-    assert not is_confirmed(second), "another workstation has no journal"
+    assert not was_plan_confirmed_earlier(second), "another workstation has no journal"
     with closing(Journal.open(first.cluster, first.run)) as journal:
         journal.write("begin", survivor=first.survivor, plan=document)
     asked = []
     for task in ("keep-data", "reset", "start", *("member-add", "join", "start", "promote") * 2):
         _, plan = planned(fleet, options)
-        asked.append(not is_confirmed(plan))
+        asked.append(not was_plan_confirmed_earlier(plan))
         fleet.do(single_step.ready(plan, task, None)[0])
     assert not any(asked)
     for changed in (
@@ -261,4 +261,4 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
         {"left_out": {"n3": "dead"}},
         {"revision": RevisionChange(RevisionAction.KEEP)},
     ):
-        assert not is_confirmed(replace(second, **changed))
+        assert not was_plan_confirmed_earlier(replace(second, **changed))

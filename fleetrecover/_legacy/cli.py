@@ -5,23 +5,23 @@ from __future__ import annotations
 import sys
 
 from fleetrecover.cli import manpage
-from fleetrecover.cli.root import program
+from fleetrecover.cli.root import build_click_group
 from fleetrecover.errors import UsageError
 
 
 def all_entries() -> list[manpage.ManualEntry]:
     """Return the manual's entry for every command."""
-    return manpage.all_entries(program())
+    return manpage.list_manual_entries(build_click_group())
 
 
 def page() -> str:
     """Return the manual page."""
-    return manpage.page(program())
+    return manpage.render_man_page(build_click_group())
 
 
 def completion(shell: str) -> str:
     """Return the completion script for a shell."""
-    return manpage.completion(program(), shell)
+    return manpage.render_completion_script(build_click_group(), shell)
 
 
 def print_completion(shell: str) -> None:

@@ -8,9 +8,9 @@ from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.commands.shell import join
 from fleetrecover.errors import AGAIN
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.planning.conclusion import Conclusion, reduced_cluster_advice
-from fleetrecover.planning.ending import offer_dead
+from fleetrecover.planning.ending import declare_dead_advice
 
 
 def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
@@ -23,7 +23,7 @@ def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
 
 def once_more(seen: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
     """Return the hint for a run that stopped part-way. `dead` are the hosts already declared dead."""
-    return AGAIN + offer_dead(seen, members, dead)
+    return AGAIN + declare_dead_advice(seen, members, dead)
 
 
 def rest_to_do(told: Conclusion, *, rke: bool = False, unable: str = "") -> str:
@@ -31,8 +31,8 @@ def rest_to_do(told: Conclusion, *, rke: bool = False, unable: str = "") -> str:
     if unable:
         return unable
     if told.missing:
-        return reduced_cluster_advice(told.missing, len(told.judgement.members) + len(told.missing), rke=rke)
-    return formatted("{}. {}", told.diagnosis.why, told.next)
+        return reduced_cluster_advice(told.missing, len(told.verification.members) + len(told.missing), rke=rke)
+    return format_text("{}. {}", told.diagnosis.why, told.next)
 
 
 def copy_files(paths: Sequence[str]) -> tuple[str, str]:

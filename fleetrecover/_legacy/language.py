@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from importlib.resources import files
 from pathlib import Path
 
-from fleetrecover.language import told
+from fleetrecover.language import translate
 
 LEAST = 8
 HERE = Path(__file__).parents[1] / "language"
@@ -55,4 +55,4 @@ def catalogue(language: str) -> Iterator[Translation]:
 
 def labelled(text: str, width: int) -> str:
     """Translate a text. A padded label now keeps its own width: see `language.padded`."""
-    return told(text)
+    return translate(text)

@@ -7,7 +7,7 @@ from rich.console import Console
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import Survey
 from fleetrecover.planning.plan import Plan
-from fleetrecover.report.confirmation import consequences, print_summary
+from fleetrecover.report.confirmation import build_consequence_rows, print_summary
 from fleetrecover.report.console import print_stages
 
 
@@ -18,7 +18,7 @@ def print_last_word(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Pl
 
 def last_word(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[tuple[str, str], ...]:
     """Return the summary's labelled lines, each as one text."""
-    return tuple((label, " ".join(lines)) for label, lines in consequences(survey, diagnosis, plan))
+    return tuple((label, " ".join(lines)) for label, lines in build_consequence_rows(survey, diagnosis, plan))
 
 
 def print_outline(out: Console, plan: Plan, *, steps: bool = True) -> None:

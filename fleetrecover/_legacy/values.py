@@ -22,9 +22,9 @@ def frozen(cls: type[T]) -> type[T]:
 
 def etcdctl_tls(spec: Started, config: EtcdConfig | None = None) -> TlsFiles | None:
     """Return the TLS files for etcdctl in a container; None without TLS."""
-    return etcd_config.etcdctl_tls(spec, config)
+    return etcd_config.etcdctl_tls_files(spec, config)
 
 
 def settings(spec: Started) -> dict[str, str]:
     """Return everything that a container gives to etcd, by the flag's name."""
-    return etcd_config.settings(spec)
+    return etcd_config.parse_flags_and_env(spec)

@@ -8,20 +8,20 @@ from fleetrecover.language import _
 from fleetrecover.steps._hung import RestartHung
 
 
-def restart_hung(driver: Driver, step: RestartHung) -> str:
+def restart_hung_member(driver: Driver, step: RestartHung) -> str:
     """Restart a member that neither answers nor works. A restart would begin the loading of its data again."""
-    if _may_be_loading(driver, step):
+    if _may_be_loading_data(driver, step):
         return _("not restarted, because it may be loading data")
-    if driver.try_read(step.node, driver.ctl(step.node).status()) is not None:
+    if driver.try_run_probe(step.node, driver.etcdctl_for(step.node).query_status()) is not None:
         return _("not restarted, because it answers now")
-    driver.act(step, driver.rt(step.node).restart(step.name))
+    driver.run_action(step, driver.runtime_for(step.node).restart(step.name))
     return _("{instance}, restarted", instance=step.name)
 
 
-def _may_be_loading(driver: Driver, step: RestartHung) -> bool:
+def _may_be_loading_data(driver: Driver, step: RestartHung) -> bool:
     """Return whether etcd computes, reads its database or receives a snapshot. What could not be observed may be so."""
-    received = activity.written(f"{step.data}/member/snap")
-    before = driver.try_read(step.node, received)
-    is_working = driver.try_read(step.node, activity.etcd_is_working())
-    after = driver.try_read(step.node, received)
+    received = activity.read_disk_usage(f"{step.data}/member/snap")
+    before = driver.try_run_probe(step.node, received)
+    is_working = driver.try_run_probe(step.node, activity.probe_etcd_activity())
+    after = driver.try_run_probe(step.node, received)
     return is_working is not False or before is None or before != after

@@ -11,30 +11,30 @@ from typing import Any
 from fleetrecover import bounds, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.commands import actions, probes
-from fleetrecover.diagnosis.advice import to_get_image
+from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.errors import CommandFailed, InputError
-from fleetrecover.inventory.rke_state import etcd_certificates
-from fleetrecover.language import _, counted, formatted
+from fleetrecover.inventory.rke_state import extract_etcd_certificates
+from fleetrecover.language import _, format_text, pluralize
 from fleetrecover.survey import _rke_state
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
 
 
-def run_actions(driver: Driver, step: s.ActionStep) -> str:
+def run_action_step(driver: Driver, step: s.ActionStep) -> str:
     """Run a step that only sends commands."""
-    driver.act_all(step, step.actions(driver.rt(step.node)), passing=step.passing)
-    return step.told()
+    driver.run_actions(step, step.actions(driver.runtime_for(step.node)), retry_transient=step.passing)
+    return step.describe_result()
 
 
 def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     """Copy the etcd image from another host if this host lacks it."""
-    here, other = driver.rt(step.node), driver.rt(step.source)
-    if driver.read(step.node, here.has_image(step.image)):
+    here, other = driver.runtime_for(step.node), driver.runtime_for(step.source)
+    if driver.run_probe(step.node, here.has_image(step.image)):
         return _("already present")
-    there = driver.read(step.source, other.has_image(step.image))
+    there = driver.run_probe(step.source, other.has_image(step.image))
     wanted = step.image if there and (not step.image_id or there == step.image_id) else step.image_id
-    if not wanted or not driver.read(step.source, other.has_image(wanted)):
-        fetch = to_get_image(driver.survey, driver.survey.node(step.node), step.image)
+    if not wanted or not driver.run_probe(step.source, other.has_image(wanted)):
+        fetch = pull_image_advice(driver.survey, driver.survey.node(step.node), step.image)
         raise CommandFailed(
             step.node,
             _("the image {image} is missing here and on {source}", image=step.image, source=step.source),
@@ -46,44 +46,44 @@ def ensure_image(driver: Driver, step: s.EnsureImage) -> str:
     )
     what = _("{image} from {source} to {node}", image=step.image, source=step.source, node=step.node)
     load = here.load_image(step.image, step.image_id)
-    moved = driver.relay(step, step.source, other.save_image(wanted), load, what)
+    moved = driver.pipe_between_hosts(step, step.source, other.save_image(wanted), load, what)
     return _("{image} from {source}, {moved:,.0f} MB", image=step.image, source=step.source, moved=moved / 1e6)
 
 
-def check_files(driver: Driver, step: s.CheckFiles) -> str:
+def require_etcd_files(driver: Driver, step: s.CheckFiles) -> str:
     """Check that the files which etcd needs exist."""
-    missing = driver.read(step.node, probes.missing_files(step.files))
+    missing = driver.run_probe(step.node, probes.find_missing_files(step.files))
     if missing:
         reason = _("files that etcd needs are missing: {missing}", missing=", ".join(missing))
         raise CommandFailed(step.node, reason, exit_code=1, hint=step.hint or None)
-    return counted(len(step.files), "file")
+    return pluralize(len(step.files), "file")
 
 
 def install_certificates(driver: Driver, step: s.InstallCertificates) -> str:
     """Send each file over standard input, so that no key is in a script or the journal."""
     if step.from_host:
         for path in step.files:
-            read, write = probes.file_bytes(path).command, actions.install_file(path, step.owner)
-            driver.relay(step, step.source, read, write, path, again=True)
-        return counted(len(step.files), "file")
+            read, write = probes.read_file_head(path).command, actions.install_file(path, step.owner)
+            driver.pipe_between_hosts(step, step.source, read, write, path, retry=True)
+        return pluralize(len(step.files), "file")
     host = driver.survey.node(step.node).host
-    bundle = _rke_state.certificates_for(host, step.source) or read_bundle(Path(step.source))
+    bundle = _rke_state.cached_rke_certificates(host, step.source) or read_like_certificates(Path(step.source))
     for path in step.files:
         content = bundle.get(posixpath.basename(path))
         if content is None:
             raise InputError(_("--like {like}: it no longer has {path}", like=step.source, path=path))
-        driver.push(step, actions.install_file(path, step.owner), partial(io.BytesIO, content))
-    return counted(len(step.files), "file")
+        driver.run_action_with_upload(step, actions.install_file(path, step.owner), partial(io.BytesIO, content))
+    return pluralize(len(step.files), "file")
 
 
-def read_bundle(like: Path | None) -> dict[str, bytes]:
+def read_like_certificates(like: Path | None) -> dict[str, bytes]:
     """Return the certificates in `--like`; none unless it is RKE's state file. Raises InputError, FormatError."""
-    return {} if like is None else etcd_certificates(read_like(like), str(like))
+    return {} if like is None else extract_etcd_certificates(read_like_file(like), str(like))
 
 
-def read_like(like: Path) -> Any:
+def read_like_file(like: Path) -> Any:
     """Return the document of `--like`. Raises InputError, FormatError."""
     try:
         return load_json(read_bytes(like, bounds.JSON), str(like))
     except OSError as error:
-        raise InputError(formatted("--like {}: {}", like, error.strerror or error)) from error
+        raise InputError(format_text("--like {}: {}", like, error.strerror or error)) from error

@@ -19,9 +19,9 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.kubernetes import MANAGER, ControllerManager
 from fleetrecover.errors import RemoteError, StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.model import Result
-from fleetrecover.remote import fan_out, look_at
+from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
 
@@ -43,26 +43,30 @@ class Controllers:
     steps: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
-    def exist(self) -> bool:
+    def are_running(self) -> bool:
         """Whether Kubernetes acts on the keys."""
         return bool(self.hosts or self.obstacle)
 
 
-def find_controllers(member: RunningMember, *, history: KeyHistory | None = None, moment: int = 0) -> Controllers:
+def find_controller_managers(
+    member: RunningMember, *, history: KeyHistory | None = None, moment: int = 0
+) -> Controllers:
     """Query the hosts for their controller managers, and the member for the number of control planes.
 
     The accident may have deleted the control planes' keys too. Those that the `history` has at `moment` then count.
     """
     survey = member.survey
-    hosts = [node.host for node in survey.nodes if node.accessible]
-    found = look_at(hosts, lambda host: NodeReader(host, member.transport).read(commands.controller_manager()))
+    hosts = [node.host for node in survey.nodes if node.is_accessible]
+    found = probe_hosts(
+        hosts, lambda host: NodeReader(host, member.transport).read(commands.read_controller_manager_state())
+    )
     managers = {name: each for name, each in found.items() if isinstance(each, ControllerManager)}
     pausable = tuple(name for name, each in managers.items() if each.pausable)
     left_paused = tuple(name for name, each in managers.items() if each.paused)
     unknown = [name for name, each in managers.items() if each.running and not each.pausable]
     servers = list(member.keys_under(_API_SERVERS))
     if not servers and history is not None:
-        servers = [write.key for write in history.under(_API_SERVERS, moment)]
+        servers = [write.key for write in history.keys_with_prefix(_API_SERVERS, moment)]
     addresses = [key.removeprefix(_API_SERVERS).decode(errors="replace") for key in servers]
     control_planes = len(addresses)
     reached = [name for name in managers if name in pausable or survey.node(name).api_server]
@@ -79,11 +83,11 @@ def find_controllers(member: RunningMember, *, history: KeyHistory | None = None
         obstacle = _("[kubernetes] restart does not list kube-controller-manager")
     else:
         return Controllers(pausable, "", left_paused)
-    steps = _steps_by_hand(addresses, bundled=bool(survey.fleet.etcd.distribution))
+    steps = _manual_pause_instructions(addresses, bundled=bool(survey.fleet.etcd.distribution))
     return Controllers((), obstacle, left_paused, steps=steps)
 
 
-def _steps_by_hand(addresses: list[str], *, bundled: bool) -> tuple[str, ...]:
+def _manual_pause_instructions(addresses: list[str], *, bundled: bool) -> tuple[str, ...]:
     where = _("To pause them by hand, stop kube-controller-manager on every control plane host before you confirm.")
     if addresses:
         where += _(" The API servers are on {addresses}.", addresses=", ".join(sorted(addresses)))
@@ -98,39 +102,41 @@ def _steps_by_hand(addresses: list[str], *, bundled: bool) -> tuple[str, ...]:
 
 @dataclass
 class _Pause:
-    """The pause of one run. `confirmed` is when the last renewal that every host answered was sent."""
+    """The pause of one run. `confirmed_at` is when the last renewal that every host answered was sent."""
 
     driver: Driver
     run: str
     hosts: tuple[str, ...]
     command: str
-    confirmed: float = 0.0
+    confirmed_at: float = 0.0
 
-    def act(self, name: str, action: Action) -> Result:
-        return self.driver.act(s.Step(name, run_paths(self.driver.survey.node(name), self.run), ""), action)
+    def run_on_host(self, name: str, action: Action) -> Result:
+        return self.driver.run_action(s.Step(name, run_paths(self.driver.survey.node(name), self.run), ""), action)
 
-    def on_all(self, action: Action) -> dict[str, Result | RemoteError]:
-        return fan_out(list(map(self.driver.host, self.hosts)), lambda host: self.act(host.name, action))
+    def run_on_all_hosts(self, action: Action) -> dict[str, Result | RemoteError]:
+        return fan_out(list(map(self.driver.host, self.hosts)), lambda host: self.run_on_host(host.name, action))
 
-    def begin(self) -> None:
+    def stop_controllers(self) -> None:
         self.driver.events.note(_("pausing kube-controller-manager on {hosts}", hosts=", ".join(self.hosts)))
         # In this thread: after Ctrl-C, another could still stop one that was just started again.
         for name in self.hosts:
-            hold = run_paths(self.driver.survey.node(name), self.run).hold
-            self.act(name, commands.pause_controllers(self.command, token=self.driver.token, hold=hold))
+            hold = run_paths(self.driver.survey.node(name), self.run).lock_dir
+            self.run_on_host(name, commands.pause_controllers(self.command, token=self.driver.token, lock_dir=hold))
 
-    def check(self) -> None:
+    def require_still_paused(self) -> None:
         """Raise StoppedPartWay unless the pause will outlast the next write on every host."""
         # The wall clock, because the monotonic one stands still while a laptop sleeps.
-        if abs(time.time() - self.confirmed) < limits.PAUSE_RENEW:
+        if abs(time.time() - self.confirmed_at) < limits.PAUSE_RENEW:
             return
-        self.renew()
-        if time.time() - self.confirmed > limits.PAUSE_RENEW:  # one host took long, and another's timer ran meanwhile
-            self.renew()
+        self.renew_on_all_hosts()
+        if (
+            time.time() - self.confirmed_at > limits.PAUSE_RENEW
+        ):  # one host took long, and another's timer ran meanwhile
+            self.renew_on_all_hosts()
 
-    def renew(self) -> None:
+    def renew_on_all_hosts(self) -> None:
         sent = time.time()
-        for name, result in self.on_all(commands.renew_pause(self.driver.token)).items():
+        for name, result in self.run_on_all_hosts(commands.renew_pause(self.driver.token)).items():
             if isinstance(result, RemoteError):
                 problem = _(
                     "the pause cannot be confirmed, so the writes were stopped: {reason}", reason=result.message
@@ -140,13 +146,13 @@ class _Pause:
             else:
                 continue
             raise StoppedPartWay(problem, hint=_("`{undelete}` writes the rest", undelete=self.command))
-        self.confirmed = sent
+        self.confirmed_at = sent
 
-    def end(self) -> None:
-        results = self.on_all(commands.resume_controllers())
+    def resume_controllers(self) -> None:
+        results = self.run_on_all_hosts(commands.resume_controllers())
         if failures := [each.message for each in results.values() if isinstance(each, RemoteError)]:
             raise StoppedPartWay(
-                _("kube-controller-manager may still be paused: {reasons}", reasons=joined("; ", failures)),
+                _("kube-controller-manager may still be paused: {reasons}", reasons=join_text("; ", failures)),
                 hint=_(
                     "a host starts it by itself within two minutes of losing contact, or at its next boot. "
                     "`{undelete}` finishes the run",
@@ -156,7 +162,9 @@ class _Pause:
 
 
 @contextmanager
-def paused(driver: Driver, run: str, hosts: tuple[str, ...], command: str) -> Iterator[Callable[[], None]]:
+def pause_controller_managers(
+    driver: Driver, run: str, hosts: tuple[str, ...], command: str
+) -> Iterator[Callable[[], None]]:
     """Stop the controller managers on these hosts, and start them however the block ends. Raises StoppedPartWay.
 
     It yields the check to call before each write. `command` is what `diagnose` advises if this process is killed.
@@ -166,7 +174,7 @@ def paused(driver: Driver, run: str, hosts: tuple[str, ...], command: str) -> It
         return
     pause = _Pause(driver, run, hosts, command)
     try:
-        pause.begin()
-        yield pause.check
+        pause.stop_controllers()
+        yield pause.require_still_paused
     finally:
-        pause.end()
+        pause.resume_controllers()

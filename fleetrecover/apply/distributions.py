@@ -11,75 +11,79 @@ from typing import IO
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
-from fleetrecover.apply.instances import describe_instance
-from fleetrecover.apply.waiting import failure_check, wait, wait_healthy
-from fleetrecover.cluster.distributions import embedded_version, lacks_binaries
+from fleetrecover.apply.instances import describe_instance_and_log
+from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
+from fleetrecover.cluster.distributions import embedded_etcd_version, lacks_etcd_binaries
 from fleetrecover.commands import distributions
 from fleetrecover.commands.restore import RestoreTool
-from fleetrecover.diagnosis.rules.distributions import require_binaries
+from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
-from fleetrecover.util.text import version_numbers, version_text
+from fleetrecover.util.text import format_version, parse_version_numbers
 
 _HOME = "/usr/local/bin"
 
 
-def rejoin(driver: Driver, step: s.Rejoin) -> str:
+def rejoin_server(driver: Driver, step: s.Rejoin) -> str:
     """Start a server that adds itself as a learner, and wait until the leader has promoted it."""
-    begin, start, end = step.actions(driver.rt(step.node))
-    driver.relay(step, step.leader, distributions.send_token(step.leader_directory), begin, _("the token"), again=True)
-    driver.update(step, start)
-    check = failure_check(driver, step.node, step.name)
+    begin, start, end = step.actions(driver.runtime_for(step.node))
+    driver.pipe_between_hosts(
+        step, step.leader, distributions.stream_server_token(step.leader_directory), begin, _("the token"), retry=True
+    )
+    driver.run_action_with_retries(step, start)
+    check = build_start_failure_check(driver, step.node, step.name)
 
-    def promoted() -> Member | None:
+    def find_promoted_member() -> Member | None:
         check()
-        member = driver.member_at(step.leader, step.peer_urls)
+        member = driver.find_member_by_peer_urls(step.leader, step.peer_urls)
         return member if member is not None and member.name and not member.learner else None
 
-    member: Member = wait(
+    member: Member = poll_with_progress(
         driver,
-        promoted,
+        find_promoted_member,
         what=_("{node} to join and become a voter", node=step.node),
         timeout=limits.SERVER,
         host=step.node,
-        describe=lambda: describe_instance(driver, step.node, step.name),
+        describe=lambda: describe_instance_and_log(driver, step.node, step.name),
     )
     wait_healthy(driver, step.node, step.name)
-    driver.act(step, end)
+    driver.run_action(step, end)
     return _("voter {id:x}", id=member.id)
 
 
-def provided_tools(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, RestoreTool]:
-    """Return the restore tool of each node that `provide_binaries` will supply. Raises Refused if a server has none."""
-    require_binaries(survey)
+def predict_restore_tools(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, RestoreTool]:
+    """Return the restore tool of each node that `upload_missing_binaries` will supply. Raises Refused if a server has none."""
+    require_etcd_binaries(survey)
     local = survey.binaries
     if local is None:
         return {}
-    version = local.version or version_text(embedded_version(survey))
+    version = local.version or format_version(embedded_etcd_version(survey))
     tool = RestoreTool(
-        "etcdutl" if "etcdutl" in local.names else "etcdctl", version_numbers(version) >= (3, 5, 10), version
+        "etcdutl" if "etcdutl" in local.names else "etcdctl", parse_version_numbers(version) >= (3, 5, 10), version
     )
-    return {node.name: tool for node in nodes if lacks_binaries(survey, node)}
+    return {node.name: tool for node in nodes if lacks_etcd_binaries(survey, node)}
 
 
-def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes: Sequence[NodeFacts] = ()) -> None:
+def upload_missing_binaries(
+    survey: Survey, transport: Transport, events: Events, nodes: Sequence[NodeFacts] = ()
+) -> None:
     """Copy `[etcd] binaries` to the servers that lack them, of `nodes` or of all. Raises Refused if that is impossible."""
-    lacking = [node for node in nodes or survey.nodes if lacks_binaries(survey, node)]
+    lacking = [node for node in nodes or survey.nodes if lacks_etcd_binaries(survey, node)]
     if not lacking:
         return
-    require_binaries(survey)
+    require_etcd_binaries(survey)
     directory, local = survey.fleet.etcd.binaries, survey.binaries
     assert directory is not None and local is not None  # else there was a finding
     hosts = ", ".join(node.name for node in lacking)
     events.note(
         _("copying etcd's programs from {directory} to {home} on {hosts}", directory=directory, home=_HOME, hosts=hosts)
     )
-    command = distributions.install(_HOME, version_text(embedded_version(survey) or (3,)))
+    command = distributions.install_etcd_binaries(_HOME, format_version(embedded_etcd_version(survey) or (3,)))
     with tempfile.TemporaryFile() as packed:
-        _pack(directory, local.names, packed)
+        _write_binaries_tar(directory, local.names, packed)
         for node in lacking:
             packed.seek(0)
             result = transport.upload(node.host, command, packed)
@@ -94,7 +98,7 @@ def provide_binaries(survey: Survey, transport: Transport, events: Events, nodes
                 )
 
 
-def _pack(directory: Path, names: Sequence[str], sink: IO[bytes]) -> None:
+def _write_binaries_tar(directory: Path, names: Sequence[str], sink: IO[bytes]) -> None:
     try:
         with tarfile.open(fileobj=sink, mode="w") as archive:
             for name in names:

@@ -21,14 +21,14 @@ from itertools import takewhile
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply._dead_hosts import require_dead
+from fleetrecover.apply._dead_hosts import require_hosts_still_dead
 from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
-from fleetrecover.cluster.instances import named_container, own_name, own_of
+from fleetrecover.cluster.instances import container_with_proper_name, own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import actions, codes, evidence, probes, units
-from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, busy_with
+from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, parse_blocking_action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import (
@@ -43,15 +43,15 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Container, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
-from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, look_at
+from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, probe_hosts
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util._background import in_background
+from fleetrecover.util._background import start_in_background
 
 T = TypeVar("T")
 
@@ -79,22 +79,24 @@ class Driver:
     clock: Callable[[], float] = time.monotonic
     outcomes: list[StepResult] = field(default_factory=list)
     moments: dict[str, float] = field(default_factory=dict)
-    heritage: SeedSource = field(default_factory=SeedSource)
+    seed_source: SeedSource = field(default_factory=SeedSource)
     _ctl: dict[str, Etcdctl] = field(default_factory=dict)
     isolated: dict[tuple[str, str], Etcdctl] = field(default_factory=dict, init=False)  # by node and instance
     _lock: threading.Lock = field(default_factory=threading.Lock)
     handlers: Handlers = field(default_factory=dict, kw_only=True)
     refusals: Mapping[int, str] = field(default_factory=lambda: REFUSALS, kw_only=True)
-    memory: ReadCache = field(default_factory=ReadCache, kw_only=True)
+    cache: ReadCache = field(default_factory=ReadCache, kw_only=True)
     undoable: bool = field(default=True, init=False)  # whether an error may offer `undo`
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
     dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to probe before the first start
-    _dead_look: tuple[float, Callable[[], None]] | None = field(default=None, init=False)  # its start, and its result
+    _dead_host_probe: tuple[float, Callable[[], None]] | None = field(
+        default=None, init=False
+    )  # its start, and its result
 
     # --- stages and steps ---
 
-    def stage(self, stage: s.Stage) -> dict[str, FleetRecoverError]:
+    def run_stage(self, stage: s.Stage) -> dict[str, FleetRecoverError]:
         """Run the lanes of a stage in parallel, and return the failures by node.
 
         Raises StoppedPartWay if an essential node failed, and Held if another run has taken over any node's lock.
@@ -107,46 +109,48 @@ class Driver:
         }
         failures: dict[str, FleetRecoverError] = {}
 
-        def run(lane: Sequence[s.Step]) -> None:
-            failures.update([failed] if (failed := walk(self, lane)) else [])
+        def run_and_collect_failure(lane: Sequence[s.Step]) -> None:
+            failures.update([failed] if (failed := run_lane(self, lane)) else [])
 
         if len(lanes) == 1:
-            run(next(iter(lanes.values())))
+            run_and_collect_failure(next(iter(lanes.values())))
         else:
             hosts = [replace(self.host(lane[0].node), name=name) for name, lane in lanes.items()]
-            fan_out(hosts, lambda host: run(lanes[host.name]))
+            fan_out(hosts, lambda host: run_and_collect_failure(lanes[host.name]))
         for name, error in failures.items():
             if isinstance(error, Held):
                 raise error
             if name in stage.essential:
-                raise stopped(stage, error, undoable=self.undoable).after(failures, undoable=self.undoable)
+                raise build_stage_failure_error(stage, error, undoable=self.undoable).record_failures(
+                    failures, undoable=self.undoable
+                )
         return failures
 
-    def close(self, closing: s.Stage) -> dict[str, FleetRecoverError]:
+    def run_closing_stage(self, closing: s.Stage) -> dict[str, FleetRecoverError]:
         """Run the closing stage, and return its failures if they leave the run open. One node's mark closes it for all."""
-        failures = self.stage(closing)
+        failures = self.run_stage(closing)
         return failures if len(failures) == len(closing.lanes) else {}
 
-    def run_past_failures(self, stages: Sequence[s.Stage]) -> dict[str, FleetRecoverError]:
+    def run_stages_despite_failures(self, stages: Sequence[s.Stage]) -> dict[str, FleetRecoverError]:
         """Run every stage, and return the failures by node. A node that failed is left out of the later stages."""
         failed: dict[str, FleetRecoverError] = {}
         for stage in stages:
-            rest = stage.without(failed)
+            rest = stage.without_nodes(failed)
             if rest is not None:
-                failed.update(self.stage(rest))
+                failed.update(self.run_stage(rest))
         return failed
 
-    def step(self, step: s.Step) -> StepResult:
+    def run_step(self, step: s.Step) -> StepResult:
         """Run one step. A failure is returned in the result, not raised."""
-        self.begin(step)
-        return self.conclude(step, self.clock(), lambda: self.do(step))
+        self.report_step_start(step)
+        return self.run_and_record_step(step, self.clock(), lambda: self.call_step_handler(step))
 
-    def begin(self, step: s.Step) -> None:
+    def report_step_start(self, step: s.Step) -> None:
         """Report the start of a step, and write it to the journal."""
         self.events.step_begins(step)
         self.journal.write("intent", step=type(step).__name__, node=step.node)
 
-    def conclude(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> StepResult:
+    def run_and_record_step(self, step: s.Step, begun: float, work: Callable[[], str | None]) -> StepResult:
         """Run the work of a step that started at `begun`, then report and journal its result."""
         name = type(step).__name__
         error: FleetRecoverError | None = None
@@ -154,14 +158,14 @@ class Driver:
         try:
             detail = work() or ""
         except FleetRecoverError as problem:
-            error = self.taken_over(step) or problem
+            error = self.detect_lock_takeover(step) or problem
         outcome = StepResult(name, step.node, round(self.clock() - begun, 3), detail, error)
         with self._lock:
             self.outcomes.append(outcome)
-        self.ends(step, outcome)
+        self.report_step_end(step, outcome)
         return outcome
 
-    def ends(self, step: s.Step, outcome: StepResult) -> None:
+    def report_step_end(self, step: s.Step, outcome: StepResult) -> None:
         """Write a step's result to the journal, and report it."""
         fields = {
             "seconds": outcome.seconds,
@@ -171,58 +175,61 @@ class Driver:
         self.journal.write("result", step=outcome.step, node=outcome.node, **fields)
         self.events.step_ends(step, outcome)
 
-    def taken_over(self, step: s.Step) -> Held | None:
+    def detect_lock_takeover(self, step: s.Step) -> Held | None:
         """Return Held if another run has taken the node's lock.
 
         That is the real cause of any failure after this process was suspended for long (SIGSTOP, a closed laptop).
         """
-        command = actions.still_held().guarded(step.paths.hold, self.token)
+        command = actions.check_lock_held().guard_with_lock(step.paths.lock_dir, self.token)
         try:
             [result] = self.transport.batch(self.host(step.node), [command])
-            self.judge(step, command, result)
+            self.require_command_success(step, command, result)
         except Held as held:
             return held
         except RemoteError as error:
             self.journal.write("unknown", node=step.node, name=command.name, error=error.message)
         return None
 
-    def do(self, step: s.Step) -> str | None:
+    def call_step_handler(self, step: s.Step) -> str | None:
         """Run a step with the handler of its class, or of the nearest base class that has one."""
         if self.dead and isinstance(step, s.StartOriginal | s.StartRebuilt | s.StartNew):
-            self._require_dead()
+            self._await_dead_host_probe()
         for kind in type(step).__mro__:
             if kind in self.handlers:
                 return self.handlers[kind](self, step)
         raise FleetRecoverError(_("{node}: this step has no handler: {step}", node=step.node, step=step.words))
 
-    def _require_dead(self) -> None:
+    def _await_dead_host_probe(self) -> None:
         """Raise DeadMemberResponds unless the dead members were silent a moment ago."""
-        begun, result = self._dead_look or (0.0, None)
+        begun, result = self._dead_host_probe or (0.0, None)
         if result is not None and self.clock() - begun <= limits.JUST_SEEN:
             result()
         else:
-            require_dead(self.survey, self.transport, self.dead)
+            require_hosts_still_dead(self.survey, self.transport, self.dead)
         self.dead = ()
 
     # --- services for handlers ---
 
-    def look_at_dead(self) -> None:
+    def start_dead_host_probe(self) -> None:
         """Start the last probe of the dead members in the background, shortly before the first member is started."""
         if self.dead:
-            self._dead_look = self.clock(), in_background(partial(require_dead, self.survey, self.transport, self.dead))
+            self._dead_host_probe = (
+                self.clock(),
+                start_in_background(partial(require_hosts_still_dead, self.survey, self.transport, self.dead)),
+            )
 
     @property
     def clients(self) -> dict[str, Etcdctl]:
         """How to reach each etcd that this run has started under another definition, by node."""
         return self._ctl
 
-    def rt(self, node: str) -> Runtime:
+    def runtime_for(self, node: str) -> Runtime:
         """Return the runtime of that node."""
         return runtime_of(self.survey.fleet, node)
 
-    def container(self, node: str) -> str:
+    def etcd_container_name(self, node: str) -> str:
         """Return the name of the node's own etcd container."""
-        return own_name(self.survey, self.survey.node(node))
+        return own_instance_name(self.survey, self.survey.node(node))
 
     def host(self, name: str) -> Host:
         """Return the host of that name."""
@@ -230,116 +237,116 @@ class Driver:
 
     def reader(self, name: str, *, waits: bool = True) -> NodeReader:
         """Return a reader that waits for the node if it is lost. A poll passes `waits=False`, and has its own limit."""
-        return NodeReader(self.host(name), self.transport, policy=self.reconnect if waits else None)
+        return NodeReader(self.host(name), self.transport, policy=self.reconnect_policy if waits else None)
 
     @property
-    def reconnect(self) -> Policy:
+    def reconnect_policy(self) -> Policy:
         """The policy for one wait for a lost node: long enough for a reboot, unless the run can do without the node."""
-        policy = RECONNECT_POLICY.stretched(self.survey.fleet.ssh.stretch).with_sleep(self.sleep, self.clock)
-        lost = self.lost_hosts()
+        policy = RECONNECT_POLICY.with_scaled_timeouts(self.survey.fleet.ssh.timeout_factor).with_sleep(
+            self.sleep, self.clock
+        )
+        lost = self.new_lost_host_wait()
 
         def retry_on(error: BaseException) -> bool:
-            return isinstance(error, RemoteError) and policy.retry_on(error) and lost.keeps_waiting(error)
+            return isinstance(error, RemoteError) and policy.retry_on(error) and lost.should_wait_longer(error)
 
         return replace(policy, retry_on=retry_on)
 
-    def lost_hosts(self) -> LostHosts:
+    def new_lost_host_wait(self) -> LostHosts:
         """Return a new `LostHosts`, which decides how long this run waits for a host that it has lost."""
-        patience = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.stretch
-        return LostHosts(patience, self.clock, self.events.note, self._takes_writes, self.is_expendable)
+        timeout = RECONNECT_POLICY.tries.total * self.survey.fleet.ssh.timeout_factor
+        return LostHosts(timeout, self.clock, self.events.note, self._cluster_takes_writes, self.is_expendable)
 
-    def _takes_writes(self, without: str) -> bool | None:
+    def _cluster_takes_writes(self, lost_host: str) -> bool | None:
         """Query the other hosts, and note in `lost` which do not respond. Return whether a member commits a request.
 
         That is unknown if the lost hosts may be a quorum. See `apply._commits`.
         """
 
-        def commits(host: Host) -> bool:
+        def can_commit(host: Host) -> bool:
             reader = self.reader(host.name, waits=False)
-            if self.can_ask(host.name):
-                return reader.read(self.ctl(host.name).alarms()) == ()
-            reader.read(evidence.local_addresses())
+            if self.can_query_etcd(host.name):
+                return reader.read(self.etcdctl_for(host.name).list_alarms()) == ()
+            reader.read(evidence.read_local_addresses())
             return False
 
-        hosts = [node.host for node in self.survey.nodes if node.accessible]
-        answers = look_at([host for host in hosts if host.name != without], commits)
-        lost = {without, *(name for name, each in answers.items() if isinstance(each, Unreachable | OutcomeUnknown))}
+        hosts = [node.host for node in self.survey.nodes if node.is_accessible]
+        answers = probe_hosts([host for host in hosts if host.name != lost_host], can_commit)
+        lost = {lost_host, *(name for name, each in answers.items() if isinstance(each, Unreachable | OutcomeUnknown))}
         self.lost = frozenset(lost)
         if any(answer is True for answer in answers.values()):
             return True
-        is_needed = self.is_expendable is not None and not self.is_expendable(without)
+        is_needed = self.is_expendable is not None and not self.is_expendable(lost_host)
         return None if is_needed or len(lost) >= quorum(len(hosts)) else False
 
-    def read(self, node: str, probe: Probe[T]) -> T:
+    def run_probe(self, node: str, probe: Probe[T]) -> T:
         """Run one probe, with retries if the connection fails."""
         return self.reader(node).read(probe)
 
-    def try_read(self, node: str, probe: Probe[T]) -> T | None:
+    def try_run_probe(self, node: str, probe: Probe[T]) -> T | None:
         """Run one probe; return None if it fails or its output cannot be parsed."""
         try:
             return self.reader(node, waits=False).read(probe)
         except (FormatError, RemoteError):
             return None
 
-    def ctl(self, name: str) -> Etcdctl:
+    def etcdctl_for(self, name: str) -> Etcdctl:
         """Return the etcdctl client for a node's etcd, addressed by the container's own name."""
         if name in self.clients:
             return self.clients[name]
-        own = self._instance(name)
+        own = self._find_etcd_instance(name)
         if own is None:
             raise FleetRecoverError(_("{name}: cannot work out how to query its etcd", name=name))
-        return replace(self.rt(name).ctl(own), container=self.container(name))
+        return replace(self.runtime_for(name).ctl(own), container=self.etcd_container_name(name))
 
-    def can_ask(self, name: str) -> bool:
-        """Return whether `ctl` can build a client for that node."""
-        return name in self.clients or self._instance(name) is not None
+    def can_query_etcd(self, name: str) -> bool:
+        """Return whether `etcdctl_for` can build a client for that node."""
+        return name in self.clients or self._find_etcd_instance(name) is not None
 
-    def _instance(self, name: str) -> Container | None:
+    def _find_etcd_instance(self, name: str) -> Container | None:
         """Return a node's own instance, or else the one that an earlier attempt of the run has created."""
         node = self.survey.node(name)
-        return own_of(self.survey.fleet, node) or named_container(self.survey, node)
+        return own_container_in_fleet(self.survey.fleet, node) or container_with_proper_name(self.survey, node)
 
-    def members(self, leader: str) -> tuple[Member, ...]:
+    def query_members(self, leader: str) -> tuple[Member, ...]:
         """Return the current member list from a node that has quorum. Raises FormatError, RemoteError."""
-        return self.read(leader, self.ctl(leader).members())
+        return self.run_probe(leader, self.etcdctl_for(leader).list_members())
 
-    def member_at(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
+    def find_member_by_peer_urls(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
         """Return the member with one of these peer URLs; None if there is none or the list is unavailable."""
-        found = self.try_read(leader, self.ctl(leader).members()) or ()
-        return member_with(found, peer_urls)
+        found = self.try_run_probe(leader, self.etcdctl_for(leader).list_members()) or ()
+        return find_member_with_peer_url(found, peer_urls)
 
     def is_member(self, leader: str, member_id: int) -> bool:
         """Return whether the member list has that id. Raises FormatError, RemoteError."""
-        return any(member.id == member_id for member in self.members(leader))
+        return any(member.id == member_id for member in self.query_members(leader))
 
-    def known_members(self, leader: str) -> tuple[Member, ...]:
+    def read_members_live_or_from_wal(self, leader: str) -> tuple[Member, ...]:
         """Return the member list. Fall back to the leader's WAL, because adding a voter can cost the cluster its quorum."""
         try:
-            return self.members(leader)
+            return self.query_members(leader)
         except (FormatError, RemoteError):
             facts = self.survey.node(leader)
             if facts.data is None:
                 raise
-            files = self.read(leader, probes.member_files(facts.data.real + "/member", facts.data.wal))
-            return read_remote_log(
-                self.reader(leader), files, self.memory.bookmark(leader)
-            ).configuration_at_end.members
+            files = self.run_probe(leader, probes.list_member_files(facts.data.real + "/member", facts.data.wal))
+            return read_remote_log(self.reader(leader), files, self.cache.bookmark(leader)).configuration_at_end.members
 
-    def paths_on(self, step: s.Step, node: str) -> RunPaths:
+    def run_paths_on(self, step: s.Step, node: str) -> RunPaths:
         """Return this run's paths on another node."""
         facts = self.survey.node(node)
-        return RunPaths.of(facts.data, step.paths.run) if facts.data else step.paths
+        return RunPaths.from_data_dir(facts.data, step.paths.run) if facts.data else step.paths
 
-    def act(self, step: s.Step, action: Action, *, look: Callable[[], bool] | None = None) -> Result:
+    def run_action(self, step: s.Step, action: Action, *, took_effect: Callable[[], bool] | None = None) -> Result:
         """Run one action under the run's lock. Raises CommandFailed, Held, OutcomeUnknown.
 
-        If the outcome is unknown, wait for the node and call `look`, which returns True if the action took effect.
+        If the outcome is unknown, wait for the node and call `took_effect`, which returns True if the action took effect.
         Otherwise run the action again, which is safe because its script checks the state first.
         """
-        command = action.guarded(step.paths.hold, self.token)
-        self.sends(step, command)
+        command = action.guard_with_lock(step.paths.lock_dir, self.token)
+        self.journal_command(step, command)
 
-        def attempt() -> Result:
+        def send_command() -> Result:
             result = self.transport.batch(self.host(step.node), [command])[0]
             if result.exit_code == TIMED_OUT:
                 raise OutcomeUnknown(
@@ -347,85 +354,92 @@ class Driver:
                     _(
                         "{command} did not finish on the node within {timeout:.0f} s",
                         command=command.name,
-                        timeout=command.timeout * self.survey.fleet.ssh.stretch,
+                        timeout=command.timeout * self.survey.fleet.ssh.timeout_factor,
                     ),
                     hint=WAIT_LONGER,
                 )
             return result
 
         try:
-            result = self.unhindered(step, attempt(), attempt)
+            result = self.retry_while_node_busy(step, send_command(), send_command)
         except RemoteError as error:
-            self.unsure(step, command.name, error)
-            if look is not None and self.retry(look):
+            self.report_unknown_outcome(step, command.name, error)
+            if took_effect is not None and self.retry_until_reachable(took_effect):
                 return Result(command, 0, b"", b"")
-            result = self.unhindered(step, self.retry(attempt), attempt)
-        return self.judge(step, command, result)
+            result = self.retry_while_node_busy(step, self.retry_until_reachable(send_command), send_command)
+        return self.require_command_success(step, command, result)
 
-    def act_all(
-        self, step: s.Step, acts: Sequence[Action], then: Sequence[Probe[Any]] = (), *, passing: bool = True
+    def run_actions(
+        self,
+        step: s.Step,
+        action_list: Sequence[Action],
+        then_probes: Sequence[Probe[Any]] = (),
+        *,
+        retry_transient: bool = True,
     ) -> NodeReader:
-        """Run actions as one batch that stops at the first failure. Return a reader that has the results of `then`.
+        """Run actions as one batch that stops at the first failure. Return a reader that has the results of `then_probes`.
 
         The first action not known to have succeeded, and all after it, are then sent one by one; each is safe to
-        repeat. `passing` retries transient failures of the container runtime. Raises the same errors as `act`.
+        repeat. `retry_transient` retries transient failures of the container runtime. Raises the same errors as `run_action`.
         """
-        send = self.update if passing else self.act
-        if len(acts) == 1 and not then:
-            send(step, acts[0])
+        send = self.run_action_with_retries if retry_transient else self.run_action
+        if len(action_list) == 1 and not then_probes:
+            send(step, action_list[0])
             return self.reader(step.node)
         reader = self.reader(step.node)
-        good = self.tried_all(step, acts, then, reader)
-        for action in acts[good:]:
+        succeeded_count = self.try_action_batch(step, action_list, then_probes, reader)
+        for action in action_list[succeeded_count:]:
             send(step, action)
         return reader
 
-    def tried_all(
+    def try_action_batch(
         self,
         step: s.Step,
-        acts: Sequence[Action],
-        then: Sequence[Probe[Any]] = (),
+        action_list: Sequence[Action],
+        then_probes: Sequence[Probe[Any]] = (),
         reader: NodeReader | None = None,
-        of: Sequence[s.Step] = (),
+        action_steps: Sequence[s.Step] = (),
     ) -> int:
         """Run actions as one batch that stops at the first failure, and return how many are known to have succeeded.
 
-        `reader` receives the results of `then`. `of` gives the step of each action, if they belong to several steps.
+        `reader` receives the results of `then_probes`. `action_steps` gives the step of each action, if they belong to several steps.
         """
-        commands = [action.guarded(step.paths.hold, self.token) for action in acts]
-        for command, each in zip(commands, of or [step] * len(acts), strict=True):
-            self.sends(each, command)
-        chained = [replace(command, after_good=True) for command in (*commands, *(probe.command for probe in then))]
+        commands = [action.guard_with_lock(step.paths.lock_dir, self.token) for action in action_list]
+        for command, each in zip(commands, action_steps or [step] * len(action_list), strict=True):
+            self.journal_command(each, command)
+        chained = [
+            replace(command, after_good=True) for command in (*commands, *(probe.command for probe in then_probes))
+        ]
         try:
             results = self.transport.batch(self.host(step.node), chained)
         except RemoteError as error:
-            self.unsure(step, acts[0].command.name, error)
+            self.report_unknown_outcome(step, action_list[0].command.name, error)
             return 0
-        good = next((n for n, result in enumerate(results) if result.exit_code != 0), len(results))
+        succeeded_count = next((n for n, result in enumerate(results) if result.exit_code != 0), len(results))
         if reader is not None:
-            reader.ahead.update({result.command: result for result in results[len(acts) : good]})
-        return min(good, len(acts))
+            reader.ahead.update({result.command: result for result in results[len(action_list) : succeeded_count]})
+        return min(succeeded_count, len(action_list))
 
-    def sends(self, step: s.Step, command: Command) -> None:
+    def journal_command(self, step: s.Step, command: Command) -> None:
         """Write a command to the journal before it is sent."""
         name = type(step).__name__
-        self.journal.write("command", node=step.node, step=name, name=command.name, shown=command.display)
+        self.journal.write("command", node=step.node, step=name, name=command.name, shown=command.display_text)
 
-    def unsure(self, step: s.Step, name: str, error: RemoteError) -> None:
+    def report_unknown_outcome(self, step: s.Step, name: str, error: RemoteError) -> None:
         """Journal and report that a command's outcome is unknown and that the node will be checked."""
         self.journal.write("unknown", node=step.node, name=name, error=error.message)
         self.events.note(
             _("{node}: {reason}; re-checking the node before continuing", node=step.node, reason=error.reason)
         )
 
-    def unhindered(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:
+    def retry_while_node_busy(self, step: s.Step, result: Result, attempt: Callable[[], Result]) -> Result:
         """Repeat `attempt` while an earlier script is still running on the node, up to that script's timeout.
 
         A connection lost during a long copy therefore does not end the run: once the node is back, the copy is awaited
         and checked. Raises OutcomeUnknown if the script outlasts its timeout.
         """
-        begun, reported_at, busy = self.clock(), 0.0, busy_with(result)
-        deadline = begun + busy.seconds * self.survey.fleet.ssh.stretch if busy is not None else begun
+        begun, reported_at, busy = self.clock(), 0.0, parse_blocking_action(result)
+        deadline = begun + busy.seconds * self.survey.fleet.ssh.timeout_factor if busy is not None else begun
         while busy is not None:
             now = self.clock()
             if now >= deadline:
@@ -451,62 +465,64 @@ class Driver:
                     )
                 )
             self.sleep(limits.BUSY)
-            result = self.retry(attempt)
-            busy = busy_with(result)
+            result = self.retry_until_reachable(attempt)
+            busy = parse_blocking_action(result)
         return result
 
-    def retry(self, work: Callable[[], T]) -> T:
+    def retry_until_reachable(self, work: Callable[[], T]) -> T:
         """Retry repeatable work until the node responds again, for a bounded time."""
-        return self.reconnect.run(work)
+        return self.reconnect_policy.run(work)
 
-    def push(
+    def run_action_with_upload(
         self,
         step: s.Step,
         action: Action,
-        open_it: Callable[[], AbstractContextManager[IO[bytes]]],
-        told: Callable[[int], None] | None = None,
+        open_content: Callable[[], AbstractContextManager[IO[bytes]]],
+        on_progress: Callable[[int], None] | None = None,
     ) -> Result:
         """Run an all-or-nothing action that reads a file from standard input. Each attempt reopens the file."""
-        command = action.guarded(step.paths.hold, self.token)
-        self.sends(step, command)
+        command = action.guard_with_lock(step.paths.lock_dir, self.token)
+        self.journal_command(step, command)
 
-        def attempt() -> Result:
-            with open_it() as content:
-                result = self.transport.upload(self.host(step.node), command, content, told)
+        def upload_once() -> Result:
+            with open_content() as content:
+                result = self.transport.upload(self.host(step.node), command, content, on_progress)
             if result.exit_code in MAY_RUN_STILL:
                 raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name), hint=WAIT_LONGER)
             return result
 
-        return self.judge(step, command, self.retry(attempt))
+        return self.require_command_success(step, command, self.retry_until_reachable(upload_once))
 
-    def relay(self, step: s.Step, source: str, read: Command, action: Action, what: str, *, again: bool = False) -> int:
+    def pipe_between_hosts(
+        self, step: s.Step, source: str, read: Command, action: Action, description: str, *, retry: bool = False
+    ) -> int:
         """Pipe the output of a command on `source` into an action on the step's node, and return the bytes transferred.
 
-        With `again`, retry from the start until the node responds, for a bounded time.
+        With `retry`, retry from the start until the node responds, for a bounded time.
         """
-        write = action.guarded(step.paths.hold, self.token)
-        self.sends(step, write)
+        write = action.guard_with_lock(step.paths.lock_dir, self.token)
+        self.journal_command(step, write)
         moved = 0
 
-        def tell(count: int) -> None:
+        def report_progress(count: int) -> None:
             nonlocal moved
             moved = count
-            self.events.moved(what, count)
+            self.events.moved(description, count)
 
-        def bring() -> None:
-            self.transport.relay(self.host(source), read, self.host(step.node), write, tell)
+        def transfer_once() -> None:
+            self.transport.relay(self.host(source), read, self.host(step.node), write, report_progress)
 
         try:
-            self.retry(bring) if again else bring()
+            self.retry_until_reachable(transfer_once) if retry else transfer_once()
         finally:
-            self.events.moved(what, moved, ended=True)
+            self.events.moved(description, moved, ended=True)
         return moved
 
-    def update(self, step: s.Step, action: Action) -> Result:
+    def run_action_with_retries(self, step: s.Step, action: Action) -> Result:
         """Run an action that changes a restart policy, and retry transient failures of the container runtime."""
-        return FENCE_POLICY.with_sleep(self.sleep, self.clock).run(lambda: self.act(step, action))
+        return FENCE_POLICY.with_sleep(self.sleep, self.clock).run(lambda: self.run_action(step, action))
 
-    def judge(self, step: s.Step, command: Command, result: Result) -> Result:
+    def require_command_success(self, step: s.Step, command: Command, result: Result) -> Result:
         """Return the result if it succeeded. Raise Held if the lock was lost, and otherwise CommandFailed."""
         if result.ok:
             return result
@@ -515,16 +531,20 @@ class Driver:
                 _("{node}: this run lost its lock on the node to another run", node=step.node),
                 hint=_("this run has stopped; see `fleetrecover survey`"),
             )
-        output = scrubbed(self.survey, result.error_text or result.text.strip())
+        output = mask_secrets_in_output(self.survey, result.error_text or result.text.strip())
         full = "No space left on device" in output
         why = _("no space is left on the disk") if full else self.refusals.get(result.exit_code, "")
-        message = f"{command.name}: " + joined("; ", (part for part in (why, output[-400:]) if part))
+        message = f"{command.name}: " + join_text("; ", (part for part in (why, output[-400:]) if part))
         raise CommandFailed(
-            step.node, message, exit_code=result.exit_code, stderr=output, hint=_cure(step, result.exit_code, output)
+            step.node,
+            message,
+            exit_code=result.exit_code,
+            stderr=output,
+            hint=_failed_script_advice(step, result.exit_code, output),
         )
 
 
-def _cure(step: s.Step, exit_code: int, output: str) -> str | None:
+def _failed_script_advice(step: s.Step, exit_code: int, output: str) -> str | None:
     """Return the advice for a script that has failed, if its exit code or its output shows the cause."""
     if "No space left on device" in output or exit_code in (codes.NO_SPACE, codes.NO_REFLINK):
         first = _("free space on that filesystem of {node}", node=step.node)
@@ -535,7 +555,7 @@ def _cure(step: s.Step, exit_code: int, output: str) -> str | None:
     elif exit_code in (codes.DIFFERS, codes.MISWRITTEN):
         first = _("check the disk of {node} for errors", node=step.node)
     elif exit_code == codes.NOT_OURS:
-        first = _("make {path} on {node} a directory that belongs to root", path=step.paths.keep_root, node=step.node)
+        first = _("make {path} on {node} a directory that belongs to root", path=step.paths.backup_root, node=step.node)
     elif exit_code == units.MADE_ANEW:
         return _("the unit on {node} is stopped now: run the same command again to resume", node=step.node)
     else:
@@ -543,25 +563,25 @@ def _cure(step: s.Step, exit_code: int, output: str) -> str | None:
     return _("{steps}, then run the same command again", steps=first)
 
 
-def member_with(members: Sequence[Member], peer_urls: Sequence[str]) -> Member | None:
+def find_member_with_peer_url(members: Sequence[Member], peer_urls: Sequence[str]) -> Member | None:
     """Return the member that has one of these peer URLs."""
     return next((member for member in members if set(member.peer_urls) & set(peer_urls)), None)
 
 
-def scrubbed(survey: Survey, said: str) -> str:
+def mask_secrets_in_output(survey: Survey, output: str) -> str:
     """Mask every container's secrets in a node's output. etcd logs environment variables that it does not recognize."""
     for node in survey.nodes:
         for container in node.containers:
             known = runtime_of(survey.fleet, node.name).secrets(container.spec) if container.spec is not None else ()
             for secret in known:
-                said = said.replace(secret, "***")
-    return said
+                output = output.replace(secret, "***")
+    return output
 
 
-def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) -> FleetRecoverError:
+def build_stage_failure_error(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) -> FleetRecoverError:
     """Return the error that ends the run after an essential node failed."""
     return StoppedPartWay(
-        formatted("{}: {}", stage.title, error.message),
+        format_text("{}: {}", stage.title, error.message),
         hint=(error.hint + "; " if error.hint else "")
         + _("nothing was lost, and the original data is preserved; run the same command again to resume")
         + (_(", or `fleetrecover undo`") if undoable else ""),
@@ -574,48 +594,54 @@ def stopped(stage: s.Stage, error: FleetRecoverError, *, undoable: bool = True) 
 NOT_BEGUN = _("skipped, because the previous step failed")
 
 
-def in_one_go(lane: Sequence[s.Step]) -> list[s.ActionStep]:
+def find_batch(lane: Sequence[s.Step]) -> list[s.ActionStep]:
     """Return the leading steps of a lane that can be sent as one batch; empty if there are fewer than two."""
     first = lane[0].node
     found = takewhile(lambda step: isinstance(step, s.ActionStep) and not step.alone and step.node == first, lane)
-    several = [step for step in found if isinstance(step, s.ActionStep)]
-    return several if len(several) > 1 else []
+    batch = [step for step in found if isinstance(step, s.ActionStep)]
+    return batch if len(batch) > 1 else []
 
 
-def walk(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError] | None:
+def run_lane(driver: Driver, lane: Sequence[s.Step]) -> tuple[str, FleetRecoverError] | None:
     """Run a lane's steps until one fails. Return that step's node and error, or None."""
     rest = list(lane)
     while rest:
-        several = in_one_go(rest)
-        for outcome in together(driver, several) if several else [driver.step(rest[0])]:
+        batch = find_batch(rest)
+        for outcome in run_batch(driver, batch) if batch else [driver.run_step(rest[0])]:
             if outcome.error is not None:
                 return outcome.node, outcome.error
-        del rest[: len(several) or 1]
+        del rest[: len(batch) or 1]
     return None
 
 
-def together(driver: Driver, several: Sequence[s.ActionStep]) -> list[StepResult]:
+def run_batch(driver: Driver, batch: Sequence[s.ActionStep]) -> list[StepResult]:
     """Run action steps as one batch. A step that is not known to have succeeded is run again on its own."""
     begun = driver.clock()
-    for step in several:
-        driver.begin(step)
-    acts = [step.actions(driver.rt(step.node)) for step in several]
-    flat = [(step, action) for step, each in zip(several, acts, strict=True) for action in each]
-    good = driver.tried_all(several[0], [action for _, action in flat], of=[step for step, _ in flat])
+    for step in batch:
+        driver.report_step_start(step)
+    acts = [step.actions(driver.runtime_for(step.node)) for step in batch]
+    flat = [(step, action) for step, each in zip(batch, acts, strict=True) for action in each]
+    succeeded_count = driver.try_action_batch(
+        batch[0], [action for _, action in flat], action_steps=[step for step, _ in flat]
+    )
     outcomes: list[StepResult] = []
-    for step, each in zip(several, acts, strict=True):
+    for step, each in zip(batch, acts, strict=True):
         if outcomes and not outcomes[-1].ok:
             not_begun = StepResult(type(step).__name__, step.node, 0.0, "", FleetRecoverError(NOT_BEGUN))
-            driver.ends(step, not_begun)
+            driver.report_step_end(step, not_begun)
             continue
-        rest, good = each[good:], max(0, good - len(each))
-        work = partial(driver.do, step) if each and rest == each else partial(finish, driver, step, rest)
-        outcomes.append(driver.conclude(step, begun, work))
+        rest, succeeded_count = each[succeeded_count:], max(0, succeeded_count - len(each))
+        work = (
+            partial(driver.call_step_handler, step)
+            if each and rest == each
+            else partial(run_remaining_actions, driver, step, rest)
+        )
+        outcomes.append(driver.run_and_record_step(step, begun, work))
     return outcomes
 
 
-def finish(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
+def run_remaining_actions(driver: Driver, step: s.ActionStep, rest: Sequence[Action]) -> str:
     """Run the remaining actions of a partly completed step, and return its progress detail."""
     if rest:
-        driver.act_all(step, rest, passing=step.passing)
-    return step.told()
+        driver.run_actions(step, rest, retry_transient=step.passing)
+    return step.describe_result()

@@ -4,50 +4,50 @@ from __future__ import annotations
 
 from fleetrecover import steps as s
 from fleetrecover.apply import bump, distributions, membership, reseed, restore, start, undo
-from fleetrecover.apply._hung import restart_hung
-from fleetrecover.apply.actions import check_files, ensure_image, install_certificates, run_actions
+from fleetrecover.apply._hung import restart_hung_member
+from fleetrecover.apply.actions import ensure_image, install_certificates, require_etcd_files, run_action_step
 from fleetrecover.apply.driver import Handlers
-from fleetrecover.apply.reset import raise_commit, reset_in_isolation
+from fleetrecover.apply.reset import advance_commit_index, reset_in_isolation
 from fleetrecover.steps._hung import RestartHung
 
 RECOVER: Handlers = {
-    s.ActionStep: run_actions,
-    s.ReleaseUnit: start.release_unit,
-    s.RaiseCommit: raise_commit,
+    s.ActionStep: run_action_step,
+    s.ReleaseUnit: start.unblock_systemd_unit,
+    s.RaiseCommit: advance_commit_index,
     s.Quarantine: reset_in_isolation,
-    s.StartOriginal: start.start_original,
-    s.StartRebuilt: start.start_rebuilt,
-    s.StartNew: start.start_new,
-    RestartHung: restart_hung,
-    s.Reopen: start.reopen,
+    s.StartOriginal: start.start_original_etcd,
+    s.StartRebuilt: start.start_rebuilt_etcd,
+    s.StartNew: start.start_new_etcd,
+    RestartHung: restart_hung_member,
+    s.Reopen: start.restart_if_client_port_closed,
     s.AwaitQuorum: start.await_quorum,
     s.AwaitApiServer: start.await_api_server,
     s.EnsureImage: ensure_image,
-    s.CheckFiles: check_files,
+    s.CheckFiles: require_etcd_files,
     s.InstallCertificates: install_certificates,
-    s.StartNeighbours: start.start_dependents,
+    s.StartNeighbours: start.start_and_check_dependents,
     s.RemoveMember: membership.remove_member,
-    s.UpdateMember: membership.update_member,
+    s.UpdateMember: membership.update_member_peer_urls,
     s.DisarmAlarm: membership.disarm_alarm,
-    s.FreeSpace: membership.free_space,
+    s.FreeSpace: membership.free_database_space,
     s.AddMember: membership.add_member,
     s.Join: membership.start_joiner,
-    s.Promote: membership.promote,
-    s.Rejoin: distributions.rejoin,
-    s.SeedData: reseed.make,
-    s.BootSeed: reseed.boot,
-    s.ProveSeed: reseed.prove,
-    s.AdoptSeed: reseed.adopt,
-    s.BumpSeed: bump.bump_seed,
-    s.BumpBooted: bump.bump_booted,
+    s.Promote: membership.promote_learner,
+    s.Rejoin: distributions.rejoin_server,
+    s.SeedData: reseed.stage_seed_data,
+    s.BootSeed: reseed.boot_seed_in_isolation,
+    s.ProveSeed: reseed.record_seed_revision_and_hash,
+    s.AdoptSeed: reseed.install_staged_seed,
+    s.BumpSeed: bump.stage_bumped_seed,
+    s.BumpBooted: bump.bump_booted_data,
 }
 
-RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot, s.RestoreAndBump: bump.restore_and_bump}
+RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot_snapshot, s.RestoreAndBump: bump.restore_and_bump}
 """The flow adds `restore.send_snapshot`, because only it knows the file."""
 
 UNDO: Handlers = {
     **RECOVER,
-    s.PutContainerBack: undo.put_container_back,
-    s.ReleaseUnit: undo.release_restored_unit,
-    s.StartStopped: undo.restart_dependents,
+    s.PutContainerBack: undo.restore_original_container,
+    s.ReleaseUnit: undo.unblock_restored_unit,
+    s.StartStopped: undo.start_stopped_dependents,
 }

@@ -14,7 +14,7 @@ from datetime import UTC, datetime
 
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import launch
+from fleetrecover.apply.instances import launch_instance
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import write_file
@@ -26,35 +26,40 @@ SECURE_LOOPBACK = "https://127.0.0.1:2379"
 _FILES = (".isolated.pem", ".isolated-key.pem")
 
 
-def isolated_ctl(driver: Driver, node: str, name: str) -> Etcdctl:
+def etcdctl_for_isolated(driver: Driver, node: str, name: str) -> Etcdctl:
     """Return the client for an isolated instance."""
-    return driver.isolated.get((node, name)) or Etcdctl(driver.rt(node), name, LOOPBACK)
+    return driver.isolated.get((node, name)) or Etcdctl(driver.runtime_for(node), name, LOOPBACK)
 
 
 def launch_isolated(
-    driver: Driver, step: s.Step, name: str, definition: Definition, before: Sequence[Action] = ()
+    driver: Driver, step: s.Step, name: str, definition: Definition, first_actions: Sequence[Action] = ()
 ) -> None:
-    """Start an isolated instance like `launch`, with a certificate for root if the cluster has authentication enabled."""
+    """Start an isolated instance like `launch_instance`, with a certificate for root if the cluster has authentication enabled."""
     if any(node.db is not None and node.db.auth_enabled for node in driver.survey.nodes):
-        rt = driver.rt(step.node)
+        rt = driver.runtime_for(step.node)
         rt.check_isolated(definition)
         inside = rt.config(definition).data_dir
-        install, flags = grant_root(driver, step.node, name, inside, rt.on_host(definition, inside) or inside)
-        definition, before = with_flags(definition, flags), [*before, install]
-    launch(driver, step, name, definition, before)
+        install, flags = prepare_root_certificate(
+            driver, step.node, name, inside, rt.on_host(definition, inside) or inside
+        )
+        definition, first_actions = with_flags(definition, flags), [*first_actions, install]
+    launch_instance(driver, step, name, definition, first_actions)
 
 
-def grant_root(driver: Driver, node: str, name: str, inside: str, on_host: str) -> tuple[Action, dict[str, str]]:
+def prepare_root_certificate(
+    driver: Driver, node: str, name: str, dir_in_container: str, dir_on_host: str
+) -> tuple[Action, dict[str, str]]:
     """Return the action that puts a new certificate into a copy's data directory, and the flags that make etcd trust it.
 
-    `inside` is that directory as etcd sees it. From now on, `isolated_ctl` presents the certificate.
+    `dir_in_container` is that directory as etcd sees it. From now on, `etcdctl_for_isolated` presents the certificate.
     """
-    certificate, key = (posixpath.join(inside, file) for file in _FILES)
+    certificate, key = (posixpath.join(dir_in_container, file) for file in _FILES)
     tls = (certificate, certificate, key)
-    driver.isolated[node, name] = Etcdctl(driver.rt(node), name, SECURE_LOOPBACK, tls, anonymous=True)
+    driver.isolated[node, name] = Etcdctl(driver.runtime_for(node), name, SECURE_LOOPBACK, tls, anonymous=True)
     # etcd may run as another user than ours. The directory keeps everyone else out.
     lines = [
-        write_file(posixpath.join(on_host, file), pem, 0o644) for file, pem in zip(_FILES, _root_pair(), strict=True)
+        write_file(posixpath.join(dir_on_host, file), pem, 0o644)
+        for file, pem in zip(_FILES, _generate_root_cert_and_key(), strict=True)
     ]
     flags = {
         "listen-client-urls": SECURE_LOOPBACK,
@@ -64,12 +69,12 @@ def grant_root(driver: Driver, node: str, name: str, inside: str, on_host: str) 
         "trusted-ca-file": certificate,
         "client-cert-auth": "true",
     }
-    return Action.of(
-        "isolated-certificate", lines, shown=_("write a throwaway certificate into {on_host}", on_host=on_host)
+    return Action.from_lines(
+        "isolated-certificate", lines, shown=_("write a throwaway certificate into {on_host}", on_host=dir_on_host)
     ), flags
 
 
-def _root_pair() -> tuple[bytes, bytes]:
+def _generate_root_cert_and_key() -> tuple[bytes, bytes]:
     """Return a self-signed certificate that is CA, server and client at once, and its key, as PEM."""
     from cryptography import x509  # noqa: PLC0415 - slow, and rarely needed here
     from cryptography.hazmat.primitives import hashes, serialization  # noqa: PLC0415

@@ -24,8 +24,8 @@ from types import TracebackType
 
 from fleetrecover import limits
 from fleetrecover.commands import actions, probes
-from fleetrecover.commands.base import Action, busy_with
-from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths, spare_root
+from fleetrecover.commands.base import Action, parse_blocking_action
+from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths, runs_root_for_absent_disk
 from fleetrecover.errors import (
     FleetRecoverError,
     Held,
@@ -38,9 +38,9 @@ from fleetrecover.errors import (
 from fleetrecover.facts import Lease as HoldFacts, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
-from fleetrecover.remote import READ_POLICY, fan_out, look_at
-from fleetrecover.survey.reader import NodeReader, ReadCache, run
-from fleetrecover.util.clock import now
+from fleetrecover.remote import READ_POLICY, fan_out, probe_hosts
+from fleetrecover.survey.reader import NodeReader, ReadCache, map_results_to_commands
+from fleetrecover.util.clock import utc_now_iso
 
 
 @dataclass(frozen=True)
@@ -56,7 +56,7 @@ class LeaseHolder:
     since: str
 
 
-def born(pid: int) -> str:
+def read_process_start_time(pid: int) -> str:
     """Return the start time of a process (field 22 of /proc/PID/stat, in clock ticks), or "" if it does not exist."""
     try:
         return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2].split()[19]
@@ -64,13 +64,21 @@ def born(pid: int) -> str:
         return ""
 
 
-def make_holder(run: str) -> LeaseHolder:
+def build_lock_holder(run: str) -> LeaseHolder:
     """Return this process's identity as a lock holder, with a new token."""
     pid = os.getpid()
-    return LeaseHolder(secrets.token_hex(16), run, getpass.getuser(), this_machine(), pid, born(pid), now())
+    return LeaseHolder(
+        secrets.token_hex(16),
+        run,
+        getpass.getuser(),
+        read_local_host_and_boot_id(),
+        pid,
+        read_process_start_time(pid),
+        utc_now_iso(),
+    )
 
 
-def this_machine() -> str:
+def read_local_host_and_boot_id() -> str:
     """Return this machine's host name and boot id, which distinguish a local lock holder from a remote one."""
     try:
         boot = Path("/proc/sys/kernel/random/boot_id").read_text().strip()
@@ -79,15 +87,19 @@ def this_machine() -> str:
     return f"{socket.gethostname()} {boot}"
 
 
-def surely_dead(hold: HoldFacts) -> bool:
+def has_local_holder_exited(hold: HoldFacts) -> bool:
     """Return whether the lock holder was a process on this machine that has exited."""
     # Compare start times, because the pid may have been reused by another process.
-    return hold.host == this_machine() and bool(hold.born) and born(hold.pid) != hold.born
+    return (
+        hold.host == read_local_host_and_boot_id()
+        and bool(hold.born)
+        and read_process_start_time(hold.pid) != hold.born
+    )
 
 
-def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverError:
+def build_lock_failure_error(node: NodeFacts, backup_root: str, result: Result) -> FleetRecoverError:
     """Return the error for a lock that could not be taken. Nothing has changed, and locks already taken are released."""
-    stderr, where = result.error_text[-200:], posixpath.dirname(keep_root)
+    stderr, where = result.error_text[-200:], posixpath.dirname(backup_root)
     full = "No space left on device" in stderr or "Disk quota exceeded" in stderr
     if full or (node.data is not None and node.data.free < 1 << 20):
         return Refused(
@@ -95,7 +107,7 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
                 "{node}: no space is left on the filesystem of {keep_root}, so neither etcd nor fleetrecover can "
                 "write there; nothing was changed",
                 node=node.name,
-                keep_root=keep_root,
+                keep_root=backup_root,
             ),
             hint=_(
                 "free some space on the filesystem of {location} on {node}, then run the same command again",
@@ -108,13 +120,13 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
             _(
                 "{node}: {keep_root}: {refusals}; nothing was changed",
                 node=node.name,
-                keep_root=keep_root,
+                keep_root=backup_root,
                 refusals=actions.REFUSALS[result.exit_code],
             ),
             hint=_(
                 "check the owner and mode of {keep_root} on {node}: backups need a directory that only the login user "
                 "can write to",
-                keep_root=keep_root,
+                keep_root=backup_root,
                 node=node.name,
             ),
         )
@@ -126,7 +138,7 @@ def not_taken(node: NodeFacts, keep_root: str, result: Result) -> FleetRecoverEr
         ),
         hint=_(
             "check that {keep_root} is writable on {node}, then run the same command again",
-            keep_root=keep_root,
+            keep_root=backup_root,
             node=node.name,
         ),
     )
@@ -144,20 +156,20 @@ class NodeLease:
         *,
         sleep: Callable[[float], None] = time.sleep,
         note: Callable[[str], None] = lambda _: None,
-        memory: ReadCache | None = None,
+        cache: ReadCache | None = None,
     ) -> None:
         self.transport = transport
-        self.nodes = [node for node in nodes if node.accessible]
+        self.nodes = [node for node in nodes if node.is_accessible]
         self.paths = {node.name: paths(node) for node in self.nodes}
         self.data = {node.name: node.data.path if node.data else DEFAULT_DATA for node in self.nodes}
         self.holder = holder
         self.token = holder.token
         self._sleep = sleep
         self._note = note
-        self._memory = memory  # cache for the next survey, whose probes are batched with taking the lock
-        self._taken: list[Host] = []
-        self._still: dict[str, Result] = {}  # by node: whether an earlier run's script was running at lock time
-        self.at_once = all(node.hold is None for node in nodes)
+        self._cache = cache  # cache for the next survey, whose probes are batched with taking the lock
+        self._locked_hosts: list[Host] = []
+        self._busy_checks: dict[str, Result] = {}  # by node: whether an earlier run's script was running at lock time
+        self.is_uncontended = all(node.hold is None for node in nodes)
         """True while neither the survey nor taking the locks has met another run."""
         self._stop = threading.Event()
         self._threads: list[threading.Thread] = []
@@ -165,113 +177,119 @@ class NodeLease:
     def __enter__(self) -> NodeLease:
         try:
             # Lock the first node alone, so that of two simultaneous runs one gets it and the other locks nothing.
-            self._take_all(self.nodes[:1])
+            self._lock_nodes(self.nodes[:1])
             if len(self.nodes) > 1:  # a prefetch saves time only while other nodes are being locked
-                self._take_all(self.nodes)
-            for host in self._taken:
+                self._lock_nodes(self.nodes)
+            for host in self._locked_hosts:
                 self._threads.append(
-                    threading.Thread(target=self._beat, args=(host,), name=f"hold {host.name}", daemon=True)
+                    threading.Thread(target=self._send_heartbeats, args=(host,), name=f"hold {host.name}", daemon=True)
                 )
                 self._threads[-1].start()
             for node in self.nodes:
-                self._settle(node, self._still[node.name])
-                self._bring_records(node)
+                self._await_earlier_scripts(node, self._busy_checks[node.name])
+                self._move_spare_run_records(node)
         except RemoteError as error:
-            self._end()
+            self._stop_heartbeats_and_unlock()
             raise Undetermined(
                 _("{error}; the node could not be locked, so nothing was changed", error=error.message),
                 hint=_("run the same command again"),
             ) from error
         except BaseException:
-            self._end()
+            self._stop_heartbeats_and_unlock()
             raise
         return self
 
     def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, tb: TracebackType | None) -> None:
-        self._end()
+        self._stop_heartbeats_and_unlock()
 
-    def refuse_living(self) -> None:
+    def refuse_if_another_run_is_live(self) -> None:
         """Raise Held if another live run has locked any of the nodes. This takes no lock and changes nothing."""
-        watched = set()  # one run locks many nodes, and `_watch` checks its heartbeat on all of them
+        watched = (
+            set()
+        )  # one run locks many nodes, and `_refuse_if_heartbeat_changes` checks its heartbeat on all of them
         for node in self.nodes:
-            hold = self._look(node)
+            hold = self._read_lock(node)
             if hold is None or hold.token in watched or (hold.host, hold.pid) == (self.holder.host, self.holder.pid):
                 continue
             watched.add(hold.token)
-            if not surely_dead(hold):
-                self._watch(node, hold)
+            if not has_local_holder_exited(hold):
+                self._refuse_if_heartbeat_changes(node, hold)
 
-    def _end(self) -> None:
+    def _stop_heartbeats_and_unlock(self) -> None:
         self._stop.set()
         end = time.monotonic() + limits.HEARTBEAT + limits.LET_GO
         for thread in self._threads:
             thread.join(timeout=max(0.0, end - time.monotonic()))
-        self._release()
+        self._release_locks()
 
-    def _take_all(self, nodes: Sequence[NodeFacts]) -> None:
+    def _lock_nodes(self, nodes: Sequence[NodeFacts]) -> None:
         by_name = {node.name: node for node in nodes}
-        taken = {host.name for host in self._taken}
+        taken = {host.name for host in self._locked_hosts}
 
-        def one(host: Host) -> None:
+        def lock_or_prefetch(host: Host) -> None:
             if host.name not in taken:
-                self._take(by_name[host.name], ahead=len(nodes) > 1)
-            elif busy_with(self._still[host.name]) is None:
-                self._look_ahead(host)
+                self._lock_node(by_name[host.name], prefetch=len(nodes) > 1)
+            elif parse_blocking_action(self._busy_checks[host.name]) is None:
+                self._prefetch_next_survey(host)
 
-        outcomes = fan_out([node.host for node in nodes], one)
+        outcomes = fan_out([node.host for node in nodes], lock_or_prefetch)
         for outcome in outcomes.values():
             if isinstance(outcome, RemoteError):
                 raise outcome
 
-    def _ahead(self, node: str) -> tuple[Command, ...]:
-        return self._memory.changing(node) if self._memory is not None else ()
+    def _commands_to_prefetch(self, node: str) -> tuple[Command, ...]:
+        return self._cache.commands_to_refresh(node) if self._cache is not None else ()
 
-    def _look_ahead(self, host: Host) -> None:
+    def _prefetch_next_survey(self, host: Host) -> None:
         """Prefetch the next survey's probes from a locked node. Errors are ignored here: the survey reports them."""
-        wanted, begun = self._ahead(host.name), time.time()
-        if self._memory is not None and wanted:
+        wanted, begun = self._commands_to_prefetch(host.name), time.time()
+        if self._cache is not None and wanted:
             with suppress(RemoteError):
-                self._memory.give(host.name, run(wanted, self.transport.batch(host, wanted)), begun)
+                self._cache.store_prefetched(
+                    host.name, map_results_to_commands(wanted, self.transport.batch(host, wanted)), begun
+                )
 
-    def _take(self, node: NodeFacts, *, ahead: bool) -> None:
-        action = actions.take_hold(self.paths[node.name], asdict(self.holder), self.token)
-        still = replace(actions.still_held().guarded(self.paths[node.name].hold, self.token), after_good=True)
+    def _lock_node(self, node: NodeFacts, *, prefetch: bool) -> None:
+        action = actions.acquire_lock(self.paths[node.name], asdict(self.holder), self.token)
+        still = replace(
+            actions.check_lock_held().guard_with_lock(self.paths[node.name].lock_dir, self.token), after_good=True
+        )
         for __ in range(3):
-            wanted, begun = self._ahead(node.name) if ahead else (), time.time()
-            result, quiet, *prefetched = self._run(node.host, action.command, still, *wanted)
+            wanted, begun = self._commands_to_prefetch(node.name) if prefetch else (), time.time()
+            result, quiet, *prefetched = self._send_with_retries(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
-                if self._memory is not None and wanted and busy_with(quiet) is None:
-                    self._memory.give(node.name, run(wanted, prefetched), begun)
-                self._taken.append(node.host)
-                self._still[node.name] = quiet
+                if self._cache is not None and wanted and parse_blocking_action(quiet) is None:
+                    self._cache.store_prefetched(node.name, map_results_to_commands(wanted, prefetched), begun)
+                self._locked_hosts.append(node.host)
+                self._busy_checks[node.name] = quiet
                 return
-            self.at_once = False
+            self.is_uncontended = False
             if result.exit_code != actions.HELD:
-                raise not_taken(node, self.paths[node.name].keep_root, result)
-            self._break_if_dead(node)
+                raise build_lock_failure_error(node, self.paths[node.name].backup_root, result)
+            self._break_lock_if_holder_dead(node)
         raise Held(_("{node} keeps being locked by another run", node=node.name))
 
-    def _bring_records(self, node: NodeFacts) -> None:
+    def _move_spare_run_records(self, node: NodeFacts) -> None:
         """Move what was recorded while the node's disk was absent to where every step expects it."""
-        paths, spare = self.paths[node.name], spare_root(self.data[node.name])
-        for run_dir in node.keeps:
-            if posixpath.dirname(run_dir.path) == spare != paths.keep_root:
-                action = actions.bring_record(paths, run_dir.path)
-                [result] = self._run(node.host, action.guarded(paths.hold, self.token))
+        paths, spare = self.paths[node.name], runs_root_for_absent_disk(self.data[node.name])
+        for run_dir in node.run_dirs:
+            if posixpath.dirname(run_dir.path) == spare != paths.backup_root:
+                action = actions.move_run_dir_to_data_disk(paths, run_dir.path)
+                [result] = self._send_with_retries(node.host, action.guard_with_lock(paths.lock_dir, self.token))
                 if result.exit_code != 0:
-                    raise not_taken(node, paths.keep_root, result)
+                    raise build_lock_failure_error(node, paths.backup_root, result)
 
-    def _settle(self, node: NodeFacts, still: Result) -> None:
+    def _await_earlier_scripts(self, node: NodeFacts, busy_check: Result) -> None:
         """Wait until no script of an earlier run is running on the node, up to that script's timeout.
 
-        Until then a survey would see a state that is still changing. `still` is the result of the check made when the
+        Until then a survey would see a state that is still changing. `busy_check` is the result of the check made when the
         lock was taken. Raises Held if the script does not end.
         """
-        command = actions.still_held().guarded(self.paths[node.name].hold, self.token)
+        command = actions.check_lock_held().guard_with_lock(self.paths[node.name].lock_dir, self.token)
         waited, reported_at = 0.0, -limits.TELL_HOLD
         limit: float | None = None
-        while (busy := busy_with(still)) is not None:
-            self.at_once = False
+        while (busy := parse_blocking_action(busy_check)) is not None:
+            self.is_uncontended = False
             limit = busy.seconds if limit is None else limit
             if waited >= limit:
                 raise Held(
@@ -298,30 +316,30 @@ class NodeLease:
                 )
             self._sleep(limits.HEARTBEAT)
             waited += limits.HEARTBEAT
-            [still] = self._run(node.host, command)
+            [busy_check] = self._send_with_retries(node.host, command)
 
-    def _run(self, host: Host, *commands: Command) -> list[Result]:
+    def _send_with_retries(self, host: Host, *commands: Command) -> list[Result]:
         # Taking or breaking the same lock twice is harmless, so an unknown outcome can be retried.
         return READ_POLICY.run(lambda: self.transport.batch(host, commands))
 
-    def _break_if_dead(self, node: NodeFacts) -> None:
-        hold = self._look(node)
+    def _break_lock_if_holder_dead(self, node: NodeFacts) -> None:
+        hold = self._read_lock(node)
         if hold is None:
             return
-        if not surely_dead(hold):
-            self._watch(node, hold)
-        self._run(node.host, actions.break_hold(self.paths[node.name], hold.token).command)
+        if not has_local_holder_exited(hold):
+            self._refuse_if_heartbeat_changes(node, hold)
+        self._send_with_retries(node.host, actions.break_lock(self.paths[node.name], hold.token).command)
 
-    def _look(self, node: NodeFacts) -> HoldFacts | None:
-        probe = probes.data_listing(self.data[node.name])
+    def _read_lock(self, node: NodeFacts) -> HoldFacts | None:
+        probe = probes.list_data_dir(self.data[node.name])
         return READ_POLICY.run(lambda: NodeReader(node.host, self.transport).read(probe)).hold
 
-    def _beats(self, token: str) -> Mapping[str, str]:
+    def _read_heartbeats(self, token: str) -> Mapping[str, str]:
         by_name = {node.name: node for node in self.nodes}
-        found = look_at([node.host for node in self.nodes], lambda host: self._look(by_name[host.name]))
+        found = probe_hosts([node.host for node in self.nodes], lambda host: self._read_lock(by_name[host.name]))
         return {name: hold.beat for name, hold in found.items() if isinstance(hold, HoldFacts) and hold.token == token}
 
-    def _watch(self, node: NodeFacts, hold: HoldFacts) -> None:
+    def _refuse_if_heartbeat_changes(self, node: NodeFacts, hold: HoldFacts) -> None:
         """Watch the lock's heartbeat for `limits.WATCH` seconds, and raise Held if it changes."""
         self._note(
             _(
@@ -333,12 +351,12 @@ class NodeLease:
                 watch=limits.WATCH,
             )
         )
-        before = self._beats(hold.token)
+        before = self._read_heartbeats(hold.token)
         waited = 0.0
         while waited < limits.WATCH:
             self._sleep(limits.HEARTBEAT)
             waited += limits.HEARTBEAT
-            after = self._beats(hold.token)
+            after = self._read_heartbeats(hold.token)
             # A missing counter is not a heartbeat: a dead holder's lock can be read while it is half removed.
             if any(after[name] not in {"", beat} for name, beat in before.items() if name in after):
                 machine = hold.host.split(" ")[0]
@@ -355,14 +373,14 @@ class NodeLease:
                     hint=_("wait for that run to finish, or stop its process. The lock of a dead run does not block"),
                 )
 
-    def _beat(self, host: Host) -> None:
+    def _send_heartbeats(self, host: Host) -> None:
         """Send heartbeats to one node. Each node has a thread, so that an unresponsive one cannot delay the others."""
         count = 0
         while not self._stop.wait(limits.HEARTBEAT):
             count += 1
-            self._quietly(host, actions.beat(self.paths[host.name], self.token, count))
+            self._try_action(host, actions.write_lock_heartbeat(self.paths[host.name], self.token, count))
 
-    def _quietly(self, host: Host, action: Action) -> bool:
+    def _try_action(self, host: Host, action: Action) -> bool:
         """Run an action and return whether it succeeded. An unreachable node stays locked until a later run breaks the
         lock.
         """
@@ -372,6 +390,6 @@ class NodeLease:
             return False
         return result.ok
 
-    def _release(self) -> None:
-        taken, self._taken = self._taken, []
-        fan_out(taken, lambda host: self._quietly(host, actions.release_hold(self.paths[host.name], self.token)))
+    def _release_locks(self) -> None:
+        taken, self._locked_hosts = self._locked_hosts, []
+        fan_out(taken, lambda host: self._try_action(host, actions.release_lock(self.paths[host.name], self.token)))

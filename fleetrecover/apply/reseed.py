@@ -14,12 +14,19 @@ from io import BytesIO
 from typing import Any
 
 from fleetrecover import steps as s
-from fleetrecover.apply.bump import bumped_proof, check_content
+from fleetrecover.apply.bump import require_keys_unchanged, split_bump_from_proof
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.isolated_access import launch_isolated
-from fleetrecover.apply.isolation import await_proof
-from fleetrecover.apply.peer_copy import copy_directly
-from fleetrecover.apply.seed_source import WORTH_TRYING, WRITTEN, BootResult, SeedPayload, first_of, local_copy
+from fleetrecover.apply.isolation import await_revision_and_hash
+from fleetrecover.apply.peer_copy import copy_data_host_to_host
+from fleetrecover.apply.seed_source import (
+    WORTH_TRYING,
+    WRITTEN,
+    BootResult,
+    SeedPayload,
+    local_copy_actions,
+    wal_prefetch_probes,
+)
 from fleetrecover.commands import actions, probes, seed as commands
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.errors import CommandFailed, FormatError
@@ -31,17 +38,17 @@ from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 
 
-def make(applier: Driver, step: s.SeedData) -> str:
+def stage_seed_data(driver: Driver, step: s.SeedData) -> str:
     """Stage a host's new data in `partial/`, verify it and rename it to `work/`. Reuse a `work/` that already matches."""
-    legacy = applier.heritage.of(applier, step, step.source)
+    payload = driver.seed_source.read_hashed_payload(driver, step, step.source)
     # The seed was computed for this exact log. Applied to another, it would give a wrong term or commit index.
-    if (legacy.log.last, legacy.log.cluster_id) != (step.end, step.seed.cluster_id):
+    if (payload.log.last, payload.log.cluster_id) != (step.end, step.seed.cluster_id):
         raise CommandFailed(
             step.source,
             _(
                 "its WAL ends at term {last_term}, index {last_index}; expected {end_term}, {end_index}",
-                last_term=legacy.log.last.term,
-                last_index=legacy.log.last.index,
+                last_term=payload.log.last.term,
+                last_index=payload.log.last.index,
                 end_term=step.end.term,
                 end_index=step.end.index,
             ),
@@ -49,84 +56,94 @@ def make(applier: Driver, step: s.SeedData) -> str:
             hint=_("run the same command again"),
         )
     detail, pieces = (
-        _("member {node_id:x}, {size:,.1f} MB", node_id=step.seed.node_id, size=legacy.size / 1e6),
-        legacy.pieces(step.seed),
+        _("member {node_id:x}, {size:,.1f} MB", node_id=step.seed.node_id, size=payload.size / 1e6),
+        payload.wal_and_snap_files(step.seed),
     )
-    run_dir = applier.survey.node(step.node).keep(step.paths.run)
+    run_dir = driver.survey.node(step.node).run_dir(step.paths.run)
     ready = run_dir is not None and run_dir.work and not run_dir.booted
-    if ready and not _flaw(applier.reader(step.node), step, legacy, pieces, "work"):
+    if ready and not _find_staged_data_mismatch(driver.reader(step.node), step, payload, pieces, "work"):
         return _("{details}, already staged", details=detail)
     acts = [
         *([actions.ensure_data_dir(step.data, step.owner, step.mode, step.label, step.paths)] if step.mode else []),
-        *_cleared(applier, step),
-        step.begin(),
+        *_isolated_removal_actions(driver, step),
+        step.create_dirs_action(),
     ]
     if step.node == step.source:
-        acts += local_copy(step, legacy, pieces, "partial")
+        acts += local_copy_actions(step, payload, pieces, "partial")
     else:
-        applier.act_all(step, acts)
-        _bring(applier, step, legacy, pieces)
+        driver.run_actions(step, acts)
+        _transfer_seed_data(driver, step, payload, pieces)
         acts = [
-            commands.settle(
-                step.paths, "partial", step.data, pieces, database=legacy.sent, zeros=legacy.zeros, owner=step.owner
+            commands.build_staged_files(
+                step.paths,
+                "partial",
+                step.data,
+                pieces,
+                database=payload.database_bytes_sent,
+                zeros=payload.zeros,
+                owner=step.owner,
             )
         ]
-    reader = applier.act_all(step, acts, _to_read(step, legacy, pieces, "partial"))
-    flaw = _flaw(reader, step, legacy, pieces, "partial")
+    reader = driver.run_actions(step, acts, _staged_data_probes(step, payload, pieces, "partial"))
+    flaw = _find_staged_data_mismatch(reader, step, payload, pieces, "partial")
     if flaw:
         raise CommandFailed(step.node, _("the staged data failed verification: {flaw}", flaw=flaw), exit_code=0)
-    applier.act(step, actions.rename_part(step.paths, "partial", "work"))
-    applier.heritage.whole[step.node] = step.seed
+    driver.run_action(step, actions.rename_run_subdir(step.paths, "partial", "work"))
+    driver.seed_source.verified_seeds[step.node] = step.seed
     return detail
 
 
-def _cleared(driver: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
-    return tuple(s.quarantine_removed(step, driver.rt(step.node), step.quarantine))
+def _isolated_removal_actions(driver: Driver, step: s.SeedData | s.BootSeed | s.AdoptSeed) -> tuple[Action, ...]:
+    return tuple(s.remove_isolated_actions(step, driver.runtime_for(step.node), step.quarantine))
 
 
-def _bring(driver: Driver, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece]) -> None:
+def _transfer_seed_data(driver: Driver, step: s.SeedData, payload: SeedPayload, pieces: Sequence[Piece]) -> None:
     """Transfer the content that all hosts share from the survivor's host to this one."""
-    ranges = commands.common(legacy.sent, pieces)
+    ranges = commands.ranges_for_every_host(payload.database_bytes_sent, pieces)
     size = sum(most for *__, most in ranges)
-    if legacy.content:
-        driver.push(step, commands.receive(step.paths, "partial", size), lambda: BytesIO(legacy.content))
+    if payload.content:
+        driver.run_action_with_upload(
+            step, commands.receive_bundle(step.paths, "partial", size), lambda: BytesIO(payload.content)
+        )
         return
-    if step.route is not None and copy_directly(driver, step, legacy.place, ranges):
+    if step.route is not None and copy_data_host_to_host(driver, step, payload.place, ranges):
         return
-    packed = size >= WORTH_TRYING and driver.heritage.packs(driver, step.source, legacy.place, ranges)
-    packed = packed and driver.read(step.node, commands.has_gzip())
-    action = commands.receive(step.paths, "partial", size, packed=packed)
-    read = commands.send(legacy.place, ranges, packed=packed)
-    driver.relay(
+    packed = size >= WORTH_TRYING and driver.seed_source.is_gzip_worthwhile(driver, step.source, payload.place, ranges)
+    packed = packed and driver.run_probe(step.node, commands.probe_gzip())
+    action = commands.receive_bundle(step.paths, "partial", size, packed=packed)
+    read = commands.send_ranges(payload.place, ranges, packed=packed)
+    driver.pipe_between_hosts(
         step,
         step.source,
         read,
         action,
         _("data from {source} to {node}", source=step.source, node=step.node),
-        again=True,
+        retry=True,
     )
 
 
-def _to_read(
-    step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str
+def _staged_data_probes(
+    step: s.SeedData, payload: SeedPayload, pieces: Sequence[Piece], part: str
 ) -> tuple[Probe[Any], Probe[Any], *tuple[Probe[Any], ...]]:
     """Return the probes that list and hash the staged files. On the survivor they also read the WAL."""
-    root, edges, same = step.paths.at(part), list[commands.Range](), [(commands.DATABASE, 0, legacy.size)]
+    root, edges, same = step.paths.path_of(part), list[commands.Range](), [(commands.DATABASE, 0, payload.size)]
     for piece in pieces:
         edges += [(piece.path, 0, len(piece.head)), (piece.path, len(piece.head) + piece.size, len(piece.behind))]
         same.append((piece.path, len(piece.head), piece.size))
     member = posixpath.join(root, "member")
-    log = first_of(legacy.log, member) if step.node == step.source else ()
-    return probes.member_files(member), commands.contents(root, edges, same), *log
+    log = wal_prefetch_probes(payload.log, member) if step.node == step.source else ()
+    return probes.list_member_files(member), commands.read_and_hash_ranges(root, edges, same), *log
 
 
-def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Sequence[Piece], part: str) -> str:
+def _find_staged_data_mismatch(
+    reader: NodeReader, step: s.SeedData, payload: SeedPayload, pieces: Sequence[Piece], part: str
+) -> str:
     """Read back a host's staged data and return the first mismatch; empty if there is none."""
-    listing, contents, *log = _to_read(step, legacy, pieces, part)
-    reader.foresee([listing, contents, *log])
-    listed, root = reader.read(listing), step.paths.at(part)
+    listing, contents, *log = _staged_data_probes(step, payload, pieces, part)
+    reader.prefetch([listing, contents, *log])
+    listed, root = reader.read(listing), step.paths.path_of(part)
     there = {posixpath.relpath(file.path, root): file.size for file in listed}
-    sizes = {piece.path: piece.length for piece in pieces} | {commands.DATABASE: legacy.size}
+    sizes = {piece.path: piece.length for piece in pieces} | {commands.DATABASE: payload.size}
     for path in sorted(there.keys() | sizes.keys()):
         if there.get(path) != sizes.get(path):
             return _(
@@ -137,21 +154,21 @@ def _flaw(reader: NodeReader, step: s.SeedData, legacy: SeedPayload, pieces: Seq
             )
     found = reader.read(contents)
     edges = [edge for piece in pieces for edge in (piece.head, piece.behind)]
-    expected = [*edges, *(legacy.hashes[path] for path in (commands.DATABASE, *(piece.path for piece in pieces)))]
+    expected = [*edges, *(payload.hashes[path] for path in (commands.DATABASE, *(piece.path for piece in pieces)))]
     if list(found) != expected:
         return _("it differs from the data on {source}", source=step.source)
     if step.node != step.source:
         return ""
     try:
-        return _wrong_log(step, legacy, read_remote_log(reader, listed))
+        return _describe_wal_mismatch(step, payload, read_remote_log(reader, listed))
     except FormatError as error:
         return error.reason
 
 
-def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
+def _describe_wal_mismatch(step: s.SeedData, payload: SeedPayload, log: Log) -> str:
     """Return what is wrong with the survivor's new log as parsed; empty if it is correct."""
-    last = Position(step.seed.term, step.seed.end) if step.seed.removed else legacy.log.last
-    wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.end))
+    last = Position(step.seed.term, step.seed.new_last_index) if step.seed.removed else payload.log.last
+    wanted = (step.seed.node_id, step.seed.cluster_id, last, HardState(step.seed.term, 0, step.seed.new_last_index))
     if (log.node_id, log.cluster_id, log.last, log.hard_state) != wanted:
         return _(
             "its WAL belongs to member {node_id:x}, ends at {last}, and has state {hard_state}",
@@ -159,65 +176,77 @@ def _wrong_log(step: s.SeedData, legacy: SeedPayload, log: Log) -> str:
             last=log.last,
             hard_state=log.hard_state,
         )
-    if (log.snap_name, log.segments) != (legacy.log.snap_name, legacy.log.segments):
+    if (log.snap_name, log.segments) != (payload.log.snap_name, payload.log.segments):
         return _(
             "it begins at {found}, not at {expected}",
             found=log.snap_name or _("no snapshot"),
-            expected=legacy.log.snap_name or _("none"),
+            expected=payload.log.snap_name or _("none"),
         )
-    if compare_logs(legacy.log, log).differ_from is not None:
+    if compare_logs(payload.log, log).differ_from is not None:
         return _("its WAL differs from that of {source}", source=step.source)
     if log.configuration.voters != step.voters:
         return _(
             "its WAL lists the voters {ids}, expected {expected}",
-            ids=_ids(sorted(log.configuration.voters)),
-            expected=_ids(sorted(step.voters)),
+            ids=_format_member_ids(sorted(log.configuration.voters)),
+            expected=_format_member_ids(sorted(step.voters)),
         )
     return ""
 
 
-def _ids(members: Sequence[int]) -> str:
+def _format_member_ids(members: Sequence[int]) -> str:
     return ", ".join(f"{member:x}" for member in members)
 
 
-def boot(applier: Driver, step: s.BootSeed) -> str:
+def boot_seed_in_isolation(driver: Driver, step: s.BootSeed) -> str:
     """Boot a copy of the survivor's new data as a one-member cluster without a network.
 
     It is queried after the other hosts are staged. With `step.itself` the new data itself is booted, and an interrupted
     run stages it again.
     """
     # The copy has a real member's identity, so it must never reach peers or clients, nor be reset.
-    applier.rt(step.node).check_no_force(step.spec)
-    applier.rt(step.node).check_isolated(step.spec)
+    driver.runtime_for(step.node).check_no_force(step.spec)
+    driver.runtime_for(step.node).check_isolated(step.spec)
     if step.itself:
-        launch_isolated(applier, step, step.container, step.spec, before=[*_cleared(applier, step), *step.boot()])
+        launch_isolated(
+            driver,
+            step,
+            step.container,
+            step.spec,
+            first_actions=[*_isolated_removal_actions(driver, step), *step.prepare_boot_actions()],
+        )
         return step.container
-    legacy = applier.heritage.layout(applier, step, step.node)
-    begin = commands.begin(step.paths, "booted", ("booted",), need=step.need)
-    *_, last = pieces = legacy.pieces(step.seed)
-    before = [*_cleared(applier, step), begin, *local_copy(step, legacy, pieces, "booted")]
-    launch_isolated(applier, step, step.container, step.spec, before=before)
-    segment = posixpath.join(step.paths.at("booted"), last.path)
-    applier.heritage.booted = BootResult(step.seed.end, probes.ranges(segment, [(last.filled, WRITTEN)]))
+    payload = driver.seed_source.read_payload_layout(driver, step, step.node)
+    begin = commands.create_staging_dirs(step.paths, "booted", ("booted",), need=step.need)
+    *_, last = pieces = payload.wal_and_snap_files(step.seed)
+    before = [*_isolated_removal_actions(driver, step), begin, *local_copy_actions(step, payload, pieces, "booted")]
+    launch_isolated(driver, step, step.container, step.spec, first_actions=before)
+    segment = posixpath.join(step.paths.path_of("booted"), last.path)
+    driver.seed_source.booted = BootResult(
+        step.seed.new_last_index, probes.read_byte_ranges(segment, [(last.size_without_padding, WRITTEN)])
+    )
     return step.container
 
 
-def prove(applier: Driver, step: s.ProveSeed) -> str:
+def record_seed_revision_and_hash(driver: Driver, step: s.ProveSeed) -> str:
     """Query the booted data, remove its container and record the proof."""
-    proof = _bumped_proof(applier, step) if step.bump else await_proof(applier, step, applier.heritage.booted)
+    proof = (
+        _verify_bumped_seed(driver, step)
+        if step.bump
+        else await_revision_and_hash(driver, step, driver.seed_source.booted)
+    )
     proof = replace(proof, term=step.term, index=step.index, ended=step.ended, last=step.last)
-    remove = applier.rt(step.node).remove(step.container, step.paths.run)
-    applier.act_all(step, [remove, step.afterwards(), actions.write_proof(step.paths, asdict(proof))])
+    remove = driver.runtime_for(step.node).remove(step.container, step.paths.run)
+    driver.run_actions(step, [remove, step.retain_or_delete_action(), actions.write_proof(step.paths, asdict(proof))])
     return _(
         "revision {revision}, hash {hash}, etcd {version}",
-        revision=proof.served,
+        revision=proof.served_revision,
         hash=proof.hash,
         version=proof.version,
     )
 
 
-def _bumped_proof(driver: Driver, step: s.ProveSeed) -> Proof:
-    bumped = driver.heritage.bumped
+def _verify_bumped_seed(driver: Driver, step: s.ProveSeed) -> Proof:
+    bumped = driver.seed_source.bumped
     assert bumped is not None, "a plan that proves a bump also makes it"
     if bumped.revision < step.min_revision:
         reason = _(
@@ -226,40 +255,44 @@ def _bumped_proof(driver: Driver, step: s.ProveSeed) -> Proof:
             min_revision=step.min_revision,
         )
         raise CommandFailed(step.node, reason, exit_code=0)
-    proof = await_proof(driver, replace(step, min_revision=bumped.served), driver.heritage.booted)
+    proof = await_revision_and_hash(
+        driver, replace(step, min_revision=bumped.raised_revision), driver.seed_source.booted
+    )
     if not step.itself:  # BumpBooted has compared these already
-        check_content(driver, step, step.container, bumped)
-    return bumped_proof(step, proof, bumped)
+        require_keys_unchanged(driver, step, step.container, bumped)
+    return split_bump_from_proof(step, proof, bumped)
 
 
-def adopt(applier: Driver, step: s.AdoptSeed) -> str:
+def install_staged_seed(driver: Driver, step: s.AdoptSeed) -> str:
     """Check a host's staged data and install it. The script does nothing if the data is already installed.
 
     Data that this process staged and verified is not checked again: no isolated container is left on it, and nothing
     else writes there while the node is locked.
     """
-    made = applier.heritage.whole.get(step.node)
-    known = made is not None and (made.node_id, made.cluster_id, made.term, made.end) == (
+    made = driver.seed_source.verified_seeds.get(step.node)
+    known = made is not None and (made.node_id, made.cluster_id, made.term, made.new_last_index) == (
         step.member_id,
         step.cluster_id,
         step.term,
         step.index,
     )
     if not known:
-        _look_at_ready(applier, step)
-    before = () if known else _cleared(applier, step)
-    applier.act_all(step, [*before, *step.server_files(), step.adopt()], passing=False)
+        _verify_staged_wal(driver, step)
+    before = () if known else _isolated_removal_actions(driver, step)
+    driver.run_actions(
+        step, [*before, *step.back_up_certificates_actions(), step.install_action()], retry_transient=False
+    )
     return step.data
 
 
-def _look_at_ready(driver: Driver, step: s.AdoptSeed) -> None:
+def _verify_staged_wal(driver: Driver, step: s.AdoptSeed) -> None:
     """Raise CommandFailed if the staged WAL has the wrong member id, cluster id, term or commit index."""
-    member = posixpath.join(step.paths.at("work"), "member")
+    member = posixpath.join(step.paths.path_of("work"), "member")
     reader = driver.reader(step.node)
     try:
-        files = reader.read(probes.member_files(member))
+        files = reader.read(probes.list_member_files(member))
     except FormatError:  # nothing is staged, so it must already be installed
-        driver.read(step.node, probes.member_files(posixpath.join(step.data, "member")))
+        driver.run_probe(step.node, probes.list_member_files(posixpath.join(step.data, "member")))
         return
     log = read_remote_log(reader, files)
     found = (log.node_id, log.cluster_id, log.hard_state)

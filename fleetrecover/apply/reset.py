@@ -6,11 +6,11 @@ from dataclasses import asdict, replace
 from functools import partial
 
 from fleetrecover import steps as s
-from fleetrecover.apply.bump import bump_hashed, bump_running, bumped_proof
+from fleetrecover.apply.bump import bump_and_reboot_copy, hash_keys_and_bump, split_bump_from_proof
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.isolated_access import isolated_ctl, launch_isolated
-from fleetrecover.apply.isolation import await_proof, await_survivor
-from fleetrecover.apply.membership import shrink
+from fleetrecover.apply.isolated_access import etcdctl_for_isolated, launch_isolated
+from fleetrecover.apply.isolation import await_isolated_survivor, await_revision_and_hash
+from fleetrecover.apply.membership import compact_and_defragment
 from fleetrecover.commands import actions, probes
 from fleetrecover.errors import CommandFailed
 from fleetrecover.facts import Proof
@@ -18,12 +18,14 @@ from fleetrecover.language import _
 from fleetrecover.survey.wal import read_remote_log
 
 
-def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
+def advance_commit_index(driver: Driver, step: s.RaiseCommit) -> str:
     """Advance the commit index in the copy's WAL, so that the reset keeps every acknowledged write."""
-    reader, listing = driver.reader(step.node), probes.member_files(step.paths.at("partial") + "/member")
+    reader, listing = driver.reader(step.node), probes.list_member_files(step.paths.path_of("partial") + "/member")
     if step.append is not None:
-        reader = driver.act_all(step, [actions.append_to_wal(step.paths, step.append)], [listing], passing=False)
-    log = read_remote_log(reader, reader.read(listing), driver.memory.bookmark(step.node))
+        reader = driver.run_actions(
+            step, [actions.append_to_wal(step.paths, step.append)], [listing], retry_transient=False
+        )
+    log = read_remote_log(reader, reader.read(listing), driver.cache.bookmark(step.node))
     # --force-new-cluster discards entries above the commit index, so read the copy back before it is booted.
     if (log.last.term, log.last.index, log.commit) != (step.term, step.last, step.last):
         raise CommandFailed(
@@ -39,38 +41,38 @@ def raise_commit(driver: Driver, step: s.RaiseCommit) -> str:
             ),
             exit_code=0,
         )
-    driver.act(step, actions.rename_part(step.paths, "partial", "work"))
+    driver.run_action(step, actions.rename_run_subdir(step.paths, "partial", "work"))
     return _("commit {last}", last=step.last)
 
 
 def reset_in_isolation(driver: Driver, step: s.Quarantine) -> str:
     """Run `--force-new-cluster` on the copy in an isolated container, and record what it answers."""
-    driver.rt(step.node).check_quarantine(step.spec)
-    rt = driver.rt(step.node)
+    driver.runtime_for(step.node).check_quarantine(step.spec)
+    rt = driver.runtime_for(step.node)
     remove = rt.remove(step.container, step.paths.run)
-    before = [remove, actions.rename_part(step.paths, "work", "booted")]
+    before = [remove, actions.rename_run_subdir(step.paths, "work", "booted")]
     launch_isolated(driver, step, step.container, step.spec, before)
     if step.shrinks:
-        await_survivor(driver, step)
-        shrink(driver, step, isolated_ctl(driver, step.node, step.container))
-    proof = _bumped(driver, step) if step.bump else await_proof(driver, step)
+        await_isolated_survivor(driver, step)
+        compact_and_defragment(driver, step, etcdctl_for_isolated(driver, step.node, step.container))
+    proof = _bump_isolated_copy(driver, step) if step.bump else await_revision_and_hash(driver, step)
     proof = replace(proof, term=step.term, ended=step.ended, last=step.last)
-    driver.look_at_dead()
+    driver.start_dead_host_probe()
     end = [rt.stop(step.container), actions.write_proof(step.paths, asdict(proof))]
-    driver.act_all(step, [*end, actions.rename_part(step.paths, "booted", "reset"), remove])
+    driver.run_actions(step, [*end, actions.rename_run_subdir(step.paths, "booted", "reset"), remove])
     return _(
         "revision {revision}, hash {hash}, etcd {version}",
-        revision=proof.served,
+        revision=proof.served_revision,
         hash=proof.hash,
         version=proof.version,
     )
 
 
-def _bumped(driver: Driver, step: s.Quarantine) -> Proof:
+def _bump_isolated_copy(driver: Driver, step: s.Quarantine) -> Proof:
     """Raise the revision of the copy that is running in isolation, and return its proof."""
     boot = partial(launch_isolated, driver, step, step.container, step.spec)
-    if step.boots_once and (proof := bump_hashed(driver, step, boot)) is not None:
+    if step.boots_once and (proof := hash_keys_and_bump(driver, step, boot)) is not None:
         return proof
-    await_survivor(driver, step)
-    bumped = bump_running(driver, step, step.container, "booted", step.bump, boot)
-    return bumped_proof(step, await_proof(driver, step), bumped)
+    await_isolated_survivor(driver, step)
+    bumped = bump_and_reboot_copy(driver, step, step.container, "booted", step.bump, boot)
+    return split_bump_from_proof(step, await_revision_and_hash(driver, step), bumped)

@@ -7,19 +7,19 @@ from dataclasses import asdict, replace
 from pathlib import Path
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply.bump import bump_running
+from fleetrecover.apply.bump import bump_and_reboot_copy
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance, is_ours, remove_ours
-from fleetrecover.apply.isolated_access import grant_root, isolated_ctl
-from fleetrecover.apply.isolation import isolated_answer, read_proof
+from fleetrecover.apply.instances import describe_instance_and_log, is_created_by_this_run, remove_run_instance
+from fleetrecover.apply.isolated_access import etcdctl_for_isolated, prepare_root_certificate
+from fleetrecover.apply.isolation import build_isolated_health_poll, query_revision_and_hash
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.restore import TRIAL_MOUNT, remove_part, write_note
+from fleetrecover.commands.restore import TRIAL_MOUNT, remove_run_subdirs, write_run_json_file
 from fleetrecover.errors import CommandFailed, FleetRecoverError
-from fleetrecover.etcd.config import variable
+from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.remote import wait_until
-from fleetrecover.runtime import named_by_unit
+from fleetrecover.runtime import uses_systemd_unit
 
 
 def send_snapshot(
@@ -28,33 +28,35 @@ def send_snapshot(
     """Upload the snapshot, unless the node already has a copy with the same SHA-256."""
     if file is None:
         raise FleetRecoverError(_("the snapshot to upload is not available on this machine"))
-    there = driver.try_read(step.node, commands.digest(step.paths.at("snapshot.db"), step.size, checksum=False))
+    there = driver.try_run_probe(
+        step.node, commands.hash_snapshot_file(step.paths.path_of("snapshot.db"), step.size, checksum=False)
+    )
     if there is not None and there.body == step.sha256:
         return _("already uploaded, SHA-256 verified")
-    action = commands.receive(step.paths.at("snapshot.db"), step.size, step.sha256)
-    driver.push(
+    action = commands.receive_snapshot(step.paths.path_of("snapshot.db"), step.size, step.sha256)
+    driver.run_action_with_upload(
         step, action, lambda: file.open("rb"), lambda done: progress(_("to {node}", node=step.node), done, step.size)
     )
     return _("{size:,.1f} MB, SHA-256 verified", size=step.size / 1e6)
 
 
-def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
+def trial_boot_snapshot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     """Restore into a scratch directory, boot it without a network, and record its revision and hash in trial.json."""
-    remove_ours(driver, step, step.container)
-    driver.act(step, remove_part(step.paths, "trial", "trial.partial"))
-    driver.act(step, step.make(driver.rt(step.node)))
+    remove_run_instance(driver, step, step.container)
+    driver.run_action(step, remove_run_subdirs(step.paths, "trial", "trial.partial"))
+    driver.run_action(step, step.restore_action(driver.runtime_for(step.node)))
 
     def boot() -> None:
-        action = (_with_root_access(driver, step) if auth else step).boot(driver.rt(step.node))
-        driver.act(step, action, look=lambda: is_ours(driver, step, step.container))
+        action = (_install_root_certificate(driver, step) if auth else step).boot_action(driver.runtime_for(step.node))
+        driver.run_action(step, action, took_effect=lambda: is_created_by_this_run(driver, step, step.container))
 
     boot()
-    proof = ask_trial(driver, step)
+    proof = await_trial_revision_and_hash(driver, step)
     if step.bump:
-        bump_running(driver, step, step.container, "trial", step.bump, boot)
+        bump_and_reboot_copy(driver, step, step.container, "trial", step.bump, boot)
         proof = replace(proof, bump=step.bump)
-    remove_ours(driver, step, step.container)
-    driver.act(step, remove_part(step.paths, "trial"))
+    remove_run_instance(driver, step, step.container)
+    driver.run_action(step, remove_run_subdirs(step.paths, "trial"))
     # Stop before any data is replaced if the snapshot does not boot to the revision that it records.
     if proof.revision != step.revision:
         raise CommandFailed(
@@ -66,7 +68,7 @@ def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
             ),
             exit_code=0,
         )
-    driver.act(step, write_note(step.paths, "trial.json", asdict(proof)))
+    driver.run_action(step, write_run_json_file(step.paths, "trial.json", asdict(proof)))
     return _(
         "revision {revision}, hash {hash}, etcd {version}",
         revision=proof.revision,
@@ -75,29 +77,30 @@ def trial_boot(driver: Driver, step: s.TrialBoot, *, auth: bool = False) -> str:
     )
 
 
-def _with_root_access(driver: Driver, step: s.TrialBoot) -> s.TrialBoot:
+def _install_root_certificate(driver: Driver, step: s.TrialBoot) -> s.TrialBoot:
     """Prepare the trial of a snapshot that has authentication enabled."""
-    on_host = step.paths.at("trial")
-    inside = on_host if named_by_unit(driver.survey.fleet, driver.survey.node(step.node).host) else TRIAL_MOUNT
-    install, flags = grant_root(driver, step.node, step.container, inside, on_host)
-    driver.act(step, install)
+    on_host = step.paths.path_of("trial")
+    inside = on_host if uses_systemd_unit(driver.survey.fleet, driver.survey.node(step.node).host) else TRIAL_MOUNT
+    install, flags = prepare_root_certificate(driver, step.node, step.container, inside, on_host)
+    driver.run_action(step, install)
     return replace(
-        step, environment=(*step.environment, *(f"{variable(flag)}={value}" for flag, value in flags.items()))
+        step,
+        environment=(*step.environment, *(f"{flag_to_env_variable(flag)}={value}" for flag, value in flags.items())),
     )
 
 
-def ask_trial(driver: Driver, step: s.TrialBoot) -> Proof:
+def await_trial_revision_and_hash(driver: Driver, step: s.TrialBoot) -> Proof:
     """Wait until the trial etcd responds and return its proof. If it exits, the error has its last log lines."""
-    ctl = isolated_ctl(driver, step.node, step.container)
+    ctl = etcdctl_for_isolated(driver, step.node, step.container)
 
     wait_until(
-        isolated_answer(driver, step.node, step.container, ctl, _("etcd fails to run on this snapshot")),
+        build_isolated_health_poll(driver, step.node, step.container, ctl, _("etcd fails to run on this snapshot")),
         what=_("the snapshot's test etcd to respond"),
-        timeout=limits.TRIAL * driver.survey.fleet.ssh.stretch,
+        timeout=limits.TRIAL * driver.survey.fleet.ssh.timeout_factor,
         host=step.node,
-        interval=limits.POLL_QUARANTINE,
-        describe=lambda: describe_instance(driver, step.node, step.container),
+        interval=limits.POLL_ISOLATED,
+        describe=lambda: describe_instance_and_log(driver, step.node, step.container),
         sleep=driver.sleep,
     )
-    status = driver.read(step.node, ctl.status())
-    return read_proof(driver, driver.reader(step.node), ctl, status, status.header.revision)
+    status = driver.run_probe(step.node, ctl.query_status())
+    return query_revision_and_hash(driver, driver.reader(step.node), ctl, status, status.header.revision)

@@ -16,12 +16,12 @@ from fleetrecover.commands.bump import KeyDigest
 from fleetrecover.errors import CommandFailed
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.seed import HEAD, Piece, Seed, leases_ended, segments
+from fleetrecover.etcd.seed import HEAD, Piece, Seed, count_expired_leases, plan_seeded_segments
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.wal import first_probes, read_remote_log
+from fleetrecover.survey.wal import read_remote_log, wal_probes_for_paths
 
 AHEAD = 16 * bounds.MIB
 """The amount by which bbolt grows a database file beyond its used size (`DefaultAllocSize`)."""
@@ -80,14 +80,14 @@ class SeedPayload:
         return self.sizes[commands.DATABASE]
 
     @property
-    def sent(self) -> int:
+    def database_bytes_sent(self) -> int:
         """The number of database bytes that are sent."""
         return self.size - self.zeros
 
-    def pieces(self, seed: Seed) -> tuple[Piece, ...]:
+    def wal_and_snap_files(self, seed: Seed) -> tuple[Piece, ...]:
         """Return the files of a host's WAL, and the snapshot file that it starts from. Raises FormatError."""
         lengths = {name: self.sizes[posixpath.join(commands.WAL, name)] for name in self.log.segments}
-        made = segments(self.log, self.begins, lengths, seed)
+        made = plan_seeded_segments(self.log, self.begins, lengths, seed)
         found = [replace(each, path=posixpath.join(commands.WAL, each.path)) for each in made]
         if self.log.snap_name:
             snap = posixpath.join(commands.SNAP, self.log.snap_name)
@@ -102,10 +102,10 @@ class BootResult:
     index: int
     written: Probe[list[bytes]]
 
-    def revision(self, reader: NodeReader, status: EndpointStatus) -> int:
+    def read_revision_before_expiries(self, reader: NodeReader, status: EndpointStatus) -> int:
         """Return a revision that the staged data also has. Leases that expire in the copy can each add a revision."""
         [written] = reader.read(self.written)
-        return status.header.revision - leases_ended(written, status.raft_index - self.index)
+        return status.header.revision - count_expired_leases(written, status.raft_index - self.index)
 
 
 @dataclass(frozen=True)
@@ -117,108 +117,119 @@ class Bumped:
     content: KeyDigest
 
     @property
-    def served(self) -> int:
+    def raised_revision(self) -> int:
         """The revision after the bump."""
         return self.revision + self.bump
 
     def __str__(self) -> str:
-        return _("revision {revision} raised to {raised_revision}", revision=self.revision, raised_revision=self.served)
+        return _(
+            "revision {revision} raised to {raised_revision}",
+            revision=self.revision,
+            raised_revision=self.raised_revision,
+        )
 
 
 @dataclass
 class SeedSource:
-    """Reads the survivor's data once and caches it. `whole` has the hosts whose staged data has been verified."""
+    """Reads the survivor's data once and caches it. `verified_seeds` has the hosts whose staged data has been verified."""
 
-    found: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
+    hashed_payloads: dict[tuple[str, str], SeedPayload] = field(default_factory=dict)
     layouts: dict[tuple[str, str], SeedPayload] = field(default_factory=dict, kw_only=True)
     hashing: threading.Lock = field(default_factory=threading.Lock, kw_only=True)
-    whole: dict[str, Seed] = field(default_factory=dict)
+    verified_seeds: dict[str, Seed] = field(default_factory=dict)
     lock: threading.Lock = field(default_factory=threading.Lock)
     booted: BootResult | None = None
     packed: bool | None = None
     trying: threading.Lock = field(default_factory=threading.Lock)
     bumped: Bumped | None = None
 
-    def packs(self, applier: NodeAccess, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
+    def is_gzip_worthwhile(self, driver: NodeAccess, source: str, place: str, ranges: Sequence[commands.Range]) -> bool:
         """Return whether gzip speeds up the transfer, tested once on a sample. gzip is slower than a data centre network."""
-        reader = applier.reader(source)
+        reader = driver.reader(source)
 
-        def tried(*, packed: bool) -> tuple[float, int]:
-            begun, size = applier.clock(), reader.read(commands.sample(place, ranges, packed=packed))
-            return applier.clock() - begun, size
+        def time_sample_transfer(*, packed: bool) -> tuple[float, int]:
+            begun, size = driver.clock(), reader.read(commands.measure_sample_size(place, ranges, packed=packed))
+            return driver.clock() - begun, size
 
         with self.trying:
             if self.packed is None:
-                self.packed = reader.read(commands.has_gzip()) and all(
-                    small < SAVING * plain for small, plain in zip(tried(packed=True), tried(packed=False), strict=True)
+                self.packed = reader.read(commands.probe_gzip()) and all(
+                    small < SAVING * plain
+                    for small, plain in zip(
+                        time_sample_transfer(packed=True), time_sample_transfer(packed=False), strict=True
+                    )
                 )
             return self.packed
 
-    def layout(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+    def read_payload_layout(self, driver: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
         """Return the data in the step's source part on the survivor, without hashes. Raises CommandFailed, RemoteError."""
         with self.lock:
             if (source, step.part) not in self.layouts:
-                self.layouts[source, step.part] = _read_layout(applier, step, source)
+                self.layouts[source, step.part] = _read_layout(driver, step, source)
             return self.layouts[source, step.part]
 
-    def of(self, applier: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
+    def read_hashed_payload(self, driver: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
         """Return the `layout` with its hashes, which takes a read of all the data."""
-        layout = self.layout(applier, step, source)
+        layout = self.read_payload_layout(driver, step, source)
         with self.hashing:
-            if (source, step.part) not in self.found:
-                self.found[source, step.part] = _with_hashes(applier, layout, step.seed, source)
-            return self.found[source, step.part]
+            if (source, step.part) not in self.hashed_payloads:
+                self.hashed_payloads[source, step.part] = _read_payload_hashes(driver, layout, step.seed, source)
+            return self.hashed_payloads[source, step.part]
 
 
-def local_copy(
+def local_copy_actions(
     step: SourceStep, source: SeedPayload, pieces: Sequence[Piece], part: str, *, compare: bool = False
 ) -> tuple[Action, Action]:
     """Return the actions that stage new data on the survivor's own host. `compare` is as in `seed.copy_database`."""
     database = posixpath.join(source.place, commands.DATABASE)
     return (
         commands.copy_database(step.paths, database, part, source.size, compare=compare),
-        commands.settle(step.paths, part, step.data, pieces, source=source.place),
+        commands.build_staged_files(step.paths, part, step.data, pieces, source=source.place),
     )
 
 
 def _read_layout(driver: NodeAccess, step: SourceStep, source: str) -> SeedPayload:
-    place = step.kept.at(step.part)
+    place = step.kept.path_of(step.part)
     member, reader, log = posixpath.join(place, "member"), driver.reader(source), driver.survey.node(source).log
     # The survey's log may be that of the data in place, and is never that of a staged copy.
     if step.part != "original" or log is None or log.last != step.end or log.hard_state.term >= step.seed.term:
-        log = read_remote_log(reader, reader.read(probes.member_files(member)))
-    reader.foresee([probes.member_files(member), _begins(place, log)])
-    sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.member_files(member))}
+        log = read_remote_log(reader, reader.read(probes.list_member_files(member)))
+    reader.prefetch([probes.list_member_files(member), _wal_heads_probe(place, log)])
+    sizes = {posixpath.relpath(file.path, place): file.size for file in reader.read(probes.list_member_files(member))}
     if commands.DATABASE not in sizes:
         raise CommandFailed(
             source,
             _("there is no database at {database}", database=posixpath.join(place, commands.DATABASE)),
             exit_code=0,
         )
-    return SeedPayload(place, log, sizes, dict(zip(log.segments, reader.read(_begins(place, log)), strict=True)), {})
+    return SeedPayload(
+        place, log, sizes, dict(zip(log.segments, reader.read(_wal_heads_probe(place, log)), strict=True)), {}
+    )
 
 
-def _with_hashes(driver: NodeAccess, found: SeedPayload, seed: Seed, source: str) -> SeedPayload:
-    reader, pieces, db = driver.reader(source), found.pieces(seed), driver.survey.node(source).db
-    same = commands.common(found.size, pieces)
-    spare = min(AHEAD, max(0, found.size - db.size - TORN)) if db is not None else 0
-    hashed = commands.contents(found.place, (), [*same, (commands.DATABASE, found.size - spare, spare)])
-    sent = commands.common(found.size - spare, pieces)
-    fetched = [commands.fetch(found.place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
-    reader.foresee([hashed, *fetched])
+def _read_payload_hashes(driver: NodeAccess, payload: SeedPayload, seed: Seed, source: str) -> SeedPayload:
+    reader, pieces, db = driver.reader(source), payload.wal_and_snap_files(seed), driver.survey.node(source).db
+    same = commands.ranges_for_every_host(payload.size, pieces)
+    spare = min(AHEAD, max(0, payload.size - db.size - TORN)) if db is not None else 0
+    hashed = commands.read_and_hash_ranges(payload.place, (), [*same, (commands.DATABASE, payload.size - spare, spare)])
+    sent = commands.ranges_for_every_host(payload.size - spare, pieces)
+    fetched = [commands.fetch_ranges(payload.place, sent)] if sum(size for _, _, size in sent) <= LITTLE else []
+    reader.prefetch([hashed, *fetched])
     *hashes, end = reader.read(hashed)
-    found = replace(found, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})
+    payload = replace(payload, hashes={path: str(each) for (path, _, _), each in zip(same, hashes, strict=True)})
     if end != hashlib.sha256(bytes(spare)).hexdigest():
-        return found
-    return replace(found, zeros=spare, content=b"".join(map(reader.read, fetched)))
+        return payload
+    return replace(payload, zeros=spare, content=b"".join(map(reader.read, fetched)))
 
 
-def _begins(place: str, log: Log) -> Probe[tuple[Any, ...]]:
+def _wal_heads_probe(place: str, log: Log) -> Probe[tuple[Any, ...]]:
     """Return the probe that reads the head of each WAL segment."""
-    return commands.contents(place, [(posixpath.join(commands.WAL, name), 0, HEAD) for name in log.segments], ())
+    return commands.read_and_hash_ranges(
+        place, [(posixpath.join(commands.WAL, name), 0, HEAD) for name in log.segments], ()
+    )
 
 
-def first_of(log: Log, member: str) -> tuple[Probe[Any], ...]:
-    """Return the first probes that reading this log from the directory `member` needs, for prefetching."""
-    snap = posixpath.join(member, "snap", log.snap_name) if log.snap_name else None
-    return first_probes([posixpath.join(member, "wal", name) for name in log.segments], snap)
+def wal_prefetch_probes(log: Log, member_dir: str) -> tuple[Probe[Any], ...]:
+    """Return the first probes that reading this log from the directory `member_dir` needs, for prefetching."""
+    snap = posixpath.join(member_dir, "snap", log.snap_name) if log.snap_name else None
+    return wal_probes_for_paths([posixpath.join(member_dir, "wal", name) for name in log.segments], snap)

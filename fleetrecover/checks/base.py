@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 
-from fleetrecover.diagnosis.finding import Finding, Severity, codes_of
+from fleetrecover.diagnosis.finding import Finding, Severity, finding_codes_of_check
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
 from fleetrecover.planning.conclusion import Conclusion
@@ -73,18 +73,20 @@ class Check:
     codes: frozenset[str] = frozenset()
 
 
-def told(observed: Observed, codes: Iterable[str], least: Severity = Severity.INFO) -> Iterator[Finding]:
-    """Yield the diagnosis's findings with these codes, raised to severity `least`.
+def diagnosis_findings(
+    observed: Observed, codes: Iterable[str], min_severity: Severity = Severity.INFO
+) -> Iterator[Finding]:
+    """Yield the diagnosis's findings with these codes, raised to severity `min_severity`.
 
     A note about an available cluster may be enough to stop a recovery later.
     """
     wanted = frozenset(codes)
     for found in observed.findings:
         if found.code in wanted:
-            yield replace(found, severity=max(found.severity, least, key=_ORDER.index))
+            yield replace(found, severity=max(found.severity, min_severity, key=_ORDER.index))
 
 
-def of_codes(name: str, title: str, *codes: str, least: Severity = Severity.INFO) -> Check:
+def build_check_from_codes(name: str, title: str, *codes: str, min_severity: Severity = Severity.INFO) -> Check:
     """Return a check that only shows findings of `diagnose`: those with these codes, or else those declared for `name`."""
-    shown = frozenset(codes) or codes_of(name)
-    return Check(name, title, lambda observed: told(observed, shown, least), shown)
+    shown = frozenset(codes) or finding_codes_of_check(name)
+    return Check(name, title, lambda observed: diagnosis_findings(observed, shown, min_severity), shown)

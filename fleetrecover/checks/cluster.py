@@ -13,18 +13,20 @@ CODE = "verdict"
 NOT_HEALTHY = FindingType(CODE, Severity.ERROR, "{verdict}: {why}")
 
 
-def rest(others: Collection[Check]) -> Check:
-    """Return the check that shows what `others` do not."""
-    claimed = frozenset(code for check in others for code in check.codes)
+def build_catch_all_check(other_checks: Collection[Check]) -> Check:
+    """Return the check that shows what `other_checks` do not."""
+    claimed = frozenset(code for check in other_checks for code in check.codes)
 
-    def find(observed: Observed) -> Iterable[Finding]:
+    def unclaimed_findings(observed: Observed) -> Iterable[Finding]:
         diagnosis = observed.conclusion.diagnosis
         found = [each for each in observed.findings if each.code not in claimed]
         bad = any(each.severity is not Severity.INFO for each in observed.findings)
         if diagnosis.verdict is not Verdict.HEALTHY and not bad:
             found.append(
-                NOT_HEALTHY.on(None, verdict=diagnosis.verdict_word, why=diagnosis.why, advice=observed.conclusion.next)
+                NOT_HEALTHY.build_finding(
+                    None, verdict=diagnosis.verdict_word, why=diagnosis.why, advice=observed.conclusion.next
+                )
             )
         return found
 
-    return Check("cluster", _("cluster health"), find)
+    return Check("cluster", _("cluster health"), unclaimed_findings)

@@ -4,30 +4,30 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.checks.base import Check, Observed, told
+from fleetrecover.checks.base import Check, Observed, diagnosis_findings
 from fleetrecover.cluster.symptoms import SLOW_FLUSH
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
 from fleetrecover.diagnosis.rules.symptoms import SLOW_DISK
-from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language import N_, _, format_text, join_text
 
 FLUSH_TIMES = FindingType("flush-times", Severity.INFO, N_("mean time of a flush: {times}"), check="disks")
 
-_CODES = codes_of("disks")
+_CODES = finding_codes_of_check("disks")
 
 
-def _find(observed: Observed) -> Iterator[Finding]:
+def _disk_speed_findings(observed: Observed) -> Iterator[Finding]:
     """Yield the diagnosis's finding about slow disks, and one note with every member's figures."""
-    yield from told(observed, _CODES)
+    yield from diagnosis_findings(observed, _CODES)
     times, slow = [], False
     for node in observed.survey.nodes:
         found = observed.flush_times.get(node.name)
         if found is None:
             continue
-        within = "" if found.p99 is None else _(" (99% within {milliseconds:,.0f} ms)", milliseconds=1000 * found.p99)
-        times.append(formatted("{} {:,.1f} ms{}", node.name, 1000 * found.mean, within))
+        p99_text = "" if found.p99 is None else _(" (99% within {milliseconds:,.0f} ms)", milliseconds=1000 * found.p99)
+        times.append(format_text("{} {:,.1f} ms{}", node.name, 1000 * found.mean, p99_text))
         slow = slow or found.mean >= SLOW_FLUSH
     if observed.flush_times:
-        yield FLUSH_TIMES.on(None, times=joined(", ", times), advice=SLOW_DISK.advice if slow else "")
+        yield FLUSH_TIMES.build_finding(None, times=join_text(", ", times), advice=SLOW_DISK.advice if slow else "")
 
 
-CHECK = Check("disks", _("speed of the disks"), _find, _CODES)
+CHECK = Check("disks", _("speed of the disks"), _disk_speed_findings, _CODES)

@@ -4,22 +4,24 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.checks.base import of_codes
+from fleetrecover.checks.base import build_check_from_codes
 from fleetrecover.diagnosis import kubernetes
-from fleetrecover.diagnosis.finding import codes_of, ranked
+from fleetrecover.diagnosis.finding import finding_codes_of_check, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.language import _
 from fleetrecover.planning.conclusion import Conclusion
 
-CHECK = of_codes(kubernetes.CHECK, _("Kubernetes API servers"), *codes_of(kubernetes.CHECK))
+CHECK = build_check_from_codes(kubernetes.CHECK, _("Kubernetes API servers"), *finding_codes_of_check(kubernetes.CHECK))
 
 
-def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth) -> Conclusion:
+def with_kubernetes_health(conclusion: Conclusion, health: kubernetes.KubernetesHealth) -> Conclusion:
     """Add the checks and findings of the API servers. A healthy etcd that Kubernetes cannot rely on is `degraded`."""
     if not health.checks:
         return conclusion
-    verification = replace(conclusion.judgement, checks=(*conclusion.judgement.checks, *health.checks))
-    diagnosis = replace(conclusion.diagnosis, findings=ranked((*conclusion.diagnosis.findings, *health.findings)))
+    verification = replace(conclusion.verification, checks=(*conclusion.verification.checks, *health.checks))
+    diagnosis = replace(
+        conclusion.diagnosis, findings=sort_by_severity((*conclusion.diagnosis.findings, *health.findings))
+    )
     failed = [check for check in health.checks if not check.ok]
     if not failed or diagnosis.verdict is not Verdict.HEALTHY:
         return replace(conclusion, diagnosis=diagnosis, judgement=verification)
@@ -28,10 +30,10 @@ def with_kubernetes(conclusion: Conclusion, health: kubernetes.KubernetesHealth)
     )
     diagnosis = replace(diagnosis, verdict=Verdict.DEGRADED, why=why)
     return replace(
-        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {advice}.", advice=failed[0].cure)
+        conclusion, diagnosis=diagnosis, judgement=verification, next=_("Next: {advice}.", advice=failed[0].hint)
     )
 
 
-def is_applicable(conclusion: Conclusion) -> bool:
+def has_api_server(conclusion: Conclusion) -> bool:
     """Whether an API server that uses this cluster was found."""
-    return any(check.name == kubernetes.READY for check in conclusion.judgement.checks)
+    return any(check.name == kubernetes.READY for check in conclusion.verification.checks)

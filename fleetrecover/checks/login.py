@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.checks.base import Check, Observed, told
-from fleetrecover.diagnosis.advice import missing_permission, permission_advice_for
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
+from fleetrecover.checks.base import Check, Observed, diagnosis_findings
+from fleetrecover.diagnosis.advice import describe_missing_permission, node_permission_advice
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
 from fleetrecover.diagnosis.rules.instances import DATA_UNWRITABLE
 from fleetrecover.language import N_, _
 
-LACKS_PERMISSION = DATA_UNWRITABLE.variant("{node}: {problem}", severity=Severity.WARNING)
+LACKS_PERMISSION = DATA_UNWRITABLE.with_wording("{node}: {problem}", severity=Severity.WARNING)
 
 ROOT_THROUGH_RUNTIME = FindingType(
     "through-engine",
@@ -21,21 +21,21 @@ ROOT_THROUGH_RUNTIME = FindingType(
     check="login",
 )
 
-CODES = codes_of("login")
+CODES = finding_codes_of_check("login")
 
 
-def find(observed: Observed) -> Iterator[Finding]:
+def login_findings(observed: Observed) -> Iterator[Finding]:
     """Yield the diagnosis's findings about access, and the hosts where the login user could not write what a recovery does."""
-    found = list(told(observed, CODES, least=Severity.WARNING))
+    found = list(diagnosis_findings(observed, CODES, min_severity=Severity.WARNING))
     yield from found
     known = {each.node for each in found}
     for node in observed.survey.nodes:
-        problem = missing_permission(node.data) if node.reachable else ""
+        problem = describe_missing_permission(node.data) if node.reachable else ""
         if problem and node.name not in known:
-            yield LACKS_PERMISSION.on(node.name, problem=problem, advice=permission_advice_for(node))
+            yield LACKS_PERMISSION.build_finding(node.name, problem=problem, advice=node_permission_advice(node))
     for node in observed.survey.nodes:
         if node.through:
-            yield ROOT_THROUGH_RUNTIME.on(node.name, cli=node.through)
+            yield ROOT_THROUGH_RUNTIME.build_finding(node.name, cli=node.through)
 
 
-CHECK = Check("login", _("login, sudo and permissions"), find, CODES)
+CHECK = Check("login", _("login, sudo and permissions"), login_findings, CODES)

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.checks.base import Check, Observed, told
+from fleetrecover.checks.base import Check, Observed, diagnosis_findings
 from fleetrecover.commands.node_programs import Need
-from fleetrecover.diagnosis.finding import Finding, codes_of
-from fleetrecover.diagnosis.rules.unknown import program_findings
+from fleetrecover.diagnosis.finding import Finding, finding_codes_of_check
+from fleetrecover.diagnosis.rules.unknown import missing_host_program_findings
 from fleetrecover.language import _
 
-_CODES = codes_of("programs")
+_CODES = finding_codes_of_check("programs")
 
 
-def _find(observed: Observed) -> Iterator[Finding]:
+def _host_program_findings(observed: Observed) -> Iterator[Finding]:
     """Yield the diagnosis's findings about required programs, and a note for each optional one that is missing."""
-    yield from told(observed, _CODES)
-    yield from program_findings(observed.survey, Need.OPTIONAL)
+    yield from diagnosis_findings(observed, _CODES)
+    yield from missing_host_program_findings(observed.survey, Need.OPTIONAL)
 
 
-CHECK = Check("programs", _("programs on the hosts"), _find, _CODES)
+CHECK = Check("programs", _("programs on the hosts"), _host_program_findings, _CODES)

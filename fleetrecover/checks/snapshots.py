@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, HistoryReach, Observed
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
-from fleetrecover.language import N_, _, joined
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
+from fleetrecover.language import N_, _, join_text
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 OLDEST = 25 * 3600.0
 """The greatest acceptable age in seconds. RKE takes a snapshot every 12 h by default, and a nightly job every 24 h."""
@@ -78,7 +78,7 @@ _HISTORY_GAP = FindingType(
     check="snapshots",
 )
 
-_NEW_HISTORY = _HISTORY_GAP.variant(
+_NEW_HISTORY = _HISTORY_GAP.with_wording(
     N_(
         "the latest snapshot is from before a restore or revision bump, so the history begins at the last compaction. "
         "`fleetrecover snapshot save` starts a new one"
@@ -86,47 +86,47 @@ _NEW_HISTORY = _HISTORY_GAP.variant(
     "",
 )
 
-CODES = codes_of("snapshots")
+CODES = finding_codes_of_check("snapshots")
 
 
-def find(observed: Observed) -> Iterator[Finding]:
+def snapshot_findings(observed: Observed) -> Iterator[Finding]:
     """Yield a warning for each late schedule, and one if the snapshots are missing, damaged, too old or incomplete."""
     if any(node.log is not None and node.log.has_v2_keys for node in observed.survey.nodes):
-        yield V2_KEYS_UNSAVED.on(None)
+        yield V2_KEYS_UNSAVED.build_finding(None)
     for seen in observed.snapshots:
         if seen.late:
-            yield SCHEDULE_LATE.on(seen.node, problem=seen.late)
+            yield SCHEDULE_LATE.build_finding(seen.node, problem=seen.late)
     if observed.snapshots_problem:
-        yield SNAPSHOTS_UNREADABLE.on(None, problem=observed.snapshots_problem)
+        yield SNAPSHOTS_UNREADABLE.build_finding(None, problem=observed.snapshots_problem)
         return
     files = [seen for seen in observed.snapshots if seen.taken is not None]
     if not files:
-        yield NO_SNAPSHOT.on(None, directory=observed.survey.fleet.etcd.snapshots)
+        yield NO_SNAPSHOT.build_finding(None, directory=observed.survey.fleet.etcd.snapshots)
         return
     valid = [seen for seen in files if seen.whole]
     if not valid:
-        yield NO_VALID_SNAPSHOT.on(
+        yield NO_VALID_SNAPSHOT.build_finding(
             None,
-            names=joined(
+            names=join_text(
                 ", ", sorted({_("{subject} on {hosts}", subject=seen.name, hosts=seen.node) for seen in files})
             ),
         )
         return
     newest = max(valid, key=lambda seen: seen.taken or 0.0)
-    age = (seconds(observed.survey.taken_at) or 0.0) - (newest.taken or 0.0)
+    age = (parse_iso_timestamp(observed.survey.taken_at) or 0.0) - (newest.taken or 0.0)
     if age > OLDEST:
-        yield SNAPSHOT_OLD.on(None, name=newest.name, host=newest.node, hours=age / 3600)
+        yield SNAPSHOT_OLD.build_finding(None, name=newest.name, host=newest.node, hours=age / 3600)
     if observed.history is not None:
-        yield _history(observed.history, seconds(observed.survey.taken_at) or 0.0)
+        yield _history_reach_finding(observed.history, parse_iso_timestamp(observed.survey.taken_at) or 0.0)
 
 
-def _history(reach: HistoryReach, now: float) -> Finding:
+def _history_reach_finding(reach: HistoryReach, now: float) -> Finding:
     if reach.snapshot:
-        return _HISTORY.on(None, name=reach.snapshot, hours=max(0.0, now - reach.taken) / 3600)
+        return _HISTORY.build_finding(None, name=reach.snapshot, hours=max(0.0, now - reach.taken) / 3600)
     covered = max(0.0, now - reach.wal_since)
     # Half of it leaves room for a busier day.
-    gap = _HISTORY_GAP.on(None, hours=covered / 3600, every=max(5, int(covered / 120)))
-    return _NEW_HISTORY.on(None) if reach.is_new else gap
+    gap = _HISTORY_GAP.build_finding(None, hours=covered / 3600, every=max(5, int(covered / 120)))
+    return _NEW_HISTORY.build_finding(None) if reach.is_new else gap
 
 
-CHECK = Check("snapshots", _("a recent snapshot"), find, CODES)
+CHECK = Check("snapshots", _("a recent snapshot"), snapshot_findings, CODES)

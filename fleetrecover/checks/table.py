@@ -17,29 +17,29 @@ from fleetrecover.checks import (
     upgrade,
     versions,
 )
-from fleetrecover.checks.base import Check, Observed, of_codes
+from fleetrecover.checks.base import Check, Observed, build_check_from_codes
 from fleetrecover.checks.without import Without
-from fleetrecover.diagnosis.finding import Finding, Severity, ranked
+from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import UNMOUNTED, UNREAD, NodeFacts
 from fleetrecover.language import _
 
-ALARMS = of_codes("alarms", _("alarms and authentication"))
+ALARMS = build_check_from_codes("alarms", _("alarms and authentication"))
 
 
-AUTOSTART = of_codes("autostart", _("restart policies and second containers"))
+AUTOSTART = build_check_from_codes("autostart", _("restart policies and second containers"))
 
 
-CERTIFICATES = of_codes("certificates", _("certificates and their files"))
+CERTIFICATES = build_check_from_codes("certificates", _("certificates and their files"))
 
 
-CLOCK = of_codes("clock", _("clocks"))
+CLOCK = build_check_from_codes("clock", _("clocks"))
 
 
-PORTS = of_codes("ports", _("peer ports between the hosts"))
+PORTS = build_check_from_codes("ports", _("peer ports between the hosts"))
 
 
-SPACE = of_codes("space", _("space for a copy of the data"))
+SPACE = build_check_from_codes("space", _("space for a copy of the data"))
 
 
 _OF_HOSTS = (
@@ -59,7 +59,7 @@ _OF_HOSTS = (
     versions.CHECK,
     upgrade.CHECK,
 )
-CLUSTER = cluster.rest((*_OF_HOSTS, kubernetes.CHECK))
+CLUSTER = cluster.build_catch_all_check((*_OF_HOSTS, kubernetes.CHECK))
 ALL: tuple[Check, ...] = (CLUSTER, *_OF_HOSTS)
 SOMETHING_WRONG = Verdict.DEGRADED.exit_code
 
@@ -74,19 +74,19 @@ class Checked:
     blind: bool = False
 
     @property
-    def bad(self) -> bool:
+    def has_problems(self) -> bool:
         """Whether it found a warning or an error."""
         return any(found.severity is not Severity.INFO for found in self.findings)
 
     @property
     def ok(self) -> bool:
         """Whether it checked at least one host and found no warning or error."""
-        return not self.blind and not self.bad
+        return not self.blind and not self.has_problems
 
     @property
     def status(self) -> str:
         """`failed`; else `unknown` if a host could not be checked; else `ok`."""
-        return "failed" if self.bad else "unknown" if self.unseen or self.blind else "ok"
+        return "failed" if self.has_problems else "unknown" if self.unseen or self.blind else "ok"
 
 
 @dataclass(frozen=True)
@@ -110,7 +110,7 @@ class CheckReport:
     @property
     def findings(self) -> tuple[Finding, ...]:
         """All findings, worst first."""
-        return ranked(found for each in self.checked for found in each.findings)
+        return sort_by_severity(found for each in self.checked for found in each.findings)
 
     @property
     def exit_code(self) -> int:
@@ -121,15 +121,15 @@ class CheckReport:
         return SOMETHING_WRONG if refused or not all(each.ok for each in self.checked) else 0
 
 
-def check_all(observed: Observed, without: Without | None = None) -> CheckReport:
+def run_all_checks(observed: Observed, without: Without | None = None) -> CheckReport:
     """Run every check."""
     nodes, checked = observed.survey.nodes, []
-    for check in (*ALL, *([kubernetes.CHECK] if kubernetes.is_applicable(observed.conclusion) else [])):
-        unseen = tuple(node.name for node in nodes if _is_unseen(node, check))
+    for check in (*ALL, *([kubernetes.CHECK] if kubernetes.has_api_server(observed.conclusion) else [])):
+        unseen = tuple(node.name for node in nodes if _is_uncheckable(node, check))
         blind = len(unseen) == len(nodes)
         if check is disks.CHECK:  # a recovery does not depend on the metrics, so their absence fails nothing
             unseen = tuple(node.name for node in nodes if node.name not in observed.flush_times)
-        checked.append(Checked(check, ranked(check.find(observed)), unseen, blind))
+        checked.append(Checked(check, sort_by_severity(check.find(observed)), unseen, blind))
     return CheckReport(observed, tuple(checked), without)
 
 
@@ -137,10 +137,10 @@ _PROBES = {"programs": "programs", "certificates": "certificates", "clock": "mac
 """The probe on which a check rests, by the check's name."""
 
 
-def _is_unseen(node: NodeFacts, check: Check) -> bool:
+def _is_uncheckable(node: NodeFacts, check: Check) -> bool:
     if check in (CLUSTER, login.CHECK):  # these two cover unreachable hosts as well
         return False
-    if not node.accessible or any(problem.kind == _PROBES.get(check.name) for problem in node.unknown):
+    if not node.is_accessible or any(problem.kind == _PROBES.get(check.name) for problem in node.unknown):
         return True
     if check is PORTS:
         return any(port.answer == "unknown" for port in node.ports)

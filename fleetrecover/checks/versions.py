@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from fleetrecover.checks.base import Check, Observed
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, codes_of
-from fleetrecover.language import N_, _, joined
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_codes_of_check
+from fleetrecover.language import N_, _, join_text
 
 VERSIONS_DIFFER = FindingType(
     "versions-differ",
@@ -16,24 +16,24 @@ VERSIONS_DIFFER = FindingType(
     check="versions",
 )
 
-CODES = codes_of("versions")
+CODES = finding_codes_of_check("versions")
 
 
-def find(observed: Observed) -> Iterator[Finding]:
+def mixed_version_findings(observed: Observed) -> Iterator[Finding]:
     """Yield a warning that lists the hosts of each version, if there is more than one."""
     hosts: dict[str, list[str]] = {}
     for node in observed.survey.nodes:
         if node.status is not None and node.status.version:
             hosts.setdefault(node.status.version, []).append(node.name)
     if len(hosts) > 1:
-        versions = joined(
+        versions = join_text(
             "; ",
             (
                 _("{subject} on {hosts}", subject=version, hosts=", ".join(names))
                 for version, names in sorted(hosts.items())
             ),
         )
-        yield VERSIONS_DIFFER.on(None, versions=versions)
+        yield VERSIONS_DIFFER.build_finding(None, versions=versions)
 
 
-CHECK = Check("versions", _("one version of etcd"), find, CODES)
+CHECK = Check("versions", _("one version of etcd"), mixed_version_findings, CODES)

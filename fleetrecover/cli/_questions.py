@@ -8,8 +8,8 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from fleetrecover.language import _, told
-from fleetrecover.util.text import visible
+from fleetrecover.language import _, translate
+from fleetrecover.util.text import escape_control_chars
 
 if TYPE_CHECKING:
     from fleetrecover.model import Host
@@ -19,10 +19,10 @@ _CANCELS = ("", "n", "no")
 _POLL = 0.5
 
 
-def is_confirmed(question: str, objection: Callable[[str], str], say: Callable[[str], None]) -> bool:
+def ask_until_valid_answer(question: str, objection: Callable[[str], str], say: Callable[[str], None]) -> bool:
     """Ask until an answer is right, three times at most. `objection` returns what is wrong with an answer, or ""."""
     for attempt in range(1, _TRIES + 1):
-        answer = _answer_to(question)
+        answer = _prompt_for_line(question)
         wrong = objection(answer)
         if not wrong:
             return True
@@ -32,37 +32,43 @@ def is_confirmed(question: str, objection: Callable[[str], str], say: Callable[[
     return False
 
 
-def unless_the_name(cluster: str, answer: str) -> str:
+def describe_wrong_cluster_name(cluster: str, answer: str) -> str:
     """Return what is wrong with an answer that must be the cluster's name."""
-    return "" if answer == cluster else _('"{answer}" is not the name of the cluster.', answer=visible(answer))
+    return (
+        ""
+        if answer == cluster
+        else _('"{answer}" is not the name of the cluster.', answer=escape_control_chars(answer))
+    )
 
 
-def unless_all_of(hosts: Sequence[Host], answer: str) -> str:
+def describe_wrong_host_list(hosts: Sequence[Host], answer: str) -> str:
     """Return what is wrong with an answer that must name each of these hosts, or give its address."""
     unnamed = list(hosts)
     for word in re.findall(r"[^\s,，、]+", answer):
-        meant = [host for host in hosts if word == host.name] or [host for host in hosts if _is_called(host, word)]
+        meant = [host for host in hosts if word == host.name] or [
+            host for host in hosts if _matches_name_or_address(host, word)
+        ]
         if not meant:
-            return _("{word} is not one of them.", word=visible(word))
+            return _("{word} is not one of them.", word=escape_control_chars(word))
         unnamed = [host for host in unnamed if host is not meant[0]]
     return _("That leaves out {hosts}.", hosts=", ".join(host.name for host in unnamed)) if unnamed else ""
 
 
-def _is_called(host: Host, word: str) -> bool:
+def _matches_name_or_address(host: Host, word: str) -> bool:
     return word.lower() in (each.lower() for each in (host.name, host.address, host.etcd_address) if each)
 
 
-def _answer_to(question: str) -> str:
+def _prompt_for_line(question: str) -> str:
     """Return the line that the operator types, or "" at the end of input. An Enter from before the question is ignored."""
     answer: str | None = ""
     while answer == "" and _has_input(0):
-        answer = _line()
+        answer = _read_input_line()
     # Bypass the console: after an interruption it would print its buffered text again.
-    print(told(question), end="", file=sys.stderr, flush=True)
+    print(translate(question), end="", file=sys.stderr, flush=True)
     if answer == "":
         while not _has_input(_POLL):
             continue  # poll, because a Ctrl-C just before a blocking read would be missed
-        answer = _line()
+        answer = _read_input_line()
     if answer is None:
         print(file=sys.stderr)
     return answer or ""
@@ -72,7 +78,7 @@ def _has_input(seconds: float) -> bool:
     return bool(select.select([sys.stdin], [], [], seconds)[0])
 
 
-def _line() -> str | None:
+def _read_input_line() -> str | None:
     try:
         return input().strip()
     except EOFError:

@@ -60,18 +60,18 @@ class ClusterSource:
         return Path(self.origin).exists() or "/" in self.origin or self.origin.lower().endswith(FILE_ENDS)
 
     @property
-    def target(self) -> str:
+    def bare_origin(self) -> str:
         """`origin` without `ssh://` and a trailing slash, as ssh(1) and RKE write them."""
         return self.origin.removeprefix(_SCHEME).rstrip("/")
 
     @property
-    def ssh(self) -> dict[str, str | bool]:
+    def ssh_settings(self) -> dict[str, str | bool]:
         """The options for the login that were given, as keys of `[ssh]`."""
         values: dict[str, str | bool] = {"sudo": self.sudo, "gateway": self.gateway or "", "key": str(self.key or "")}
         return {name: value for name, value in values.items() if value}
 
     @property
-    def options(self) -> list[str]:
+    def option_arguments(self) -> list[str]:
         """The options that were given beside `--from`, as they are typed."""
         words = []
         for name in ("cluster", "sudo", "gateway", "group", "key", "instance"):
@@ -79,24 +79,26 @@ class ClusterSource:
                 words += [f"--{name}"] if value is True else [f"--{name}", str(value)]
         return words
 
-    def command_for(self, instance: str) -> str:
+    def recover_command_for_instance(self, instance: str) -> str:
         """Return the command that recovers another etcd of the same host, with an inventory of its own."""
         other = replace(self, cluster=None, instance=instance)
         inventory = f"{instance.partition(':')[2]}.toml"
-        return shlex.join(["fleetrecover", "recover", "--from", self.origin, *other.options, "--inventory", inventory])
+        return shlex.join(
+            ["fleetrecover", "recover", "--from", self.origin, *other.option_arguments, "--inventory", inventory]
+        )
 
-    def command_for_host(self, address: str) -> str:
+    def recover_command_for_host(self, address: str) -> str:
         """Return the command that recovers the cluster of another host, with the same login and an inventory of its own."""
-        given, options = self.host(), replace(self, cluster=None, instance=None).options
+        given, options = self.parse_host(), replace(self, cluster=None, instance=None).option_arguments
         origin = (f"{given.user}@" if given.user else "") + (f"[{address}]" if ":" in address else address)
         origin += f":{given.port}" if given.port else ""
         return shlex.join(["fleetrecover", "recover", "--from", origin, *options, "--inventory", f"{address}.toml"])
 
-    def host(self) -> Host:
+    def parse_host(self) -> Host:
         """Parse `[user@]host[:port]`. Raises InputError."""
         from fleetrecover.model import Host
 
-        origin = self.target
+        origin = self.bare_origin
         found = TARGET.fullmatch(origin)
         if found is None:
             user, __, address = origin.rpartition("@")
@@ -118,24 +120,24 @@ class ClusterSource:
             )
         return Host(GIVEN, found["six"] or found["host"], user=found["user"], port=port)
 
-    def read(self) -> Draft:
+    def read_inventory_draft(self) -> Draft:
         """Draft an inventory from the file, without connecting to any host. Raises InputError."""
         from fleetrecover.inventory.ansible.convert import GROUP
-        from fleetrecover.inventory.detect import check_values, from_path
+        from fleetrecover.inventory.detect import draft_from_path, validate_draft_values
 
-        draft = from_path(Path(self.origin), self.cluster, group=self.group or GROUP)
+        draft = draft_from_path(Path(self.origin), self.cluster, group=self.group or GROUP)
         rows, ssh = draft.rows, dict(draft.ssh)
         if self.gateway:
             rows = tuple(replace(row, gateway=None, gateway_key=None) for row in rows)
             ssh.pop("gateway_key", None)
         if self.key:
             rows = tuple(replace(row, key=None) for row in rows)
-        draft = replace(draft, ssh=ssh | self.ssh, rows=rows)
-        check_values(draft, Path(self.origin))
+        draft = replace(draft, ssh=ssh | self.ssh_settings, rows=rows)
+        validate_draft_values(draft, Path(self.origin))
         return draft
 
 
-def key_file(key: Path | None) -> Path | None:
+def resolve_key_file(key: Path | None) -> Path | None:
     """Return the absolute path of `--key`, since the inventory may be used from another directory. Raises InputError."""
     if key is None:
         return None

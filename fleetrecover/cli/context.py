@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from fleetrecover.cli._questions import is_confirmed, unless_the_name
+from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_cluster_name
 from fleetrecover.errors import Degraded, NotConfirmed, Refused, RemoteError, Undetermined
-from fleetrecover.language import _, counted
+from fleetrecover.language import _, pluralize
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
-from fleetrecover.util.signals import sweep
-from fleetrecover.util.text import dumps, visible
+from fleetrecover.util.signals import remove_stale_scratch_dirs
+from fleetrecover.util.text import dump_safe_json, escape_control_chars
 
 if TYPE_CHECKING:
     from rich.console import Console
@@ -36,17 +36,17 @@ if TYPE_CHECKING:
     from fleetrecover.util.moments import Moment
 
 
-def say(text: str) -> None:
+def print_message(text: str) -> None:
     """Print a message to stderr."""
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
 
-    prose(settings.err, text)
+    print_wrapped(settings.err, text)
 
 
-def say_wait(text: str) -> None:
+def print_wait_message(text: str) -> None:
     """Report a wait on stderr and as an event."""
     settings.lines.write("wait", text=text.strip())
-    say(text)
+    print_message(text)
 
 
 @dataclass
@@ -58,15 +58,15 @@ class GlobalOptions:
     verbose: bool = False
     no_color: bool = False
     command: str = ""
-    waits: Waits = field(default_factory=lambda: Waits(say_wait))
-    lines: Lines = field(default_factory=lambda: Lines(say))
+    waits: Waits = field(default_factory=lambda: Waits(print_wait_message))
+    lines: Lines = field(default_factory=lambda: Lines(print_message))
     greeted: bool = False
-    by_hand: str | None = None
+    fab_options: str | None = None
     """Set when running step by step through `fab`: the options that the next task needs."""
     dry_run: bool = field(default=False, kw_only=True)
     """Set by `fab --dry`: the command ends where it would ask for confirmation."""
     trace_file: Path | None = field(default=None, kw_only=True)
-    trace: Lines = field(default_factory=lambda: Lines(say), kw_only=True)
+    trace: Lines = field(default_factory=lambda: Lines(print_message), kw_only=True)
     words: Sequence[str] = field(default=(), kw_only=True)
     """The command line that is running."""
     invoke: Callable[[Sequence[str]], int] | None = field(default=None, kw_only=True)
@@ -83,11 +83,11 @@ class GlobalOptions:
         from fleetrecover.remote.credentials import Credentials
 
         credentials = Credentials()
-        credentials.take_from(os.environ)
+        credentials.take_from_environment(os.environ)
         return credentials
 
     def clear_greeting(self) -> None:
-        """Clear the start-up line that `entry.greet` printed."""
+        """Clear the start-up line that `entry.print_startup_line` printed."""
         if self.greeted:
             os.write(2, b"\x1b[K")
         self.greeted = False
@@ -98,7 +98,7 @@ class GlobalOptions:
             self.clear_greeting()
             from fleetrecover.report.terminal import SafeConsole
 
-            self._consoles[stderr] = SafeConsole.on(stderr=stderr, colours=not self.no_color)
+            self._consoles[stderr] = SafeConsole.for_stream(stderr=stderr, colours=not self.no_color)
         self._consoles[stderr].inventory = self.inventory  # each `fab` task of one process has its own
         console: Console = self._consoles[stderr]
         return console
@@ -113,26 +113,26 @@ class GlobalOptions:
         """The console for progress and messages."""
         return self.console(stderr=True)
 
-    def events(self, fleet: Fleet) -> Events:
+    def build_progress_reporter(self, fleet: Fleet) -> Events:
         """Return the receiver that prints progress and waits to stderr, and writes them to `--log` and `--events`."""
         from fleetrecover.report.console import ConsoleEvents
 
-        self.waits.watch()
+        self.waits.start_reporter_thread()
         return LinedEvents(ConsoleEvents(self.err, fleet, verbose=self.verbose, waits=self.waits), self.lines)
 
-    def view(self, hosts: Sequence[str]) -> AbstractContextManager[object]:
+    def open_live_view(self, hosts: Sequence[str]) -> AbstractContextManager[object]:
         """Return a context that shows the live view. It shows nothing with `--json`, `--no-color`, `--log` or `--events`."""
-        if self.json or self.no_color or self.lines.heard:
+        if self.json or self.no_color or self.lines.has_destination:
             return nullcontext()
-        from fleetrecover.report.live import shown
+        from fleetrecover.report.live import show_live_view
 
-        return shown(self.waits, hosts)
+        return show_live_view(self.waits, hosts)
 
 
 settings = GlobalOptions()
 
 
-def show_odd_answers() -> None:
+def enable_parse_error_tracebacks() -> None:
     """Print the traceback of each unexpected exception in parsing a node's output, which may be a bug."""
     import logging
 
@@ -153,17 +153,19 @@ def open_fleet(only: str | None = None) -> Iterator[tuple[Fleet, Transport]]:
     from fleetrecover.inventory.loader import load_fleet
 
     if settings.connection is not None:
-        with _starting_over_with_etcd_password():
+        with _retry_with_etcd_password():
             yield settings.connection
         return
     fleet = load_fleet(settings.inventory)
     names = [host.name for host in fleet.hosts if only in (None, host.name)]
     if names:
-        say_wait(_("querying {nodes}: {names} …", nodes=counted(len(names), "node"), names=", ".join(names)))
-    with connected(fleet, names) as transport:
+        print_wait_message(
+            _("querying {nodes}: {names} …", nodes=pluralize(len(names), "node"), names=", ".join(names))
+        )
+    with connect_to_hosts(fleet, names) as transport:
         settings.connection = fleet, transport
         try:
-            with _starting_over_with_etcd_password():
+            with _retry_with_etcd_password():
                 yield fleet, transport
         finally:
             settings.connection = settings.etcd_login = None
@@ -175,24 +177,24 @@ class _StartOver(Exception):
 
 def ask_etcd_password() -> None:
     """Ask once for the password of etcd's root, and start the command over. Return if there is no terminal or no answer."""
-    from fleetrecover.remote.etcd_login import password_question
+    from fleetrecover.remote.etcd_login import format_password_prompt
 
     login, settings.etcd_login = settings.etcd_login, None
     prompt = settings.credentials.prompt
     if login is None or prompt is None or settings.connection is None or settings.invoke is None:
         return
-    say(_("etcd's authentication is on."))
-    password = prompt(password_question("root"), False)
+    print_message(_("etcd's authentication is on."))
+    password = prompt(format_password_prompt("root"), False)
     if not password:
         return
-    login.log_in("root", password)
+    login.set_login("root", password)
     fleet, transport = settings.connection
     settings.connection = replace(fleet, etcd=replace(fleet.etcd, user="root")), transport
     raise _StartOver
 
 
 @contextmanager
-def _starting_over_with_etcd_password() -> Iterator[None]:
+def _retry_with_etcd_password() -> Iterator[None]:
     """Ask for etcd's password if the command is refused for lack of it. Once it is given, run the command again."""
     try:
         try:
@@ -207,36 +209,36 @@ def _starting_over_with_etcd_password() -> Iterator[None]:
 
 
 @contextmanager
-def connected(fleet: Fleet, asked: Sequence[str]) -> Iterator[Transport]:
-    """Yield a transport that starts connecting to the hosts in `asked`, and that reports slow hosts."""
-    from fleetrecover.cli.prompt import terminal_prompt
+def connect_to_hosts(fleet: Fleet, host_names: Sequence[str]) -> Iterator[Transport]:
+    """Yield a transport that starts connecting to the hosts in `host_names`, and that reports slow hosts."""
+    from fleetrecover.cli.prompt import open_terminal_prompt
 
-    sweep()
+    remove_stale_scratch_dirs()
     settings.waits.verbose = settings.verbose
-    settings.waits.watch()
-    with terminal_prompt(settings.waits) as prompt:
+    settings.waits.start_reporter_thread()
+    with open_terminal_prompt(settings.waits) as prompt:
         settings.credentials.prompt = prompt
-        inner = transport_to(fleet, settings.credentials, asked)
+        inner = open_fleet_transport(fleet, settings.credentials, host_names)
         transport = PatientTransport(inner, settings.waits, fleet.ssh.connect_timeout)
         try:
-            with settings.view([host.name for host in fleet.hosts]):
+            with settings.open_live_view([host.name for host in fleet.hosts]):
                 yield transport
         finally:
             transport.close()
 
 
-def transport_to(fleet: Fleet, credentials: Credentials, asked: Sequence[str] = ()) -> Transport:
-    """Return a transport that starts connecting to the hosts in `asked`, and writes to `--trace`."""
+def open_fleet_transport(fleet: Fleet, credentials: Credentials, host_names: Sequence[str] = ()) -> Transport:
+    """Return a transport that starts connecting to the hosts in `host_names`, and writes to `--trace`."""
     from fleetrecover.remote import open_transport
 
-    hosts = [host for host in fleet.hosts if host.name in asked]
-    transport = open_transport(fleet, hosts, credentials, settings.waits.connection_waits)
+    hosts = [host for host in fleet.hosts if host.name in host_names]
+    transport = open_transport(fleet, hosts, credentials, settings.waits.record_connection_wait)
     if not fleet.etcd.user:
         from fleetrecover.remote.etcd_login import LoginTransport  # imported while the hosts respond
 
         # It goes below the trace, which must never see a password.
         transport = settings.etcd_login = LoginTransport(transport)
-    if not settings.trace.heard:
+    if not settings.trace.has_destination:
         return transport
     from fleetrecover.report.trace import TracedTransport
 
@@ -245,11 +247,11 @@ def transport_to(fleet: Fleet, credentials: Credentials, asked: Sequence[str] = 
 
 def print_json(document: dict[str, Any]) -> None:
     """Print the command's single JSON document."""
-    sys.stdout.write(dumps(document, indent=2) + "\n")
+    sys.stdout.write(dump_safe_json(document, indent=2) + "\n")
 
 
-def environment(
-    fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", memory: ReadCache | None = None
+def build_recover_environment(
+    fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", cache: ReadCache | None = None
 ) -> RecoverEnvironment:
     """Build the environment of a recovery."""
     from fleetrecover.flows.observe import RecoverEnvironment
@@ -258,52 +260,54 @@ def environment(
     return RecoverEnvironment(
         fleet,
         transport,
-        settings.events(fleet),
-        confirmer(fleet, yes),
+        settings.build_progress_reporter(fleet),
+        build_plan_confirmer(fleet, yes),
         command=command,
-        memory=memory or ReadCache(),
+        cache=cache or ReadCache(),
         unasked=yes is not None,
         ask_etcd_password=ask_etcd_password,
     )
 
 
-def moment_of(text: str | None, option: str) -> Moment | None:
+def parse_moment_option(text: str | None, option: str) -> Moment | None:
     """Parse an option's revision or time, and print how a time was understood. Raises UsageError."""
     from datetime import UTC, datetime
 
-    from fleetrecover.util.moments import parse_moment, zoned
+    from fleetrecover.util.moments import format_time_with_zone, parse_revision_or_time
 
-    moment = None if text is None else parse_moment(text, option, datetime.now(UTC))
+    moment = None if text is None else parse_revision_or_time(text, option, datetime.now(UTC))
     if moment is not None and moment.time is not None:
-        say(_("{option} {text} means {time}", option=option, text=text, time=zoned(moment.time)))
+        print_message(
+            _("{option} {text} means {time}", option=option, text=text, time=format_time_with_zone(moment.time))
+        )
     return moment
 
 
-def planned(plan: Any) -> None:
+def register_plan_with_live_view(plan: Any) -> None:
     """Give the plan's stage order to the live view, and record whether the run can be undone."""
     closing = getattr(plan, "closing", None)  # undo and clean plans have none
     settings.waits.plan = tuple(part.name for part in (*plan.stages, *([closing] if closing else ())))
     settings.waits.undoable = getattr(plan, "undoable", True)
 
 
-def confirmer(fleet: Fleet, yes: str | None) -> Any:
+def build_plan_confirmer(fleet: Fleet, yes: str | None) -> Any:
     """Return the function that shows the plan and asks the operator to type the cluster's name."""
 
-    def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-        from fleetrecover.report.diagnosis import print_question
+    def show_plan_and_confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+        from fleetrecover.report.diagnosis import print_plan_for_confirmation
 
-        print_question(settings.err, survey, diagnosis, plan, whole=settings.verbose)
-        planned(plan)
-        ask(fleet.cluster, yes)
+        print_plan_for_confirmation(settings.err, survey, diagnosis, plan, verbose=settings.verbose)
+        register_plan_with_live_view(plan)
+        require_confirmation(fleet.cluster, yes)
 
-    return confirm
+    return show_plan_and_confirm
 
 
-def ask(cluster: str, yes: str | None) -> None:
+def require_confirmation(cluster: str, yes: str | None) -> None:
     """Raise Refused unless the cluster's name was given. A dry run ends here, with exit code 0."""
     settings.etcd_login = None  # a command that was confirmed or cancelled must not start over
     if settings.dry_run:  # no node is locked or changed before this question, and --yes must not answer it
-        say(_("Dry run: nothing was changed."))
+        print_message(_("Dry run: nothing was changed."))
         raise typer.Exit(0)
     if yes is not None:
         if yes != cluster:
@@ -316,14 +320,14 @@ def ask(cluster: str, yes: str | None) -> None:
             _("confirmation needed, but stdin is not a terminal; nothing was changed"),
             hint=_("run the same command with --yes {cluster}", cluster=cluster),
         )
-    question = _('\nType "{cluster}" to continue: ', cluster=visible(cluster))
-    if not confirmed(question, partial(unless_the_name, cluster)):
+    question = _('\nType "{cluster}" to continue: ', cluster=escape_control_chars(cluster))
+    if not confirm_on_terminal(question, partial(describe_wrong_cluster_name, cluster)):
         raise NotConfirmed(_("not confirmed; nothing was changed"))
 
 
-def confirmed(question: str, objection: Callable[[str], str]) -> bool:
+def confirm_on_terminal(question: str, objection: Callable[[str], str]) -> bool:
     """Ask a question on the terminal. `objection` returns what is wrong with an answer, or ""."""
-    is_yes = is_confirmed(question, objection, say)
+    is_yes = ask_until_valid_answer(question, objection, print_message)
     if settings.waits.view is not None:
         settings.waits.view.answered()
     return is_yes

@@ -7,13 +7,13 @@ import gc
 import os
 import sys
 
-from fleetrecover import of_locale
+from fleetrecover import language_of_locale
 
 GARBAGE = 500_000
 """The garbage collector's first threshold. Most objects come from imports and never die, so scanning them wastes time."""
 
 
-def collect_seldom() -> None:
+def tune_garbage_collector() -> None:
     """Tune the garbage collector for a short-lived program: collect rarely, and not at exit."""
     gc.set_threshold(GARBAGE, 50, 50)
     atexit.register(gc.freeze)
@@ -22,7 +22,7 @@ def collect_seldom() -> None:
 GREETINGS = ("fleetrecover is starting ...\r", "fleetrecover 正在启动 ...\r")
 
 
-def greet(words: list[str]) -> bool:
+def print_startup_line(words: list[str]) -> bool:
     """Print a start-up line on a terminal, which the next output clears. Return whether it was printed.
 
     It is skipped wherever plain lines are promised: without a capable terminal, or with `--no-color`, `--json` or a
@@ -41,15 +41,15 @@ def greet(words: list[str]) -> bool:
         or not os.isatty(2)
     ):
         return False
-    requested = words[words.index("--lang") + 1 :][:1] if "--lang" in words else [of_locale(os.environ)]
+    requested = words[words.index("--lang") + 1 :][:1] if "--lang" in words else [language_of_locale(os.environ)]
     os.write(2, GREETINGS[requested == ["zh"]].encode())
     return True
 
 
 def main() -> None:
     """Run the program."""
-    greeted = greet(sys.argv[1:])
-    collect_seldom()
+    greeted = print_startup_line(sys.argv[1:])
+    tune_garbage_collector()
     from fleetrecover.cli.root import main as program
 
     program(greeted=greeted)

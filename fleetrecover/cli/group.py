@@ -10,9 +10,9 @@ from typing import Any
 import typer
 from typer.core import TyperCommand, TyperGroup
 
-from fleetrecover.cli.usage import unknown_command
+from fleetrecover.cli.usage import describe_unknown_command
 from fleetrecover.errors import Interrupted
-from fleetrecover.language import N_, told
+from fleetrecover.language import N_, translate
 
 _RANGE = r"(?:\d+<=)?x[<>]=\d+"
 _RANGE_NOTE = re.compile(rf"; {_RANGE}(?=\])|\s*\[{_RANGE}\]")
@@ -26,15 +26,19 @@ class CommandGroup(TyperGroup):
 
     def get_params(self, ctx: Any) -> list[Any]:
         """Return the group's own options."""
-        return [spared(option) for option in super().get_params(ctx)]
+        return [skip_conversion_when_omitted(option) for option in super().get_params(ctx)]
 
     def get_command(self, ctx: Any, cmd_name: str) -> Any:
         """Return the command of that name, or None."""
         command = super().get_command(ctx, cmd_name)
         if command is not None:
-            command.epilog = epilog(f"{ctx.command_path} {cmd_name}") or command.epilog
+            command.epilog = format_help_examples(f"{ctx.command_path} {cmd_name}") or command.epilog
             options = command.get_params
-            setattr(command, "get_params", lambda within: [_without_range(spared(each)) for each in options(within)])  # noqa: B010
+            setattr(
+                command,
+                "get_params",
+                lambda within: [_hide_range_in_help(skip_conversion_when_omitted(each)) for each in options(within)],
+            )  # noqa: B010
         return command
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
@@ -45,7 +49,7 @@ class CommandGroup(TyperGroup):
         if name == "help" or (name == "version" and ctx.parent is None):
             self.parse_args(ctx, [f"--{name}"])  # prints it, and exits
         if not ctx.resilient_parsing and not name.startswith("-") and self.get_command(ctx, name) is None:
-            ctx.fail(unknown_command(name, self.list_commands(ctx)))
+            ctx.fail(describe_unknown_command(name, self.list_commands(ctx)))
         return super().resolve_command(ctx, args)
 
     def invoke(self, ctx: Any) -> Any:
@@ -57,9 +61,11 @@ class CommandGroup(TyperGroup):
 
     def list_commands(self, ctx: Any) -> list[str]:
         """Return the names of the commands, in the order of the help."""
-        return [name for names in self._sections(ctx, super().list_commands(ctx)).values() for name in names]
+        return [
+            name for names in self._group_commands_by_task(ctx, super().list_commands(ctx)).values() for name in names
+        ]
 
-    def _sections(self, ctx: Any, names: list[str]) -> dict[str, list[str]]:
+    def _group_commands_by_task(self, ctx: Any, names: list[str]) -> dict[str, list[str]]:
         """Group the program's own commands by task. A subcommand's group has one section."""
         tasks = _TASKS if ctx.parent is None else {}
         found = {title: [name for name in wanted.split() if name in names] for title, wanted in tasks.items()}
@@ -67,10 +73,10 @@ class CommandGroup(TyperGroup):
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
         """Write the commands by task, each with its whole first sentence."""
-        for title, names in self._sections(ctx, self.list_commands(ctx)).items():
+        for title, names in self._group_commands_by_task(ctx, self.list_commands(ctx)).items():
             commands = ((name, self.get_command(ctx, name)) for name in names)
             rows = [
-                (name, first_sentence(told(first_paragraph(command.help or ""))))
+                (name, first_sentence(translate(first_paragraph(command.help or ""))))
                 for name, command in commands
                 if command is not None and not command.hidden
             ]
@@ -128,13 +134,13 @@ EXAMPLES: dict[str, tuple[str, ...]] = {
 """Example command lines for the help and the manual."""
 
 
-def epilog(path: str) -> str:
+def format_help_examples(path: str) -> str:
     """Return the examples that end a command's help. `path` is the program's name followed by the command's."""
     examples = EXAMPLES.get(path.partition(" ")[2], ())
     return "\b\nExamples:\n" + "\n".join(f"  fleetrecover {each}" for each in examples) if examples else ""
 
 
-def spared(option: Any) -> Any:
+def skip_conversion_when_omitted(option: Any) -> Any:
     """Make an omitted option skip value conversion, for which Typer would import Pydantic."""
     work, callback = option.process_value, option.callback
     if not option.required and option.default is None and (callback is None or option.name == "help"):
@@ -142,19 +148,19 @@ def spared(option: Any) -> Any:
     return option
 
 
-def _without_range(option: Any) -> Any:
+def _hide_range_in_help(option: Any) -> Any:
     """Keep the parser's notes, such as `1<=x<=9007199254740992`, out of an option's help. Its error names the limits."""
     record = partial(type(option).get_help_record, option)
 
-    def plain(ctx: Any) -> tuple[str, str] | None:
+    def help_record_without_range(ctx: Any) -> tuple[str, str] | None:
         found = record(ctx)
         return found and (found[0], _RANGE_NOTE.sub("", found[1]))
 
-    option.get_help_record = plain
+    option.get_help_record = help_record_without_range
     return option
 
 
-def part(module: str, told: str) -> typer.Typer:
+def build_lazy_command_group(module: str, help_text: str) -> typer.Typer:
     """Return a command group that imports its module's `app` only when one of its commands is needed.
 
     The lab alone takes longer to import than everything else that `--help` needs.
@@ -162,18 +168,18 @@ def part(module: str, told: str) -> typer.Typer:
 
     class Part(CommandGroup):
         @cached_property
-        def whole(self) -> Any:
+        def loaded_group(self) -> Any:
             return typer.main.get_group(import_module(module).app)
 
         def list_commands(self, ctx: Any) -> list[str]:
-            names: list[str] = self.whole.list_commands(ctx)
+            names: list[str] = self.loaded_group.list_commands(ctx)
             return names
 
         def get_command(self, ctx: Any, cmd_name: str) -> Any:
-            return self.whole.get_command(ctx, cmd_name)
+            return self.loaded_group.get_command(ctx, cmd_name)
 
     return typer.Typer(
-        help=told,
+        help=help_text,
         rich_markup_mode=None,
         pretty_exceptions_enable=False,
         add_completion=False,

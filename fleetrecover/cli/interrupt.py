@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from types import FrameType
 
 from fleetrecover.errors import Interrupted
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.report.waits import Wait, Waits
 
 READS = frozenset(
@@ -34,60 +34,64 @@ class Interruption:
         """Record the running steps, acknowledge the signal at once, and raise KeyboardInterrupt."""
         if not self.pressed:
             self.pressed = True
-            self.steps = self.waits.steps()
+            self.steps = self.waits.list_running_steps()
             held = _("interrupted; unlocking the nodes (press Ctrl-C again to exit now)\n")
             cleared = self.waits.view.leave() if self.waits.view is not None else ""
             # Use neither the console nor a lock, because a signal handler can interrupt any code.
             os.write(2, (f"{cleared}\n" + (held if self.waits.run else "")).encode())
         raise KeyboardInterrupt
 
-    def error(self, command: str) -> Interrupted:
+    def build_exit_error(self, command: str) -> Interrupted:
         """Return the error to exit with. `command` is the subcommand that was running."""
-        steps = self.steps if self.pressed else self.waits.steps()
-        return told(command, steps, self.waits.ended_steps, self.waits.run, undoable=self.waits.undoable)
+        steps = self.steps if self.pressed else self.waits.list_running_steps()
+        return build_interrupted_error(
+            command, steps, self.waits.ended_steps, self.waits.run, undoable=self.waits.undoable
+        )
 
 
 @contextmanager
-def listening(waits: Waits) -> Iterator[Interruption]:
+def handle_ctrl_c(waits: Waits) -> Iterator[Interruption]:
     """Handle Ctrl-C inside the context. If SIGINT is ignored or has another handler, leave it unchanged."""
-    heard = Interruption(waits)
+    interruption = Interruption(waits)
     try:
         before = signal.getsignal(signal.SIGINT)
         ours = before is signal.default_int_handler
         if ours:
-            signal.signal(signal.SIGINT, heard)
+            signal.signal(signal.SIGINT, interruption)
     except ValueError:  # not the main thread
         ours = False
     try:
-        yield heard
+        yield interruption
     finally:
         if ours:
             signal.signal(signal.SIGINT, signal.default_int_handler)
 
 
-def told(command: str, steps: tuple[Wait, ...], ended: int, run: str, *, undoable: bool = True) -> Interrupted:
-    """Return the error for an interruption of `run`, with `steps` in progress and `ended` steps completed."""
-    if steps:
-        what = joined("; ", (formatted("{}: {}", wait.node, wait.step) for wait in steps))
-        where = ", ".join(dict.fromkeys(wait.node for wait in steps))
+def build_interrupted_error(
+    command: str, running_steps: tuple[Wait, ...], finished_count: int, run: str, *, undoable: bool = True
+) -> Interrupted:
+    """Return the error for an interruption of `run`, with `running_steps` in progress and `finished_count` steps completed."""
+    if running_steps:
+        what = join_text("; ", (format_text("{}: {}", wait.node, wait.step) for wait in running_steps))
+        where = ", ".join(dict.fromkeys(wait.node for wait in running_steps))
         message = _(
             "interrupted in the middle of {steps}. It may still run on {location}, and the next command will wait "
             "for it",
             steps=what,
             location=where,
         )
-        return Interrupted(message, hint=_next(command, run, undoable=undoable))
-    if ended:
+        return Interrupted(message, hint=_resume_advice(command, run, undoable=undoable))
+    if finished_count:
         return Interrupted(
             _("interrupted between two steps of run {run}; the finished steps remain in effect", run=run),
-            hint=_next(command, run, undoable=undoable),
+            hint=_resume_advice(command, run, undoable=undoable),
         )
     if command in READS | ASKS:
         return Interrupted(_("interrupted; nothing was changed"), hint=None)
     return Interrupted("interrupted", hint=_("run the same command again to resume"))
 
 
-def _next(command: str, run: str, *, undoable: bool) -> str:
+def _resume_advice(command: str, run: str, *, undoable: bool) -> str:
     if command in ("undo", "clean"):
         return _("`fleetrecover {command} {run}` resumes it", command=command, run=run)
     if command == "drill":  # the drill's lab has already been removed

@@ -28,7 +28,7 @@ class ManualEntry:
     with_value: tuple[str, ...] = ()
 
 
-def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
+def walk_command_entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
     """Yield the entry of a command, then those of its visible subcommands."""
     records = [(param, param.get_help_record(ctx)) for param in command.get_params(ctx)]
     names = command.list_commands(ctx) if hasattr(command, "list_commands") else []
@@ -44,45 +44,59 @@ def entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
         tuple(opt for param, _ in records if not getattr(param, "is_flag", True) for opt in param.opts),
     )
     for name, each in shown.items():
-        yield from entries(each, type(ctx)(each, info_name=name, parent=ctx))
+        yield from walk_command_entries(each, type(ctx)(each, info_name=name, parent=ctx))
 
 
-def all_entries(command: Any) -> list[ManualEntry]:
+def list_manual_entries(command: Any) -> list[ManualEntry]:
     """Return the entries of the program `command` (a Click group), in the order of its help."""
     with command.make_context("fleetrecover", ["runs"]) as ctx:
-        return list(entries(command, ctx))
+        return list(walk_command_entries(command, ctx))
 
 
 # --- the page ---
 
 
-def page(command: Any) -> str:
+def render_man_page(command: Any) -> str:
     """Return the manual page in roff's man macros."""
-    program, *commands = all_entries(command)
+    program, *commands = list_manual_entries(command)
     lines = [f'.TH FLEETRECOVER 1 "" "fleetrecover {__version__}" "User Commands"', ".SH NAME"]
-    lines += [f"fleetrecover \\- {_roff(first_sentence(program.help)).rstrip('.')}", ".SH SYNOPSIS", ".B fleetrecover"]
-    lines += [_roff(program.usage), ".SH DESCRIPTION", _paragraphs(program.help), ".SH OPTIONS", *_options(program)]
+    lines += [
+        f"fleetrecover \\- {_escape_roff(first_sentence(program.help)).rstrip('.')}",
+        ".SH SYNOPSIS",
+        ".B fleetrecover",
+    ]
+    lines += [
+        _escape_roff(program.usage),
+        ".SH DESCRIPTION",
+        _format_roff_paragraphs(program.help),
+        ".SH OPTIONS",
+        *_format_roff_options(program),
+    ]
     lines.append(".SH COMMANDS")
     for each in commands:
-        lines += [f".SS fleetrecover {_roff(each.path)} {_roff(each.usage)}", _paragraphs(each.help), *_options(each)]
+        lines += [
+            f".SS fleetrecover {_escape_roff(each.path)} {_escape_roff(each.usage)}",
+            _format_roff_paragraphs(each.help),
+            *_format_roff_options(each),
+        ]
         for example in EXAMPLES.get(each.path, ()):
-            lines += [".PP", "Example:", f".B fleetrecover {_roff(example)}"]
+            lines += [".PP", "Example:", f".B fleetrecover {_escape_roff(example)}"]
     return "\n".join(lines) + "\n"
 
 
-def _options(entry: ManualEntry) -> list[str]:
+def _format_roff_options(entry: ManualEntry) -> list[str]:
     return [
         line
         for written, help_text in entry.options
-        for line in (".TP", f".B {_roff(written)}", _roff(help_text) or "\\&")
+        for line in (".TP", f".B {_escape_roff(written)}", _escape_roff(help_text) or "\\&")
     ]
 
 
-def _paragraphs(text: str) -> str:
-    return "\n.PP\n".join(_roff(" ".join(part.split())) for part in text.split("\n\n"))
+def _format_roff_paragraphs(text: str) -> str:
+    return "\n.PP\n".join(_escape_roff(" ".join(part.split())) for part in text.split("\n\n"))
 
 
-def _roff(text: str) -> str:
+def _escape_roff(text: str) -> str:
     """Escape text so that roff reads no request or escape in it."""
     safe = text.replace("\\", "\\e").replace("-", "\\-")
     return "\\&" + safe if safe[:1] in (".", "'") else safe
@@ -91,16 +105,18 @@ def _roff(text: str) -> str:
 # --- completion ---
 
 
-def completion(command: Any, shell: str) -> str:
+def render_completion_script(command: Any, shell: str) -> str:
     """Return the shell's completion script. It never runs the program: it has every word, and reads hosts and runs from files."""
-    return {"bash": _bash, "zsh": _zsh, "fish": _fish}[shell](all_entries(command))
+    return {"bash": _render_bash_completion, "zsh": _render_zsh_completion, "fish": _render_fish_completion}[shell](
+        list_manual_entries(command)
+    )
 
 
-def _cases(found: list[ManualEntry]) -> str:
-    program, *_ = found
+def _format_bash_case_arms(manual_entries: list[ManualEntry]) -> str:
+    program, *_ = manual_entries
     common = " ".join(program.flags)
     rows = []
-    for each in found:
+    for each in manual_entries:
         words = " ".join([*each.parts, *each.flags, *([common] if each.path else [])])
         rows.append(f"    '{each.path}') words='{words}' ;;")
     return "\n".join(rows)
@@ -116,10 +132,10 @@ _TAKE_HOSTS = ("--dead", "--survivor", "--without", "--host")
 _TAKE_RUNS = ("undo", "clean", "report", "support")
 
 
-def _bash(found: list[ManualEntry]) -> str:
+def _render_bash_completion(manual_entries: list[ManualEntry]) -> str:
     """Where no word is offered, bash completes a file's name."""
-    groups = "|".join(each.path for each in found if each.path and each.parts)
-    with_value = "|".join(sorted({flag for each in found for flag in each.with_value}))
+    groups = "|".join(each.path for each in manual_entries if each.path and each.parts)
+    with_value = "|".join(sorted({flag for each in manual_entries for flag in each.with_value}))
     return f"""_fleetrecover() {{
   local cur="${{COMP_WORDS[COMP_CWORD]}}" command='' word words='' option='' due
   local inventory="${{FLEETRECOVER_INVENTORY:-hosts.toml}}"
@@ -133,7 +149,7 @@ def _bash(found: list[ManualEntry]) -> str:
     esac
   done
   case "$command" in
-{_cases(found)}
+{_format_bash_case_arms(manual_entries)}
   esac
   case "$option:$cur" in :-*) due=flag ;; :*) due="$command" ;; *) due="$option" ;; esac
   case "$due" in
@@ -150,18 +166,20 @@ complete -o default -F _fleetrecover fleetrecover
 """
 
 
-def _zsh(found: list[ManualEntry]) -> str:
-    return f"#compdef fleetrecover\nautoload -U +X bashcompinit && bashcompinit\n{_bash(found)}"
+def _render_zsh_completion(manual_entries: list[ManualEntry]) -> str:
+    return (
+        f"#compdef fleetrecover\nautoload -U +X bashcompinit && bashcompinit\n{_render_bash_completion(manual_entries)}"
+    )
 
 
-def _fish(found: list[ManualEntry]) -> str:
+def _render_fish_completion(manual_entries: list[ManualEntry]) -> str:
     inventory = """(sh -c 'echo "${FLEETRECOVER_INVENTORY:-hosts.toml}"')"""
     lines = [
         f"function __fleetrecover_hosts; {_HOSTS} {inventory} 2>/dev/null; end",
         f"function __fleetrecover_runs; {_RUNS}; end",
         "complete -c fleetrecover -f",
     ]
-    for each in found:
+    for each in manual_entries:
         seen = " ".join(each.path.split())
         first = each.path.split()
         if not first:
@@ -171,14 +189,14 @@ def _fish(found: list[ManualEntry]) -> str:
         lines += [f"complete -c fleetrecover -n '{asked}' -a '{part}'" for part in each.parts]
         for flag in each.flags:
             kind = f"-l {flag[2:]}" if flag.startswith("--") else f"-s {flag[1:]}"
-            value = _fish_value(flag) if flag in each.with_value else ""
+            value = _fish_flag_value_options(flag) if flag in each.with_value else ""
             lines.append(f"complete -c fleetrecover -n '{asked if first else 'true'}' {kind}{value}")
         if each.path in _TAKE_RUNS:
             lines.append(f"complete -c fleetrecover -n '{asked}' -a '(__fleetrecover_runs)'")
     return "\n".join(lines) + "\n"
 
 
-def _fish_value(flag: str) -> str:
+def _fish_flag_value_options(flag: str) -> str:
     if flag in _TAKE_HOSTS:
         return " -x -a '(__fleetrecover_hosts)'"
     return f" -x -a '{_METHODS}'" if flag == "--method" else " -r -F"

@@ -10,8 +10,8 @@ from functools import partial
 
 import typer
 
-from fleetrecover.cli._questions import unless_all_of
-from fleetrecover.cli.context import confirmed, say, settings
+from fleetrecover.cli._questions import describe_wrong_host_list
+from fleetrecover.cli.context import confirm_on_terminal, print_message, settings
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
@@ -29,25 +29,25 @@ from fleetrecover.facts import Survey
 from fleetrecover.flows.observe import Confirm, RecoverEnvironment
 from fleetrecover.flows.recover import recover
 from fleetrecover.language import _, ngettext
-from fleetrecover.language.message import with_line_breaks
+from fleetrecover.language.message import expand_line_breaks
 from fleetrecover.model import Fleet
 from fleetrecover.planning.left_out import second_cluster_note
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
-from fleetrecover.report.console import print_report
-from fleetrecover.report.tables import prose
+from fleetrecover.report.console import print_recovery_report
+from fleetrecover.report.tables import print_wrapped
 
 
-def recover_on_terminal(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
+def recover_interactively(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
     """Recover, and return the report to print. Raises typer.Exit if another command has printed the result."""
-    report = _recover_or_go_on(env, options)
+    report = _recover_or_run_suggestion(env, options)
     undeletes = [each for each in suggested_commands(report.next) if each.arguments[0] == "undelete"]
     if len(undeletes) == 1 and report.losses is not None and report.losses.backed_up and settings.invoke:
-        raise typer.Exit(_undelete_after(report, undeletes[0]))
+        raise typer.Exit(_run_undelete_after_repair(report, undeletes[0]))
     return report
 
 
-def _recover_or_go_on(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
+def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
     try:
         return recover(env, options)
     except (Degraded, Refused, Undetermined) as error:
@@ -57,19 +57,19 @@ def _recover_or_go_on(env: RecoverEnvironment, options: RecoverOptions) -> Recov
         raise refusal
     only_declares_dead = command.arguments == RECOVER.arguments
     if not only_declares_dead:
-        say(_("{sentence}.", sentence=refusal.problem))
+        print_message(_("{sentence}.", sentence=refusal.problem))
     if refusal.silent:
         if not _ask_whether_dead(env.fleet, refusal):
             raise refusal
-        env = replace(env, confirm=partial(_confirm_after_warning, env.confirm))
+        env = replace(env, confirm=partial(_confirm_without_repeat_warning, env.confirm))
     try:
         if command.arguments[0] != "recover":
-            raise typer.Exit(_run(command))
+            raise typer.Exit(_run_suggested_command(command))
         if not only_declares_dead:
-            _announce(command)
+            _announce_command(command)
         # The same environment keeps what the first survey has read.
         dead, survivor = options.dead | set(refusal.silent), command.survivor or options.survivor
-        return _recover_or_go_on(env, replace(options, dead=dead, survivor=survivor))
+        return _recover_or_run_suggestion(env, replace(options, dead=dead, survivor=survivor))
     except NotConfirmed as cancelled:
         cancelled.hint = refusal.hint
         # Exit code 12 would say that voters are unaccounted for, after the operator has declared them dead.
@@ -78,43 +78,45 @@ def _recover_or_go_on(env: RecoverEnvironment, options: RecoverOptions) -> Recov
         raise
 
 
-def _undelete_after(repair: RecoveryReport, undelete: Rerun) -> int:
+def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
     """Print a repair's result, run its `undelete`, and print what is then left to do. Return the exit code."""
-    print_report(settings.out, replace(repair, next=""), whole=settings.verbose)
+    print_recovery_report(settings.out, replace(repair, next=""), verbose=settings.verbose)
     code, left = 0, repair.next
     try:
-        code, left = _run(undelete), repair.after_undelete
+        code, left = _run_suggested_command(undelete), repair.after_undelete
     except NotConfirmed:
-        say(_("No key was brought back."))
+        print_message(_("No key was brought back."))
     except (Held, InputError, Refused, RemoteError, Undetermined) as refusal:
         # Its exit code would say that nothing was changed, although the repair has run.
-        say(_("No key was brought back: {problem}", problem=refusal.problem))
+        print_message(_("No key was brought back: {problem}", problem=refusal.problem))
     finally:
         if left:
-            prose(settings.out, with_line_breaks(left), then="")
+            print_wrapped(settings.out, expand_line_breaks(left), then="")
     return code or repair.exit_code
 
 
-def _run(command: Rerun) -> int:
+def _run_suggested_command(command: Rerun) -> int:
     assert settings.invoke is not None
-    _announce(command)
+    _announce_command(command)
     settings.waits.forget_run()
-    return settings.invoke(command.words)
+    return settings.invoke(command.all_arguments)
 
 
-def _announce(command: Rerun) -> None:
-    say(_("Continuing with: `{command}`", command=command))
+def _announce_command(command: Rerun) -> None:
+    print_message(_("Continuing with: `{command}`", command=command))
 
 
 def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
     """Ask whether the silent hosts are dead. Only all their names are a yes."""
     for reason in refusal.reasons:
-        say(reason)
+        print_message(reason)
     if isinstance(refusal, Degraded):
-        say(_("The cluster is available. A host that you declare dead is removed from it. Press Enter to keep it."))
+        print_message(
+            _("The cluster is available. A host that you declare dead is removed from it. Press Enter to keep it.")
+        )
     else:
-        say(_("If etcd runs there now or later, it can form a second cluster."))
-    say(
+        print_message(_("If etcd runs there now or later, it can form a second cluster."))
+    print_message(
         ngettext(
             "Make sure that {hosts} is off, and leave it off until this command ends.",
             "Make sure that {hosts} are off, and leave them off until this command ends.",
@@ -123,10 +125,10 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
         )
     )
     hosts = [fleet.host(name) for name in refusal.silent]
-    return confirmed(_("Type their names to declare them dead: "), partial(unless_all_of, hosts))
+    return confirm_on_terminal(_("Type their names to declare them dead: "), partial(describe_wrong_host_list, hosts))
 
 
-def _confirm_after_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+def _confirm_without_repeat_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """Show the plan without the note on a second cluster, of which the question for the dead hosts has just warned."""
     note = second_cluster_note(plan.second_cluster)
     confirm(survey, diagnosis, replace(plan, notes=tuple(each for each in plan.notes if each != note)))

@@ -8,12 +8,12 @@ from pathlib import Path
 from shlex import quote
 from typing import TYPE_CHECKING
 
-from fleetrecover.cli.context import print_json, say, settings
+from fleetrecover.cli.context import print_json, print_message, settings
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.flows import offline
-from fleetrecover.flows.session import new_run
+from fleetrecover.flows.session import generate_run_id
 from fleetrecover.language import _
-from fleetrecover.util.clock import now
+from fleetrecover.util.clock import utc_now_iso
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -23,19 +23,19 @@ if TYPE_CHECKING:
     from fleetrecover.planning.plan import Plan
 
 
-def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> Survey:
+def take_and_save_survey(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> Survey:
     """Take a survey and write it to a file with mode 0600. Return the survey as it was saved."""
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.files import write_private
 
-    found = offline.take(fleet, transport)
+    found = offline.collect_survey_to_save(fleet, transport)
     called: Mapping[str, str] = {}
     if redact:
-        found, called = offline.redacted(found)
-    write_private(target, offline.text_of(found, redacted=redact))
+        found, called = offline.redact_saved_survey(found)
+    write_private(target, offline.serialize_saved_survey(found, redacted=redact))
     for name, other in called.items():
-        prose(settings.err, _("in the file, {name} is named {other}", name=name, other=other))
-    prose(
+        print_wrapped(settings.err, _("in the file, {name} is named {other}", name=name, other=other))
+    print_wrapped(
         settings.err,
         _(
             "saved to {target}. On another machine, run `fleetrecover diagnose --from {target_name}`",
@@ -46,33 +46,35 @@ def save(fleet: Fleet, transport: Transport, target: Path, *, redact: bool) -> S
     return found.survey
 
 
-def diagnose_file(origin: Path, wish: RecoverOptions) -> int:
+def print_saved_survey_diagnosis(origin: Path, options: RecoverOptions) -> int:
     """Print the diagnosis of a saved survey, and return the exit code."""
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
 
-    _refuse_salvage(wish)
-    found, conclusion = offline.concluded(_read(origin), wish)
+    _refuse_salvage_options(options)
+    found, conclusion = offline.conclude_saved_survey(_read_survey_argument(origin), options)
     if settings.json:
         print_json(diagnosis_document(found, conclusion.diagnosis))
     else:
-        say(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
+        print_message(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
         again = f"fleetrecover diagnose --from {quote(str(origin))}"
-        print_diagnosis(settings.out, found, conclusion.diagnosis, whole=settings.verbose, again=again)
+        print_diagnosis(settings.out, found, conclusion.diagnosis, verbose=settings.verbose, again=again)
     return conclusion.exit_code
 
 
-def plan_file(origin: Path, wish: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
+def plan_from_survey_file(origin: Path, options: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
     """Return the plan for a saved survey. Raises UsageError for `--work-dir`, which needs access to the node."""
-    if wish.work_dir is not None:
+    if options.work_dir is not None:
         raise UsageError(
             _("--work-dir must be checked on its node, but --from connects to no node"), hint=_("leave one of them out")
         )
-    _refuse_salvage(wish)
-    return offline.plan_of(_read(origin), wish, run=new_run(), started=now())
+    _refuse_salvage_options(options)
+    return offline.plan_from_saved_survey(
+        _read_survey_argument(origin), options, run=generate_run_id(), started=utc_now_iso()
+    )
 
 
-def _read(origin: Path) -> offline.SavedSurvey:
+def _read_survey_argument(origin: Path) -> offline.SavedSurvey:
     """Read a saved survey. Raises InputError, which says so if `origin` looks like a host, as `recover` takes it."""
     if not origin.exists() and re.fullmatch(r"[^/]+@[^/]+|[0-9.]+(:[0-9]+)?", str(origin)):
         raise InputError(
@@ -82,10 +84,10 @@ def _read(origin: Path) -> offline.SavedSurvey:
                 init=f"fleetrecover init --from {quote(str(origin))}",
             ),
         )
-    return offline.read(origin)
+    return offline.read_saved_survey(origin)
 
 
-def _refuse_salvage(options: RecoverOptions) -> None:
+def _refuse_salvage_options(options: RecoverOptions) -> None:
     if options.base is not None or options.accept_damage:
         raise UsageError(
             _("--base and --accept-damage need the members' files, which a saved survey lacks"),

@@ -120,7 +120,7 @@ At = Annotated[
 Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Confirm with the cluster's name."))]
 
 
-def _check_method(method: str) -> None:
+def _require_known_method(method: str) -> None:
     from fleetrecover.planning.methods.registry import METHODS
 
     if method not in METHODS:
@@ -147,7 +147,7 @@ Image = Annotated[
 ]
 
 
-def _check_writable_first(method: str, work_dir: str | None) -> None:
+def _refuse_writable_first_reset(method: str, work_dir: str | None) -> None:
     from fleetrecover.facts import RESET
 
     if method == RESET or work_dir is not None:
@@ -155,7 +155,7 @@ def _check_writable_first(method: str, work_dir: str | None) -> None:
         raise UsageError(_("--writable-first applies to a reseed, but {other} selects a reset", other=other))
 
 
-def recover_options(
+def build_recover_options(
     dead: Sequence[str] | None,
     survivor: str | None,
     work_dir: str | None = None,
@@ -173,11 +173,11 @@ def recover_options(
     from fleetrecover.cluster.options import AUTO, RecoverOptions
 
     if method != AUTO:  # the planners are slow to import, and `recover` otherwise loads them while the hosts respond
-        _check_method(method)
+        _require_known_method(method)
     if work_dir is not None and not work_dir.startswith("/"):
         raise UsageError(_("--work-dir {work_dir}: must be an absolute path on the node", work_dir=work_dir))
     if writable_first:
-        _check_writable_first(method, work_dir)
+        _refuse_writable_first_reset(method, work_dir)
     if keep_revision and bump_revision:
         raise UsageError(
             _("--keep-revision and --bump-revision contradict each other"), hint=_("leave one of them out")

@@ -11,17 +11,17 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from fleetrecover import limits
-from fleetrecover.language import told
+from fleetrecover.language import translate
 from fleetrecover.remote.credentials import Prompt
 from fleetrecover.report.waits import Waits
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 
 _LONGEST_LINE = 4096
 _LOCAL_MODES = 3  # the index in the result of tcgetattr
 
 
 @contextmanager
-def terminal_prompt(waits: Waits) -> Iterator[Prompt | None]:
+def open_terminal_prompt(waits: Waits) -> Iterator[Prompt | None]:
     """Yield the function that asks the operator, or None if standard input is not a terminal.
 
     Leaving the context ends an open question, so that Ctrl-C never leaves the terminal without echo.
@@ -53,8 +53,11 @@ class _Terminal:
         """Return the line that the operator types; "" at the end of input, or once the terminal is closed."""
         with self._asking, suppress(OSError, termios.error):  # the terminal may have been hung up
             if not self._closed:
-                with self._waits.asking(), self._echo(on=echo):
-                    os.write(self._descriptor, visible(told(question)).encode(sys.stderr.encoding, "replace"))
+                with self._waits.suspend_for_prompt(), self._set_echo(on=echo):
+                    os.write(
+                        self._descriptor,
+                        escape_control_chars(translate(question)).encode(sys.stderr.encoding, "replace"),
+                    )
                     return self._read_line()
         return ""
 
@@ -71,7 +74,7 @@ class _Terminal:
         return ""
 
     @contextmanager
-    def _echo(self, *, on: bool) -> Iterator[None]:
+    def _set_echo(self, *, on: bool) -> Iterator[None]:
         """Set the echo. What was typed before the question, or left unfinished after it, is discarded."""
         before = termios.tcgetattr(self._descriptor)
         during = list(before)

@@ -16,14 +16,14 @@ from typing import Annotated, Any
 import typer
 
 from fleetrecover import __version__, escape_unencodable
-from fleetrecover.cli.context import print_json, settings, show_odd_answers
-from fleetrecover.cli.group import CommandGroup, part
-from fleetrecover.cli.interrupt import Interruption, listening
+from fleetrecover.cli.context import enable_parse_error_tracebacks, print_json, settings
+from fleetrecover.cli.group import CommandGroup, build_lazy_command_group
+from fleetrecover.cli.interrupt import Interruption, handle_ctrl_c
 from fleetrecover.cli.subcommands import check, drill, history, hosts, init, manual, recovery, runs, support, tools
-from fleetrecover.cli.usage import usage_hint, usage_message
+from fleetrecover.cli.usage import format_usage_error, usage_hint
 from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
-from fleetrecover.language import LANGUAGES, _, formatted, of_words, speak, spoken
-from fleetrecover.util.signals import Terminated, heed_signals
+from fleetrecover.language import LANGUAGES, _, current_translator, detect_language, format_text, set_language
+from fleetrecover.util.signals import Terminated, install_signal_handlers
 
 app = typer.Typer(
     name="fleetrecover",
@@ -37,7 +37,7 @@ app = typer.Typer(
 )
 
 
-def _version(wanted: bool) -> None:
+def _print_version_and_exit(wanted: bool) -> None:
     if wanted:
         print(f"fleetrecover {__version__}")
         raise typer.Exit(0)
@@ -81,7 +81,9 @@ def options(
     ] = None,
     version: Annotated[
         bool,
-        typer.Option("--version", "-V", help=_("Show the version and exit."), is_eager=True, callback=_version),
+        typer.Option(
+            "--version", "-V", help=_("Show the version and exit."), is_eager=True, callback=_print_version_and_exit
+        ),
     ] = False,
     trace: Annotated[
         Path | None,
@@ -101,19 +103,19 @@ def options(
             hint=_("one of: {choices}", choices=", ".join(LANGUAGES)),
         )
     if log is not None:
-        settings.lines.to_file(log)
+        settings.lines.add_file(log)
     if events is not None:
-        settings.lines.to_descriptor(events)
+        settings.lines.add_descriptor(events)
     settings.lines.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
     settings.trace_file = trace
     if trace is not None and settings.command != "support":  # which reads the file
         from fleetrecover.report.trace import trace_ssh_client
 
-        settings.trace.to_file(trace, option="--trace", private=True)
+        settings.trace.add_file(trace, option="--trace", private=True)
         settings.trace.write("begin", command=settings.command, tool=f"fleetrecover {__version__}")
         trace_ssh_client(settings.trace)
     if verbose:
-        show_odd_answers()
+        enable_parse_error_tracebacks()
 
 
 # --- the entry point ---
@@ -127,10 +129,10 @@ _VALUED = {"--inventory", "--log", "--events", "--lang", "--trace"}
 USAGE_ERROR: Any = typer.BadParameter.__mro__[2]
 
 
-def hoist(argv: Sequence[str]) -> list[str]:
+def hoist_global_options(argv: Sequence[str]) -> list[str]:
     """Move the global options to the front, stopping at `--`.
 
-    >>> hoist(["diagnose", "--dead", "a", "--json", "--inventory", "h.toml"])
+    >>> hoist_global_options(["diagnose", "--dead", "a", "--json", "--inventory", "h.toml"])
     ['--json', '--inventory', 'h.toml', 'diagnose', '--dead', 'a']
     """
     front: list[str] = []
@@ -167,62 +169,64 @@ for _commands in (
 ):
     app.add_typer(_commands)
 app.add_typer(
-    part("fleetrecover.cli.subcommands.snapshot", _("List, save, restore and schedule snapshots.")),
+    build_lazy_command_group("fleetrecover.cli.subcommands.snapshot", _("List, save, restore and schedule snapshots.")),
     name="snapshot",
 )
-app.add_typer(part("fleetrecover.cli.subcommands.lab", _("Manage a local practice cluster.")), name="lab")
+app.add_typer(
+    build_lazy_command_group("fleetrecover.cli.subcommands.lab", _("Manage a local practice cluster.")), name="lab"
+)
 
 
-def program() -> Any:
+def build_click_group() -> Any:
     """Return the whole command line as a Click group."""
     return typer.main.get_command(app)
 
 
-def run(argv: Sequence[str]) -> int:
+def run_command_line(argv: Sequence[str]) -> int:
     """Run one command line, and return the exit code."""
-    heed_signals()
+    install_signal_handlers()
     escape_unencodable()
-    words = hoist(argv)
-    speak(of_words(words, os.environ))
-    if spoken() is not None:
+    words = hoist_global_options(argv)
+    set_language(detect_language(words, os.environ))
+    if current_translator() is not None:
         from fleetrecover.cli.help import install_help_formatter
 
         install_help_formatter()
-    settings.invoke = _invoke
-    with listening(settings.waits) as heard:
-        code = _run(words, heard)
+    settings.invoke = _invoke_typer_app
+    with handle_ctrl_c(settings.waits) as interruption:
+        code = _invoke_and_report_errors(words, interruption)
     for lines in (settings.lines, settings.trace):
         lines.write("end", exit_code=code)
         lines.close()
     return code
 
 
-def _invoke(words: Sequence[str]) -> int:
-    settings.words, settings.command = words, command_of(words)
+def _invoke_typer_app(words: Sequence[str]) -> int:
+    settings.words, settings.command = words, find_command_name(words)
     code = app(list(words), standalone_mode=False, prog_name="fleetrecover")
     return code if isinstance(code, int) else 0
 
 
-def _run(words: Sequence[str], heard: Interruption) -> int:
+def _invoke_and_report_errors(words: Sequence[str], sigint_handler: Interruption) -> int:
     try:
-        return _invoke(words)
+        return _invoke_typer_app(words)
     except Interrupted:
-        return fail(heard.error(settings.command))
+        return report_error(sigint_handler.build_exit_error(settings.command))
     except (KeyboardInterrupt, typer.Abort):  # before any command started
-        return fail(heard.error(settings.command))
+        return report_error(sigint_handler.build_exit_error(settings.command))
     except FleetRecoverError as error:
-        return fail(error)
+        return report_error(error)
     except OSError as error:
         # pathlib's exists(), is_dir() and iterdir() raise these for any path that the operator gives
         if error.filename is None or error.errno not in (errno.EACCES, errno.ENAMETOOLONG, errno.ELOOP):
             raise
-        return fail(InputError(f"{error.filename}: {error.strerror}"))
+        return report_error(InputError(f"{error.filename}: {error.strerror}"))
     except Terminated as ended:
         with suppress(OSError):  # the terminal may have been hung up
-            interruption = heard.error(settings.command)
-            interruption.message = formatted("{}: {}", ended, interruption.message)
+            interruption = sigint_handler.build_exit_error(settings.command)
+            interruption.message = format_text("{}: {}", ended, interruption.message)
             interruption.code = ended.code
-            fail(interruption)
+            report_error(interruption)
         return ended.code
     except typer.Exit as error:
         return int(error.exit_code)
@@ -230,13 +234,13 @@ def _run(words: Sequence[str], heard: Interruption) -> int:
         if type(error).__name__ == "NoArgsIsHelpError":  # print the help as it is, not as an error
             print(error.format_message(), file=sys.stderr)
             return UsageError.code
-        return fail(UsageError(usage_message(error), hint=usage_hint(error)))
+        return report_error(UsageError(format_usage_error(error), hint=usage_hint(error)))
 
 
-def command_of(words: Sequence[str]) -> str:
+def find_command_name(words: Sequence[str]) -> str:
     """Return the command's name from a hoisted command line. For `snapshot` and `lab`, return the subcommand.
 
-    >>> command_of(["--json", "--inventory", "h.toml", "snapshot", "restore", "x"])
+    >>> find_command_name(["--json", "--inventory", "h.toml", "snapshot", "restore", "x"])
     'restore'
     """
     left = [word for word, before in zip(words, ["", *words], strict=False) if before not in _VALUED]
@@ -244,24 +248,24 @@ def command_of(words: Sequence[str]) -> str:
     return next(iter(names[1:] if names[:1] in (["snapshot"], ["lab"]) else names), "")
 
 
-def fail(error: FleetRecoverError) -> int:
+def report_error(error: FleetRecoverError) -> int:
     """Print an error to stderr, and with `--json` also to stdout. Return its exit code."""
     settings.lines.write("error", message=error.message, hint=error.hint, exit_code=error.code)
     if settings.json:
         from fleetrecover.records.documents import error_document
 
         print_json(error_document(error))
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
 
-    prose(settings.err, formatted("fleetrecover: {}", error.message), then="  ")
+    print_wrapped(settings.err, format_text("fleetrecover: {}", error.message), then="  ")
     if error.hint:
-        prose(settings.err, error.hint, first="  → ")
+        print_wrapped(settings.err, error.hint, first="  → ")
     return error.code
 
 
 def main(*, greeted: bool = False) -> None:
     """Run the program and exit. `greeted` means that a start-up line is on the terminal and must be cleared."""
     settings.greeted = greeted
-    code = run(sys.argv[1:])
+    code = run_command_line(sys.argv[1:])
     settings.clear_greeting()
     raise SystemExit(code)

@@ -22,16 +22,16 @@ _USUAL_OPTIONS = {"-i": "--inventory FILE", "-y": "--yes CLUSTER", "-o": "--json
 """What other tools call our commands and options."""
 
 
-def usage_message(error: Any) -> str:
+def format_usage_error(error: Any) -> str:
     """Return the text of one of Click's usage errors. The wording is Click's, which differs between its versions."""
     text: str = error.format_message()
-    for message in _messages_for(error):
+    for message in _candidate_usage_messages(error):
         if text.startswith(message):
             return message + text.removeprefix(message)
     return text
 
 
-def _messages_for(error: Any) -> Iterator[str]:
+def _candidate_usage_messages(error: Any) -> Iterator[str]:
     """Yield the messages that the error's text may start with, the longest first."""
     if option := getattr(error, "option_name", None):
         unknown = _("No such option: {option}", option=option)
@@ -56,7 +56,7 @@ def usage_hint(error: Any) -> str:
     return _("see `{command} --help`", command=error.ctx.command_path if error.ctx is not None else "fleetrecover")
 
 
-def unknown_command(name: str, commands: list[str]) -> str:
+def describe_unknown_command(name: str, commands: list[str]) -> str:
     """Return the message for a command that does not exist, with the commands that were probably meant."""
     from difflib import get_close_matches
 

@@ -8,10 +8,10 @@ from fleetrecover.cluster.members import addresses_of
 from fleetrecover.facts import Certificate, NodeFacts
 
 
-def covers(name: str, host: str) -> bool:
+def san_matches_host(name: str, host: str) -> bool:
     """Return whether a subject alternative name is valid for a host name or address.
 
-    >>> covers("*.example.com", "a.Example.com"), covers("*.example.com", "a.b.example.com"), covers("fd00::1", "fd00:0::1")
+    >>> san_matches_host("*.example.com", "a.Example.com"), san_matches_host("*.example.com", "a.b.example.com"), san_matches_host("fd00::1", "fd00:0::1")
     (True, False, True)
     """
     try:
@@ -21,16 +21,16 @@ def covers(name: str, host: str) -> bool:
         return name.lower().rstrip(".") in (host, f"*.{host.partition('.')[2]}")
 
 
-def names_host(certificate: Certificate, node: NodeFacts) -> bool:
+def is_certificate_for_host(certificate: Certificate, node: NodeFacts) -> bool:
     """Return whether a certificate is for one of a host's names or addresses. One without any has only its subject."""
     peer_hosts = (host for each in node.certificates for host in each.peer_hosts)
     hosts = {*addresses_of(node), *peer_hosts, node.hostname} - {"", "localhost"}
     if not certificate.names:
         return any(f"-{certificate.subject}".endswith(f"-{host}") for host in hosts)
-    return any(covers(name, host) for name in certificate.names for host in hosts)
+    return any(san_matches_host(name, host) for name in certificate.names for host in hosts)
 
 
-def is_usable(found: Certificate) -> bool:
+def is_certificate_usable(certificate: Certificate) -> bool:
     """Return whether etcd could run with a certificate, its key and its CA."""
-    is_mismatched = found.key_matches is False or found.ca_matches is False
-    return not (found.faults or found.problem or found.expired or is_mismatched)
+    is_mismatched = certificate.key_matches is False or certificate.ca_matches is False
+    return not (certificate.faults or certificate.problem or certificate.expired or is_mismatched)

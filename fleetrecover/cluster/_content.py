@@ -1,6 +1,6 @@
 """An object's content: all that a user sets, without its identity, its status and what the cluster assigns to it.
 
-The same rules compare two versions (`changed_parts`) and write an earlier one over a live object (`as_update`). An object
+The same rules compare two versions (`list_changed_parts`) and write an earlier one over a live object (`build_rollback_update`). An object
 therefore has the wanted content once it is written, apart from the live values that stay (`_kept.py`). `kind` is the plural,
 and empty for a key that is not Kubernetes'.
 """
@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from fleetrecover.cluster._definitions import defined_versions, record_storage_version, stored_versions
+from fleetrecover.cluster._definitions import crd_defined_versions, crd_stored_versions, record_storage_version
 from fleetrecover.cluster._encoding import (
     MAGIC,
     MALFORMED,
@@ -21,15 +21,15 @@ from fleetrecover.cluster._encoding import (
     STATUS,
     MetaField,
     OwnerField,
-    api_type,
-    fields,
-    json_value,
-    metadata_document,
-    replaced,
-    text,
-    with_fields,
+    encode_json_object,
+    object_fields_at,
+    parse_metadata_document,
+    protobuf_field_text,
+    replace_object_fields,
+    replace_protobuf_fields,
+    stored_api_type,
 )
-from fleetrecover.cluster._kept import keep_live
+from fleetrecover.cluster._kept import preserve_live_values
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 
@@ -118,17 +118,17 @@ _IMMUTABLE = {"secrets": 5, "configmaps": 4}
 """The field that fixes an object's data."""
 
 
-def parts(kind: str, value: bytes) -> dict[str, Any]:
+def split_content_parts(kind: str, value: bytes) -> dict[str, Any]:
     """Return the parts of an object's content by their names. They hold values, so they must never be printed."""
     with suppress(*MALFORMED):
         if kind:
-            return _body_parts(kind, value) | _metadata_parts(metadata_document(value))
+            return _body_parts(kind, value) | _metadata_parts(parse_metadata_document(value))
     return {OPAQUE: value}
 
 
-def is_opaque(kind: str, value: bytes) -> bool:
+def is_opaque_value(kind: str, value: bytes) -> bool:
     """Return whether a value can be neither read nor edited, as an encrypted one."""
-    return parts(kind, value).keys() == {OPAQUE}
+    return split_content_parts(kind, value).keys() == {OPAQUE}
 
 
 def _body_parts(kind: str, value: bytes) -> dict[str, Any]:
@@ -137,7 +137,7 @@ def _body_parts(kind: str, value: bytes) -> dict[str, Any]:
         return {name: document[name] for name in document if name not in ("apiVersion", "kind", "metadata", "status")}
     names = dict(enumerate(_PART_NAMES.get(kind, "").split(), SPEC))
     found: dict[str, Any] = {}
-    for each in protobuf.fields(fields(value)[0]):
+    for each in protobuf.iter_fields(object_fields_at(value)[0]):
         if each.number != METADATA and not (each.number == STATUS and kind in WITH_STATUS):
             found.setdefault(names.get(each.number, "spec"), []).append((each.number, each.value, each.data))
     return found
@@ -156,78 +156,86 @@ def _metadata_parts(meta: Any) -> dict[str, Any]:
     }
 
 
-def changed_parts(kind: str, then: bytes, now: bytes) -> tuple[str, ...]:
+def list_changed_parts(kind: str, then: bytes, now: bytes) -> tuple[str, ...]:
     """Return the names of the parts in which two versions differ."""
     if then == now:
         return ()
-    old, new = (parts(kind, _with_assigned(kind, value, now)) for value in (then, now))
+    old, new = (split_content_parts(kind, _with_cluster_assigned_fields(kind, value, now)) for value in (then, now))
     if {OPAQUE} in (old.keys(), new.keys()):
         return (OPAQUE,)
     return tuple(name for name in old | new if old.get(name) != new.get(name))
 
 
-def fixed_fields(kind: str, then: bytes, now: bytes) -> list[str]:
+def changed_immutable_fields(kind: str, then: bytes, now: bytes) -> list[str]:
     """Return the fields that differ between two readable versions, and that no update can put back."""
     if kind.startswith("customresourcedefinitions."):
-        return _fixed_in_definition(then, now)
-    then = _with_assigned(kind, keep_live(kind, then, now).value, now)
+        return _changed_immutable_crd_fields(then, now)
+    then = _with_cluster_assigned_fields(kind, preserve_live_values(kind, then, now).value, now)
     paths = dict(_FIXED.get(kind, {}))
-    if kind in _IMMUTABLE and fields(now, _IMMUTABLE[kind]) == [b"1"]:  # kubelets no longer watch it
+    if kind in _IMMUTABLE and object_fields_at(now, _IMMUTABLE[kind]) == [b"1"]:  # kubelets no longer watch it
         paths |= {"data": (2,), "immutable": (_IMMUTABLE[kind],)}
         paths.setdefault("type" if kind == "secrets" else "binaryData", (3,))
-    return [name for name, path in paths.items() if fields(then, *path) != fields(now, *path)]
+    return [name for name, path in paths.items() if object_fields_at(then, *path) != object_fields_at(now, *path)]
 
 
-def _fixed_in_definition(then: bytes, now: bytes) -> list[str]:
+def _changed_immutable_crd_fields(then: bytes, now: bytes) -> list[str]:
     """Resources that are stored in another scope or version could no longer be read."""
     try:
         if json.loads(then)["spec"].get("scope") != json.loads(now)["spec"].get("scope"):
             return ["spec.scope"]
     except MALFORMED:
         return ["spec"]
-    return [] if set(stored_versions(now)) <= (defined_versions(then) or set()) else ["spec.versions"]
+    return [] if set(crd_stored_versions(now)) <= (crd_defined_versions(then) or set()) else ["spec.versions"]
 
 
-def _with_assigned(kind: str, then: bytes, now: bytes) -> bytes:
+def _with_cluster_assigned_fields(kind: str, then: bytes, now: bytes) -> bytes:
     """Return an earlier version with the fields of its spec that the cluster has assigned to the live object."""
     if not (then.startswith(MAGIC) and now.startswith(MAGIC)):
         return then
     taken: list[tuple[int, ...]] = []
     with suppress(FormatError):
         if kind == "nodes":
-            own = [each for each in fields(then, *_TAINTS) if not text(each, 1).startswith(_ASSIGNED_TAINTS)]
-            assigned = [each for each in fields(now, *_TAINTS) if text(each, 1).startswith(_ASSIGNED_TAINTS)]
-            then = with_fields(then, _TAINTS, own + assigned)
+            own = [
+                each
+                for each in object_fields_at(then, *_TAINTS)
+                if not protobuf_field_text(each, 1).startswith(_ASSIGNED_TAINTS)
+            ]
+            assigned = [
+                each
+                for each in object_fields_at(now, *_TAINTS)
+                if protobuf_field_text(each, 1).startswith(_ASSIGNED_TAINTS)
+            ]
+            then = replace_object_fields(then, _TAINTS, own + assigned)
             taken = [(SPEC, number) for number in _NODE_ADDRESSES]
         elif kind == "jobs":  # its selector and labels repeat its uid
-            old, new = (b"".join(fields(value, METADATA, MetaField.UID)) for value in (then, now))
+            old, new = (b"".join(object_fields_at(value, METADATA, MetaField.UID)) for value in (then, now))
             return then.replace(old, new) if len(old) == len(new) else then
-        elif kind == "persistentvolumes" and _claim_name(then) in ([], _claim_name(now)):
+        elif kind == "persistentvolumes" and _bound_claim_name(then) in ([], _bound_claim_name(now)):
             taken = [_CLAIM_REF]
-        elif kind == "persistentvolumeclaims" and not any(fields(then, *_VOLUME_NAME)):
+        elif kind == "persistentvolumeclaims" and not any(object_fields_at(then, *_VOLUME_NAME)):
             taken = [_VOLUME_NAME]
-        elif kind == "pods" and not any(fields(then, *_NODE_NAME)):
+        elif kind == "pods" and not any(object_fields_at(then, *_NODE_NAME)):
             taken = [_NODE_NAME]
-        elif kind == "clusterroles" and fields(then, _AGGREGATION_RULE):
+        elif kind == "clusterroles" and object_fields_at(then, _AGGREGATION_RULE):
             taken = [(_RULES,)]
         for path in taken:
-            then = with_fields(then, path, fields(now, *path))
+            then = replace_object_fields(then, path, object_fields_at(now, *path))
     return then
 
 
-def _claim_name(volume: bytes) -> list[bytes]:
-    return fields(volume, *_CLAIM_REF, 2) + fields(volume, *_CLAIM_REF, 3)
+def _bound_claim_name(volume: bytes) -> list[bytes]:
+    return object_fields_at(volume, *_CLAIM_REF, 2) + object_fields_at(volume, *_CLAIM_REF, 3)
 
 
-def as_update(kind: str, then: bytes, now: bytes) -> bytes:
+def build_rollback_update(kind: str, then: bytes, now: bytes) -> bytes:
     """Return what the API server would store if the live object were updated to an earlier version's content.
 
     The uid stays, so nothing that the object owns loses its owner. An opaque value is returned as it is.
     """
-    if is_opaque(kind, then) or is_opaque(kind, now):
+    if is_opaque_value(kind, then) or is_opaque_value(kind, now):
         return then
-    then = _with_assigned(kind, keep_live(kind, then, now).value, now)
-    meta = _updated_metadata(metadata_document(then), metadata_document(now))
+    then = _with_cluster_assigned_fields(kind, preserve_live_values(kind, then, now).value, now)
+    meta = _merge_live_metadata(parse_metadata_document(then), parse_metadata_document(now))
     if not then.startswith(MAGIC):
         document = json.loads(then)
         document["metadata"] |= meta
@@ -236,23 +244,23 @@ def as_update(kind: str, then: bytes, now: bytes) -> bytes:
             document["status"] = live["status"]
         if kind.startswith("customresourcedefinitions."):
             record_storage_version(document)
-        return json_value(document)
+        return encode_json_object(document)
     annotations = sorted(meta["annotations"].items())
     updated: dict[MetaField, list[Any]] = {
         MetaField.UID: [meta["uid"].encode()],
         MetaField.GENERATION: [meta["generation"]],
-        MetaField.CREATION_TIMESTAMP: fields(now, METADATA, MetaField.CREATION_TIMESTAMP),
-        MetaField.ANNOTATIONS: [_map_entry(name, value) for name, value in annotations],
+        MetaField.CREATION_TIMESTAMP: object_fields_at(now, METADATA, MetaField.CREATION_TIMESTAMP),
+        MetaField.ANNOTATIONS: [_encode_map_entry(name, value) for name, value in annotations],
         MetaField.FINALIZERS: [each.encode() for each in meta["finalizers"]],
     }
     for number, contents in updated.items():
-        then = with_fields(then, (METADATA, number), contents)
-    if kind in WITH_STATUS and now.startswith(MAGIC) and api_type(then) == api_type(now):
-        then = with_fields(then, (STATUS,), fields(now, STATUS))
+        then = replace_object_fields(then, (METADATA, number), contents)
+    if kind in WITH_STATUS and now.startswith(MAGIC) and stored_api_type(then) == stored_api_type(now):
+        then = replace_object_fields(then, (STATUS,), object_fields_at(now, STATUS))
     return then
 
 
-def _updated_metadata(old: Any, live: Any) -> dict[str, Any]:
+def _merge_live_metadata(old: Any, live: Any) -> dict[str, Any]:
     """Return the fields of the metadata that an update takes from the live object, in whole or in part."""
     own, assigned = old.get("annotations") or {}, live.get("annotations") or {}
     annotations = {name: own[name] for name in own if not name.startswith(_ASSIGNED_ANNOTATIONS)}
@@ -272,14 +280,14 @@ def _updated_metadata(old: Any, live: Any) -> dict[str, Any]:
     }
 
 
-def _map_entry(name: str, value: str) -> bytes:
-    return protobuf.bytes_field(1, name.encode()) + protobuf.bytes_field(2, value.encode())
+def _encode_map_entry(name: str, value: str) -> bytes:
+    return protobuf.encode_bytes_field(1, name.encode()) + protobuf.encode_bytes_field(2, value.encode())
 
 
-def with_uids(value: bytes, uids: Mapping[str, str]) -> bytes:
+def replace_uids(value: bytes, uids: Mapping[str, str]) -> bytes:
     """Return an object whose own uid and whose owners' uids are exchanged, as far as `uids` has them."""
     try:
-        meta = metadata_document(value)
+        meta = parse_metadata_document(value)
         named = [meta, *(meta.get("ownerReferences") or ())]
         if not any(each.get("uid") in uids for each in named):
             return value
@@ -288,24 +296,31 @@ def with_uids(value: bytes, uids: Mapping[str, str]) -> bytes:
     if not value.startswith(MAGIC):
         for each in named:
             each["uid"] = uids.get(each["uid"], each["uid"])
-        return json_value(json.loads(value) | {"metadata": meta})
+        return encode_json_object(json.loads(value) | {"metadata": meta})
 
-    def exchanged(message: bytes, number: int) -> bytes:
-        uid = text(message, number)
-        return replaced(message, (number,), [uids.get(uid, uid).encode()])
+    def replace_uid_field(message: bytes, number: int) -> bytes:
+        uid = protobuf_field_text(message, number)
+        return replace_protobuf_fields(message, (number,), [uids.get(uid, uid).encode()])
 
-    owners = [exchanged(each, OwnerField.UID) for each in fields(value, METADATA, MetaField.OWNER_REFERENCES)]
-    value = with_fields(value, (METADATA,), [exchanged(fields(value, METADATA)[0], MetaField.UID)])
-    return with_fields(value, (METADATA, MetaField.OWNER_REFERENCES), owners)
+    owners = [
+        replace_uid_field(each, OwnerField.UID)
+        for each in object_fields_at(value, METADATA, MetaField.OWNER_REFERENCES)
+    ]
+    value = replace_object_fields(
+        value, (METADATA,), [replace_uid_field(object_fields_at(value, METADATA)[0], MetaField.UID)]
+    )
+    return replace_object_fields(value, (METADATA, MetaField.OWNER_REFERENCES), owners)
 
 
-def scaled_to_zero(workload: bytes) -> bytes:
+def with_zero_replicas(workload: bytes) -> bytes:
     """Return a readable ReplicaSet, Deployment or StatefulSet without replicas, and without a status that counts any."""
-    return with_fields(with_fields(workload, _REPLICAS, [0]), (STATUS,), [b""])
+    return replace_object_fields(replace_object_fields(workload, _REPLICAS, [0]), (STATUS,), [b""])
 
 
-def is_only_scaled(kind: str, then: bytes, now: bytes) -> bool:
+def has_only_replica_change(kind: str, then: bytes, now: bytes) -> bool:
     """Return whether a workload has only got another number of replicas, other than none, as from an autoscaler."""
-    if kind not in ("deployments", "statefulsets") or not (any(fields(now, *_REPLICAS)) and fields(then, *_REPLICAS)):
+    if kind not in ("deployments", "statefulsets") or not (
+        any(object_fields_at(now, *_REPLICAS)) and object_fields_at(then, *_REPLICAS)
+    ):
         return False
-    return not changed_parts(kind, scaled_to_zero(then), scaled_to_zero(now))
+    return not list_changed_parts(kind, with_zero_replicas(then), with_zero_replicas(now))

@@ -12,7 +12,7 @@ _Field = tuple[str, tuple[str, ...]]
 """A field's path in the schema, and the keys of the maps and lists on the way. Those keys are values, so never printed."""
 
 
-def defined_versions(definition: bytes) -> set[str] | None:
+def crd_defined_versions(definition: bytes) -> set[str] | None:
     """Return the versions in which the API server can read resources; None if the definition cannot be read."""
     try:
         spec = json.loads(definition)["spec"]
@@ -21,7 +21,7 @@ def defined_versions(definition: bytes) -> set[str] | None:
         return None
 
 
-def stored_versions(definition: bytes) -> list[str]:
+def crd_stored_versions(definition: bytes) -> list[str]:
     """Return the versions in which resources may be stored; empty if that cannot be read."""
     try:
         return list(json.loads(definition)["status"]["storedVersions"] or ())
@@ -29,7 +29,7 @@ def stored_versions(definition: bytes) -> list[str]:
         return []
 
 
-def version_of(resource: bytes) -> str:
+def custom_resource_version(resource: bytes) -> str:
     """Return the version in which a custom resource is stored; empty if it cannot be read."""
     try:
         return str(json.loads(resource)["apiVersion"].rpartition("/")[2])
@@ -50,28 +50,33 @@ def has_transition_rules(definition: bytes) -> bool:
     return b"oldSelf" in definition
 
 
-def changed_under_transition_rules(definition: bytes, then: bytes, now: bytes) -> list[str] | None:
+def changed_transition_rule_fields(definition: bytes, then: bytes, now: bytes) -> list[str] | None:
     """Return the fields that differ between two versions and have a rule with `oldSelf`; None if that cannot be read."""
     try:
         spec = json.loads(definition)["spec"]
         # Before v1, one schema could serve all versions.
         holders = [spec.get("validation"), *(each.get("schema") for each in spec.get("versions") or ())]
-        old, new = (_content(json.loads(value)) for value in (then, now))
+        old, new = (_strip_metadata_and_status(json.loads(value)) for value in (then, now))
         changed = set()
         for schema in (each["openAPIV3Schema"] for each in holders if each):
-            before, after = dict(_ruled(schema, old, "", ())), dict(_ruled(schema, new, "", ()))
+            before, after = (
+                dict(_find_transition_rule_fields(schema, old, "", ())),
+                dict(_find_transition_rule_fields(schema, new, "", ())),
+            )
             changed |= {field[0] for field in before | after if before.get(field) != after.get(field)}
     except MALFORMED:
         return None
     return sorted(path.removeprefix(".") or "content" for path in changed)
 
 
-def _content(resource: Any) -> Any:
+def _strip_metadata_and_status(resource: Any) -> Any:
     """A replacement keeps the status, and a rule sees no metadata but the name."""
     return {name: resource[name] for name in resource if name not in ("metadata", "status")}
 
 
-def _ruled(schema: Any, value: Any, path: str, keys: tuple[str, ...]) -> Iterator[tuple[_Field, Any]]:
+def _find_transition_rule_fields(
+    schema: Any, value: Any, path: str, keys: tuple[str, ...]
+) -> Iterator[tuple[_Field, Any]]:
     """Yield each part of a value whose schema has a transition rule."""
     if any("oldSelf" in each["rule"] for each in schema.get("x-kubernetes-validations") or ()):
         yield (path, keys), value
@@ -79,9 +84,11 @@ def _ruled(schema: Any, value: Any, path: str, keys: tuple[str, ...]) -> Iterato
         properties, others = schema.get("properties") or {}, schema.get("additionalProperties")
         for name, inner in value.items():
             if name in properties:
-                yield from _ruled(properties[name], inner, f"{path}.{name}", keys)
+                yield from _find_transition_rule_fields(properties[name], inner, f"{path}.{name}", keys)
             elif isinstance(others, dict):
-                yield from _ruled(others, inner, f"{path}.*", (*keys, name))
+                yield from _find_transition_rule_fields(others, inner, f"{path}.*", (*keys, name))
     elif isinstance(value, list) and (names := schema.get("x-kubernetes-list-map-keys")):
         for item in value:  # the items of any other list cannot have such a rule
-            yield from _ruled(schema["items"], item, f"{path}[]", (*keys, *(repr(item.get(name)) for name in names)))
+            yield from _find_transition_rule_fields(
+                schema["items"], item, f"{path}[]", (*keys, *(repr(item.get(name)) for name in names))
+            )

@@ -9,36 +9,38 @@ from __future__ import annotations
 import posixpath
 from dataclasses import replace
 
-from fleetrecover.cluster.obstacles import runs_without_mount
+from fleetrecover.cluster.obstacles import has_run_without_mount
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.commands.paths import spare_root
-from fleetrecover.commands.probes import KEEP_SUFFIX
+from fleetrecover.commands.paths import runs_root_for_absent_disk
+from fleetrecover.commands.probes import BACKUP_SUFFIX
 from fleetrecover.facts import AbsentDisk, Container, NodeFacts, Survey
 
 _EMPTY_REVISION = 1
 
 
-def needs_no_mount(node: NodeFacts, instance: Container | None) -> bool:
+def can_ignore_absent_mount(node: NodeFacts, instance: Container | None) -> bool:
     """Return whether a host may be started and written to, although fstab or a mount unit lists a disk that is absent."""
     data = node.data
     if data is None or data.absent is None or data.absent.is_link:
         return False
     if data.absent.at_boot:
-        return not data.wal and _is_given_up_by_run(node, spare_root(data.path))
+        return not data.wal and _is_disk_given_up_by_run(node, runs_root_for_absent_disk(data.path))
     # A disk that is mounted by hand is missing after each reboot. A directory without data then says nothing about it.
     is_empty = data.absent.written is None or (node.db is not None and node.db.revision == _EMPTY_REVISION)
-    return (is_empty and data.absent.attached is False) or runs_without_mount(node, instance)
+    return (is_empty and data.absent.attached is False) or has_run_without_mount(node, instance)
 
 
-def _is_given_up_by_run(node: NodeFacts, spare: str) -> bool:
+def _is_disk_given_up_by_run(node: NodeFacts, spare_root_path: str) -> bool:
     """Return whether an open run rebuilds the member below the mount point. One that only fenced it has decided nothing."""
-    beside = (run_dir for run_dir in node.open_keeps() if not run_dir.path.startswith(spare))
-    return any(each.moved or each.no_data or (each.pin and each.pin.kind == Remedy.RESET) for each in beside)
+    beside = (run_dir for run_dir in node.open_run_dirs() if not run_dir.path.startswith(spare_root_path))
+    return any(
+        each.has_moved_data or each.no_data or (each.manifest and each.manifest.kind == Remedy.RESET) for each in beside
+    )
 
 
-def with_disks_given_up(survey: Survey) -> Survey:
+def give_up_absent_disks(survey: Survey) -> Survey:
     """Return the survey as `--survivor` decides it: where etcd last ran below an absent mount, those files are the data."""
-    nodes = tuple(map(_giving_up, survey.nodes))
+    nodes = tuple(map(_give_up_absent_disk, survey.nodes))
     return (
         survey
         if all(new is old for new, old in zip(nodes, survey.nodes, strict=True))
@@ -46,16 +48,18 @@ def with_disks_given_up(survey: Survey) -> Survey:
     )
 
 
-def _giving_up(node: NodeFacts) -> NodeFacts:
+def _give_up_absent_disk(node: NodeFacts) -> NodeFacts:
     data = node.data
     if data is None or data.absent is None or not data.absent.bypassed:
         return node
-    keep_root = posixpath.join(data.real, KEEP_SUFFIX) if data.mount_point else data.real.rstrip("/") + KEEP_SUFFIX
+    backup_root = (
+        posixpath.join(data.real, BACKUP_SUFFIX) if data.mount_point else data.real.rstrip("/") + BACKUP_SUFFIX
+    )
     disk = replace(data.absent, bypassed=False)
-    return replace(node, data=replace(data, absent=None, unused_mount=disk, keep_root=keep_root))
+    return replace(node, data=replace(data, absent=None, unused_mount=disk, keep_root=backup_root))
 
 
-def unread_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | None:
+def find_unread_absent_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | None:
     """Return the absent disk that may have newer data than the WAL which was read on this host."""
     disk = (node.data.absent or node.data.unused_mount) if node.data is not None else None
     if disk is None or disk.at_boot or node.log is None:

@@ -44,12 +44,12 @@ class OwnerField(IntEnum):
     CONTROLLER = 6
 
 
-def metadata_document(value: bytes) -> Any:
+def parse_metadata_document(value: bytes) -> Any:
     """Return the metadata as JSON has it. Raises one of MALFORMED."""
     if not value.startswith(MAGIC):
         return json.loads(value)["metadata"]
     found: dict[str, Any] = {"ownerReferences": [], "finalizers": [], "labels": {}, "annotations": {}}
-    for part in protobuf.fields(next(nested(value[len(MAGIC) :], _RAW, METADATA), b"")):
+    for part in protobuf.iter_fields(next(find_protobuf_fields(value[len(MAGIC) :], _RAW, METADATA), b"")):
         if part.number == MetaField.UID:
             found["uid"] = part.data.decode()
         elif part.number == MetaField.GENERATION:
@@ -59,61 +59,69 @@ def metadata_document(value: bytes) -> Any:
         elif part.number == MetaField.FINALIZERS:
             found["finalizers"].append(part.data.decode())
         elif part.number in (MetaField.LABELS, MetaField.ANNOTATIONS):
-            found[MetaField(part.number).name.lower()][text(part.data, 1)] = text(part.data, 2)
+            found[MetaField(part.number).name.lower()][protobuf_field_text(part.data, 1)] = protobuf_field_text(
+                part.data, 2
+            )
         elif part.number == MetaField.OWNER_REFERENCES:
-            found["ownerReferences"].append({each.name.lower(): text(part.data, each) for each in OwnerField})
+            found["ownerReferences"].append(
+                {each.name.lower(): protobuf_field_text(part.data, each) for each in OwnerField}
+            )
     return found
 
 
-def nested(data: bytes, *path: int) -> Iterator[bytes]:
+def find_protobuf_fields(data: bytes, *path: int) -> Iterator[bytes]:
     """Yield every field at a path of field numbers. A number is given in decimal digits."""
-    for each in protobuf.fields(data):
+    for each in protobuf.iter_fields(data):
         if each.number == path[0]:
-            yield from nested(each.data, *path[1:]) if path[1:] else [each.data or str(each.value or "").encode()]
+            yield from (
+                find_protobuf_fields(each.data, *path[1:])
+                if path[1:]
+                else [each.data or str(each.value or "").encode()]
+            )
 
 
-def text(message: bytes, number: int) -> str:
+def protobuf_field_text(message: bytes, number: int) -> str:
     """Return the first field with a number, as text."""
-    return next(nested(message, number), b"").decode("utf-8", "replace")
+    return next(find_protobuf_fields(message, number), b"").decode("utf-8", "replace")
 
 
-def fields(value: bytes, *path: int) -> list[bytes]:
+def object_fields_at(value: bytes, *path: int) -> list[bytes]:
     """Return the fields at a path in a built-in object."""
     if value.startswith(MAGIC):
         with suppress(FormatError):
-            return list(nested(value[len(MAGIC) :], _RAW, *path))
+            return list(find_protobuf_fields(value[len(MAGIC) :], _RAW, *path))
     return []
 
 
-def api_type(value: bytes) -> bytes:
+def stored_api_type(value: bytes) -> bytes:
     """Return the API version and kind in which a built-in object is stored."""
-    return next(nested(value[len(MAGIC) :], _TYPE), b"")
+    return next(find_protobuf_fields(value[len(MAGIC) :], _TYPE), b"")
 
 
-def with_fields(value: bytes, path: tuple[int, ...], contents: Iterable[bytes | int]) -> bytes:
+def replace_object_fields(value: bytes, path: tuple[int, ...], contents: Iterable[bytes | int]) -> bytes:
     """Return a built-in object that has these fields at a path, in place of its own. Raises FormatError."""
-    return MAGIC + replaced(value[len(MAGIC) :], (_RAW, *path), contents)
+    return MAGIC + replace_protobuf_fields(value[len(MAGIC) :], (_RAW, *path), contents)
 
 
-def replaced(message: bytes, path: tuple[int, ...], contents: Iterable[bytes | int]) -> bytes:
+def replace_protobuf_fields(message: bytes, path: tuple[int, ...], contents: Iterable[bytes | int]) -> bytes:
     """Return a message that has these fields at a path. It must have no fixed-size numbers, and Kubernetes' have none."""
     number = path[0]
     if path[1:]:
-        contents = [replaced(next(nested(message, number), b""), path[1:], contents)]
+        contents = [replace_protobuf_fields(next(find_protobuf_fields(message, number), b""), path[1:], contents)]
     parts: list[tuple[int, bytes | int]] = [(number, content) for content in contents]
-    for each in protobuf.fields(message):
+    for each in protobuf.iter_fields(message):
         if each.number != number:
             parts.append((each.number, each.data if each.wire == protobuf.BYTES else each.value))
     parts.sort(key=lambda part: part[0])
-    return b"".join(_encoded(*part) for part in parts)
+    return b"".join(_encode_protobuf_field(*part) for part in parts)
 
 
-def _encoded(number: int, content: bytes | int) -> bytes:
+def _encode_protobuf_field(number: int, content: bytes | int) -> bytes:
     if isinstance(content, int):
-        return protobuf.number_field(number, content)
-    return protobuf.bytes_field(number, content)
+        return protobuf.encode_number_field(number, content)
+    return protobuf.encode_bytes_field(number, content)
 
 
-def json_value(document: Any) -> bytes:
+def encode_json_object(document: Any) -> bytes:
     """Encode a custom resource."""
     return json.dumps(document, ensure_ascii=False, separators=(",", ":")).encode(errors="backslashreplace") + b"\n"

@@ -16,11 +16,11 @@ from fleetrecover.cluster._encoding import (
     METADATA,
     SPEC,
     MetaField,
-    fields,
-    json_value,
-    replaced,
-    text,
-    with_fields,
+    encode_json_object,
+    object_fields_at,
+    protobuf_field_text,
+    replace_object_fields,
+    replace_protobuf_fields,
 )
 from fleetrecover.language import _
 
@@ -39,75 +39,80 @@ class Kept(NamedTuple):
     details: tuple[str, ...] = ()
 
 
-def keep_live(kind: str, then: bytes, now: bytes) -> Kept:
+def preserve_live_values(kind: str, then: bytes, now: bytes) -> Kept:
     """Return the earlier version `then` with what stays of the live version `now`. An encrypted one keeps nothing."""
     with suppress(*MALFORMED):
         if "." in kind and not then.startswith(MAGIC):
-            return _keep_replicas_of_resource(json.loads(then), json.loads(now)) or Kept(then)
+            return _preserve_custom_replicas(json.loads(then), json.loads(now)) or Kept(then)
         if not (then.startswith(MAGIC) and now.startswith(MAGIC)):
             return Kept(then)
         if kind == "services":
-            return _keep_addresses(then, now)
-        if kind in _SCALED and _number(now, _REPLICAS) > _number(then, _REPLICAS):
-            live = _number(now, _REPLICAS)
-            return Kept(with_fields(then, _REPLICAS, [live]), (_more_replicas(live, _number(then, _REPLICAS)),))
-        if kind == "nodes" and _number(now, _UNSCHEDULABLE) and not _number(then, _UNSCHEDULABLE):
-            return Kept(with_fields(then, _UNSCHEDULABLE, [1]), (_("cordon"),))
+            return _preserve_service_addresses(then, now)
+        if kind in _SCALED and _integer_field_at(now, _REPLICAS) > _integer_field_at(then, _REPLICAS):
+            live = _integer_field_at(now, _REPLICAS)
+            return Kept(
+                replace_object_fields(then, _REPLICAS, [live]),
+                (_describe_replica_difference(live, _integer_field_at(then, _REPLICAS)),),
+            )
+        if kind == "nodes" and _integer_field_at(now, _UNSCHEDULABLE) and not _integer_field_at(then, _UNSCHEDULABLE):
+            return Kept(replace_object_fields(then, _UNSCHEDULABLE, [1]), (_("cordon"),))
     return Kept(then)
 
 
-def _number(value: bytes, path: tuple[int, ...]) -> int:
-    return int(b"".join(fields(value, *path)) or 0)
+def _integer_field_at(value: bytes, path: tuple[int, ...]) -> int:
+    return int(b"".join(object_fields_at(value, *path)) or 0)
 
 
-def _more_replicas(live: int, earlier: int) -> str:
+def _describe_replica_difference(live: int, earlier: int) -> str:
     return _("replicas: {live}, not {earlier}", live=live, earlier=earlier)
 
 
-def _keep_replicas_of_resource(old: Any, live: Any) -> Kept | None:
+def _preserve_custom_replicas(old: Any, live: Any) -> Kept | None:
     """Operators and autoscalers take a custom resource's `spec.replicas` as they take a Deployment's."""
     earlier, current = old["spec"]["replicas"], live["spec"]["replicas"]
     if not (isinstance(earlier, int) and isinstance(current, int) and current > earlier):
         return None
     old["spec"]["replicas"] = current
-    return Kept(json_value(old), (_more_replicas(current, earlier),))
+    return Kept(encode_json_object(old), (_describe_replica_difference(current, earlier),))
 
 
-def _keep_addresses(then: bytes, now: bytes) -> Kept:
+def _preserve_service_addresses(then: bytes, now: bytes) -> Kept:
     """A Service's managedFields name an address or node port only if a client set it."""
     # ManagedFieldsEntry {7 fields {1 JSON}}
-    managers = [json.loads(each) for each in fields(then, METADATA, MetaField.MANAGED_FIELDS, 7, 1)]
+    managers = [json.loads(each) for each in object_fields_at(then, METADATA, MetaField.MANAGED_FIELDS, 7, 1)]
     if not managers:  # so it is unknown who chose them
         return Kept(then)
     specs = [each.get("f:spec", {}) for each in managers]
     chosen = {name for spec in specs for name in spec}
     details = []
-    if chosen.isdisjoint(("f:clusterIP", "f:clusterIPs")) and _can_take_address(then, now):
+    if chosen.isdisjoint(("f:clusterIP", "f:clusterIPs")) and _can_take_live_cluster_ip(then, now):
         for path in (_CLUSTER_IP, _CLUSTER_IPS):
-            then = with_fields(then, path, fields(now, *path))
+            then = replace_object_fields(then, path, object_fields_at(now, *path))
         details.append(_("address"))
 
     before = then
-    ports = _with_live_node_ports(fields(then, *_PORTS), fields(now, *_PORTS), set(_chosen_node_ports(specs)))
-    if ports != fields(then, *_PORTS):
-        then = with_fields(then, _PORTS, ports)
-    old, live = _number(then, _HEALTH_PORT), _number(now, _HEALTH_PORT)
+    ports = _with_live_node_ports(
+        object_fields_at(then, *_PORTS), object_fields_at(now, *_PORTS), set(_client_set_node_ports(specs))
+    )
+    if ports != object_fields_at(then, *_PORTS):
+        then = replace_object_fields(then, _PORTS, ports)
+    old, live = _integer_field_at(then, _HEALTH_PORT), _integer_field_at(now, _HEALTH_PORT)
     if old and live and old != live and "f:healthCheckNodePort" not in chosen:
-        then = with_fields(then, _HEALTH_PORT, [live])
+        then = replace_object_fields(then, _HEALTH_PORT, [live])
     if then != before:
         details.append(_("node ports"))
     return Kept(then, tuple(details))
 
 
-def _can_take_address(then: bytes, now: bytes) -> bool:
+def _can_take_live_cluster_ip(then: bytes, now: bytes) -> bool:
     """Return whether two Services have different addresses of the same IP families. A headless one has none."""
-    old, live = (b"".join(fields(value, *_CLUSTER_IP)) for value in (then, now))
+    old, live = (b"".join(object_fields_at(value, *_CLUSTER_IP)) for value in (then, now))
     if old == live or not {old, live}.isdisjoint((b"", b"None")):
         return False
-    return fields(then, *_FAMILIES) in ([], fields(now, *_FAMILIES))
+    return object_fields_at(then, *_FAMILIES) in ([], object_fields_at(now, *_FAMILIES))
 
 
-def _chosen_node_ports(specs: list[Any]) -> Iterator[tuple[str, str]]:
+def _client_set_node_ports(specs: list[Any]) -> Iterator[tuple[str, str]]:
     """Yield the number and protocol of each port whose node port a client set."""
     for spec in specs:
         for item, owned in spec.get("f:ports", {}).items():
@@ -116,21 +121,25 @@ def _chosen_node_ports(specs: list[Any]) -> Iterator[tuple[str, str]]:
                 yield str(port["port"]), port.get("protocol", "TCP")
 
 
-def _identity(port: bytes) -> tuple[str, str]:
-    return text(port, _PORT), text(port, _PROTOCOL)
+def _port_and_protocol(port: bytes) -> tuple[str, str]:
+    return protobuf_field_text(port, _PORT), protobuf_field_text(port, _PROTOCOL)
 
 
 def _with_live_node_ports(old: list[bytes], live: list[bytes], chosen: set[tuple[str, str]]) -> list[bytes]:
     """Give each old port the node port of the live one with its name, or else its number, unless a client chose its own."""
-    live = [port for port in live if text(port, _NODE_PORT)]
-    by_name = {text(port, _NAME): port for port in live}
-    by_number = {_identity(port): port for port in live}
+    live = [port for port in live if protobuf_field_text(port, _NODE_PORT)]
+    by_name = {protobuf_field_text(port, _NAME): port for port in live}
+    by_number = {_port_and_protocol(port): port for port in live}
     ports = []
     for port in old:
-        same = by_name.get(text(port, _NAME)) or by_number.get(_identity(port))
-        if same and text(port, _NODE_PORT) and _identity(port) not in chosen:
-            ports.append(replaced(port, (_NODE_PORT,), [int(text(same, _NODE_PORT))]))
+        same = by_name.get(protobuf_field_text(port, _NAME)) or by_number.get(_port_and_protocol(port))
+        if same and protobuf_field_text(port, _NODE_PORT) and _port_and_protocol(port) not in chosen:
+            ports.append(replace_protobuf_fields(port, (_NODE_PORT,), [int(protobuf_field_text(same, _NODE_PORT))]))
         else:
             ports.append(port)
-    used = [(text(port, _NODE_PORT), text(port, _PROTOCOL)) for port in ports if text(port, _NODE_PORT)]
+    used = [
+        (protobuf_field_text(port, _NODE_PORT), protobuf_field_text(port, _PROTOCOL))
+        for port in ports
+        if protobuf_field_text(port, _NODE_PORT)
+    ]
     return ports if len(set(used)) == len(used) else old  # the API server refuses a node port that is used twice

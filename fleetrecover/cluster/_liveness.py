@@ -24,14 +24,14 @@ class Contact(Enum):
     NOT_LISTED = auto()  # the inventory lacks the host, so another machine may have its address by now
 
 
-def contact_of(problem_kind: str) -> Contact:
+def classify_ssh_contact(problem_kind: str) -> Contact:
     """Return what a connection that failed with this kind of problem has shown."""
     if problem_kind in SSH_RESPONDED:
         return Contact.ANSWER
     return Contact.NO_GREETING if problem_kind == NO_GREETING else Contact.SILENCE
 
 
-def is_alive(contact: Contact, sighting: Sighting | None) -> bool:
+def is_member_alive(contact: Contact, sighting: Sighting | None) -> bool:
     """Return whether the member counts as alive. `sighting` is None if no node could be asked."""
     # A node that is cut off finds every address silent, so it cannot overrule an answer.
     if contact is Contact.ANSWER:
@@ -39,18 +39,20 @@ def is_alive(contact: Contact, sighting: Sighting | None) -> bool:
     if sighting is None:
         return contact is Contact.NO_GREETING
     if contact is Contact.NOT_LISTED:
-        return sighting.etcd_answers and not sighting.is_other_cluster
+        return sighting.has_open_etcd_port and not sighting.is_other_cluster
     # A firewall between the nodes may refuse SSH for a dead host too, but it has to pass the peer port.
-    if sighting.etcd_answers or sighting.ssh == "open" or sighting.peer == "refused":
+    if sighting.has_open_etcd_port or sighting.ssh == "open" or sighting.peer == "refused":
         return True
     return contact is Contact.NO_GREETING and not sighting.is_silent
 
 
-def sighting_of(survey: Survey, host: str) -> Sighting | None:
+def find_host_sighting(survey: Survey, host: str) -> Sighting | None:
     """Return what a node got from an inventory host; None if none was asked."""
     return next((each for each in survey.sightings if each.host == host), None)
 
 
-def living_outsiders(survey: Survey) -> dict[int, Sighting]:
+def live_members_outside_inventory(survey: Survey) -> dict[int, Sighting]:
     """Return the members that are or may be alive on hosts which the inventory lacks, by their IDs."""
-    return {each.member_id: each for each in survey.sightings if not each.host and is_alive(Contact.NOT_LISTED, each)}
+    return {
+        each.member_id: each for each in survey.sightings if not each.host and is_member_alive(Contact.NOT_LISTED, each)
+    }

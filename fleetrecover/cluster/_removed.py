@@ -13,15 +13,15 @@ def has_logged_removal(node: NodeFacts) -> bool:
     """Return whether the node's etcd was told that it is no member. A fence can delete that log, so the run records it."""
     if node.symptoms is not None and node.symptoms.removed:
         return True
-    manifests = (run_dir.pin for run_dir in node.open_keeps() if run_dir.pin is not None)
+    manifests = (run_dir.manifest for run_dir in node.open_run_dirs() if run_dir.manifest is not None)
     return any((manifest.host or node.name) in manifest.removed for manifest in manifests)
 
 
-def describe_removal(survey: Survey, chosen: NodeFacts) -> str:
+def describe_missed_removal(survey: Survey, survivor: NodeFacts) -> str:
     """Say which removal the chosen WAL does not have, and so why it is outdated; "" if none is known."""
-    if chosen.log is None:
+    if survivor.log is None:
         return ""
-    members = chosen.log.configuration_at_end
+    members = survivor.log.configuration_at_end
     removed = [
         node
         for node in survey.nodes

@@ -32,7 +32,7 @@ SHORT_NAMES = {
 }
 
 
-def short_kind(kind: str) -> str:
+def kubectl_short_name(kind: str) -> str:
     """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
     plural = kind.partition(".")[0]
     return next((short for short, each in SHORT_NAMES.items() if each == plural), plural)

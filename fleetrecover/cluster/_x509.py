@@ -10,7 +10,7 @@ from cryptography import x509
 _PEM = re.compile(rb"-----BEGIN (?:X509 )?CERTIFICATE-----([^-]*)-----END")
 
 
-def is_authority(pem: bytes) -> bool:
+def is_ca_certificate(pem: bytes) -> bool:
     """Return whether a file's first certificate can issue others. One of version 1 can if it has signed itself."""
     cert, __ = load_certificates(pem)[0]
     try:

@@ -10,7 +10,7 @@ NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
 DEFAULT_QUOTA = 2 * 1024**3
 
 
-def alarms_of(nodes: Iterable[NodeFacts]) -> frozenset[str]:
+def raised_alarm_kinds(nodes: Iterable[NodeFacts]) -> frozenset[str]:
     """Return the kinds of alarm that these members report. For one that could not be queried, its database counts."""
     kinds: set[str] = set()
     for node in nodes:

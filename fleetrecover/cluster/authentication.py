@@ -10,7 +10,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet
 
 
-def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, str]) -> str:
+def describe_missing_root_role(fleet: Fleet, admins: Collection[str], users: Mapping[str, str]) -> str:
     """Return why our etcdctl would be denied, or "" if it would not.
 
     Content hashes, snapshots and membership changes need the root role, which the `admins` have. `users` is the user
@@ -26,7 +26,7 @@ def missing_rights(fleet: Fleet, admins: Collection[str], users: Mapping[str, st
     return _("no user was given")
 
 
-def has_denied_access(node: NodeFacts) -> bool:
+def has_etcd_denied_access(node: NodeFacts) -> bool:
     """Return whether the node's etcd has denied a read. Recent versions deny the request for their status too."""
     if node.status is not None:
         return is_denial(node.status.problem or "")

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from datetime import UTC, datetime
 
-from fleetrecover.cluster._revisions import BUMP as BUMP, without_bumps as without_bumps
+from fleetrecover.cluster._revisions import BUMP as BUMP, subtract_guessed_bumps as subtract_guessed_bumps
 from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.facts import NodeFacts, Proof, Survey
-from fleetrecover.util.run_names import started_at
+from fleetrecover.util.run_names import parse_run_start_time
 
 _EPOCH = datetime(2025, 1, 1, tzinfo=UTC)
 _RATE = 100_000
@@ -22,63 +22,69 @@ MAX_LUA_REVISION = 10**14 - 1
 """LuaJIT and lua-cjson write 14 significant digits, so above this a client such as APISIX watches the wrong revision."""
 
 
-def bump_for(survey: Survey, revision: int, run: str = "", *, journaled: int = 0) -> int:
+def calculate_revision_bump(survey: Survey, revision: int, run: str = "", *, journaled: int = 0) -> int:
     """Return the bump that takes data at `revision` (0 if unknown) far beyond every revision that a client has seen.
 
     The new revision follows the clock, so a later bump lands above an earlier one even if nothing remembers that. The run's
     id gives the time, so the amount is the same after the prompt, in a saved plan and in a resumed run. The bump also
     passes what the nodes show and `journaled`, the highest revision in this workstation's journals.
     """
-    served = highest_served(survey, revision, journaled)
-    started = started_at(run)
+    served = highest_served_revision(survey, revision, journaled)
+    started = parse_run_start_time(run)
     if started is not None:
         # A cluster that is on the first rate may have been raised by it again since the last record.
         rate = _FIRST_RATE if served > MAX_LUA_REVISION else _RATE
         clock = rate * int((started - _EPOCH).total_seconds())
         if clock + BUMP > served:
-            start = revision or highest_served(survey)
+            start = revision or highest_served_revision(survey)
             by_clock = BUMP_STEP * (clock // BUMP_STEP - start // BUMP_STEP)
             # Runs in quick succession get ahead of the clock. Small steps let it catch up within minutes.
-            return max(by_clock, _passing(served - start, BUMP_STEP))
-    return _passing(served - revision, BUMP)
+            return max(by_clock, _round_up_with_margin(served - start, BUMP_STEP))
+    return _round_up_with_margin(served - revision, BUMP)
 
 
-def _passing(gap: int, unit: int) -> int:
+def _round_up_with_margin(gap: int, unit: int) -> int:
     """Return the smallest multiple of `unit` that exceeds `gap` by more than half a unit."""
     return unit * (1 + (gap + unit // 2) // unit)
 
 
-def highest_served(survey: Survey, *known: int) -> int:
+def highest_served_revision(survey: Survey, *known: int) -> int:
     """Return the highest revision that clients may have seen, as far as the nodes and `known` show it."""
-    return max([0, *known, *_handed_out(survey)])
+    return max([0, *known, *_list_served_revisions(survey)])
 
 
-def _handed_out(survey: Survey) -> Iterator[int]:
+def _list_served_revisions(survey: Survey) -> Iterator[int]:
     """Yield the revisions that members have, and those at which earlier runs started a cluster, even if they were undone."""
     for node in survey.nodes:
         yield from (each.revision for each in (node.status, node.db) if each is not None)
-        for run_dir in node.keeps:
+        for run_dir in node.run_dirs:
             # The proof of an open run is that of an interrupted attempt, which no client has seen.
-            proofs = (run_dir.taken_back, run_dir.noted, run_dir.proof if run_dir.closed or run_dir.stale else None)
-            yield from (proof.served for proof in proofs if proof is not None)
-            if run_dir.closed and run_dir.pin is not None and (restored := run_dir.pin.restored) is not None:
+            proofs = (run_dir.taken_back, run_dir.noted, run_dir.proof if run_dir.is_closed or run_dir.stale else None)
+            yield from (proof.served_revision for proof in proofs if proof is not None)
+            if (
+                run_dir.is_closed
+                and run_dir.manifest is not None
+                and (restored := run_dir.manifest.restored) is not None
+            ):
                 yield restored.revision + restored.raised
 
 
-def standing_bumps(nodes: Sequence[NodeFacts], cluster: int | None) -> set[Proof]:
+def bump_proofs_in_effect(nodes: Sequence[NodeFacts], cluster: int | None) -> set[Proof]:
     """Return the proofs of the recoveries that have bumped a cluster and were not undone, as recorded on these nodes."""
-    run_dirs = (run_dir for node in nodes for run_dir in node.keeps if not (run_dir.undone or run_dir.undoing))
+    run_dirs = (run_dir for node in nodes for run_dir in node.run_dirs if not (run_dir.undone or run_dir.undoing))
     proofs = {run_dir.run: proof for run_dir in run_dirs if (proof := run_dir.proof or run_dir.noted) is not None}
     return {proof for proof in proofs.values() if proof.bump and proof.cluster_id == cluster}
 
 
-def rewound(nodes: Sequence[NodeFacts], cluster: int | None, revision: int, older: int) -> int:
+def revision_without_missed_bumps(nodes: Sequence[NodeFacts], cluster: int | None, revision: int, older: int) -> int:
     """Return a cluster's `revision` as it would be without the bumps that data at revision `older` has missed."""
-    missed = (proof.bump for proof in standing_bumps(nodes, cluster) if older < proof.served <= revision)
+    missed = (
+        proof.bump for proof in bump_proofs_in_effect(nodes, cluster) if older < proof.served_revision <= revision
+    )
     return revision - sum(missed)
 
 
-def skipped(nodes: Sequence[NodeFacts], cluster: int | None, low: int, high: int) -> int:
+def count_skipped_revisions(nodes: Sequence[NodeFacts], cluster: int | None, low: int, high: int) -> int:
     """Return how many of the revisions above `low` and up to `high` a cluster has skipped by recorded bumps."""
-    between = (proof for proof in standing_bumps(nodes, cluster) if low < proof.served <= high)
-    return sum(proof.served - max(proof.revision, low) for proof in between)
+    between = (proof for proof in bump_proofs_in_effect(nodes, cluster) if low < proof.served_revision <= high)
+    return sum(proof.served_revision - max(proof.revision, low) for proof in between)

@@ -24,48 +24,52 @@ _FAULTS = {
 }
 
 
-def read_certificate(found: CertificateBytes, now: datetime) -> Certificate:
+def parse_and_check_certificate(found: CertificateBytes, now: datetime) -> Certificate:
     """Parse and check one certificate at the node's time `now`. `problem` is set if it cannot be parsed."""
     path = found.files.cert
-    faults = _faults(found)
+    faults = _find_file_faults(found)
     if not found.cert or any(fault.path == path for fault in faults):
         if found.states[0] == "hidden":
-            return replace(_unread(found, _("the login user may not read it"), faults), hidden=True)
+            return replace(
+                _build_unreadable_certificate(found, _("the login user may not read it"), faults), hidden=True
+            )
         if found.states[0] == "foreign":
-            return _unread(found, _("holds no certificate in PEM"), faults)
+            return _build_unreadable_certificate(found, _("holds no certificate in PEM"), faults)
         if found.states[0] == "there":
-            return replace(_unread(found, _("its content could not be read"), faults), hidden=True)
-        return _unread(found, _("the file is not there, or cannot be read"), faults)
+            return replace(
+                _build_unreadable_certificate(found, _("its content could not be read"), faults), hidden=True
+            )
+        return _build_unreadable_certificate(found, _("the file is not there, or cannot be read"), faults)
     try:
         (cert, unchanged), *intermediates = load_certificates(found.cert)
-        names = _names(cert)
+        names = _subject_alternative_names(cert)
         public = cert.public_key().public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)
     except (ValueError, UnsupportedAlgorithm) as error:
-        return _unread(found, _("no certificate in PEM: {error}", error=error), faults)
+        return _build_unreadable_certificate(found, _("no certificate in PEM: {error}", error=error), faults)
     common = cert.subject.get_attributes_for_oid(NameOID.COMMON_NAME)
     digest = hashlib.sha256(public).hexdigest()
-    issuers = _issuers(cert, found.ca) if found.ca and unchanged else None
+    issuers = _find_issuers(cert, found.ca) if found.ca and unchanged else None
     for intermediate, __ in intermediates:
         if issuers == ():
-            issuers = _issuers(intermediate, found.ca)
+            issuers = _find_issuers(intermediate, found.ca)
     return Certificate(
         path=path,
         subject=str(common[0].value) if common else cert.subject.rfc4514_string(),
-        not_before=_iso(cert.not_valid_before_utc),
-        not_after=_iso(cert.not_valid_after_utc),
+        not_before=_format_iso_time(cert.not_valid_before_utc),
+        not_after=_format_iso_time(cert.not_valid_after_utc),
         expired=not cert.not_valid_before_utc <= now <= cert.not_valid_after_utc,
         names=names,
         key_matches=None if found.key_digest is None else found.key_digest == digest,
         ca_matches=None if issuers is None else bool(issuers),
-        ca_ended=_ended(issuers or (), now),
+        ca_ended=_issuer_expiry_if_past(issuers or (), now),
         key=found.files.key,
         ca=found.files.ca,
         faults=faults,
-        authorities=authorities_in(found.ca),
+        authorities=ca_key_fingerprints(found.ca),
     )
 
 
-def authorities_in(bundle: bytes) -> tuple[str, ...]:
+def ca_key_fingerprints(bundle: bytes) -> tuple[str, ...]:
     """Identify the CAs of a file by their keys: different CAs often have one name, and a renewed CA keeps its key."""
     try:
         keys = [authority.public_key() for authority, __ in load_certificates(bundle)]
@@ -75,7 +79,7 @@ def authorities_in(bundle: bytes) -> tuple[str, ...]:
     return tuple(sorted(hashlib.sha256(each).hexdigest()[:8] for each in encoded))
 
 
-def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
+def _find_file_faults(found: CertificateBytes) -> tuple[FileFault, ...]:
     """Return the faults of the files themselves. Files that the login user may not read are skipped."""
     wanted = _("holds no certificate in PEM"), _("holds no private key in PEM"), _("holds no certificate in PEM")
     paths = found.files.cert, found.files.key, found.files.ca
@@ -87,7 +91,7 @@ def _faults(found: CertificateBytes) -> tuple[FileFault, ...]:
     return tuple(faults)
 
 
-def _unread(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]) -> Certificate:
+def _build_unreadable_certificate(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]) -> Certificate:
     return Certificate(
         found.files.cert,
         "",
@@ -104,7 +108,7 @@ def _unread(found: CertificateBytes, problem: str, faults: tuple[FileFault, ...]
     )
 
 
-def files_missing(node: NodeFacts) -> tuple[FileFault, ...]:
+def list_tls_file_faults(node: NodeFacts) -> tuple[FileFault, ...]:
     """Return the TLS files that keep etcd from starting: missing, empty, of the wrong type, or a mismatched key.
 
     Each appears once, in the order of etcd's configuration. A node with any of them must not count as startable.
@@ -118,11 +122,11 @@ def files_missing(node: NodeFacts) -> tuple[FileFault, ...]:
     return tuple(dict.fromkeys(found))
 
 
-def _iso(moment: datetime) -> str:
+def _format_iso_time(moment: datetime) -> str:
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def _names(cert: x509.Certificate) -> tuple[str, ...]:
+def _subject_alternative_names(cert: x509.Certificate) -> tuple[str, ...]:
     try:
         extension = cert.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     except x509.ExtensionNotFound:
@@ -132,7 +136,7 @@ def _names(cert: x509.Certificate) -> tuple[str, ...]:
     return (*dns, *addresses)
 
 
-def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
+def _find_issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, ...] | None:
     """Return the certificates in the bundle that signed `cert`; None if that cannot be checked."""
     try:
         authorities = load_certificates(bundle)
@@ -154,7 +158,7 @@ def _issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certificate, .
     return None if is_unchecked and not found else tuple(found)
 
 
-def _ended(issuers: Iterable[x509.Certificate], now: datetime) -> str:
+def _issuer_expiry_if_past(issuers: Iterable[x509.Certificate], now: datetime) -> str:
     """Return when the last issuer expired; empty if one is still valid or there is none."""
     ends = [issuer.not_valid_after_utc for issuer in issuers]
-    return _iso(max(ends)) if ends and max(ends) < now else ""
+    return _format_iso_time(max(ends)) if ends and max(ends) < now else ""

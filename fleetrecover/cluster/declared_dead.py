@@ -9,10 +9,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import is_given_up
-from fleetrecover.cluster.members import ClusterMember, members_of, members_of_list, own_id
+from fleetrecover.cluster.histories import is_data_given_up
+from fleetrecover.cluster.members import ClusterMember, member_id_of, members_of_configuration, members_of_live_list
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.replica import have_diverged, rebootstrapped
+from fleetrecover.cluster.replica import find_rebootstrapped_hosts, have_diverged
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -20,7 +20,7 @@ SSH_RESPONDED = frozenset({"host-key", "login", "sudo", "no-program", "not-ready
 """Kinds of problems that prove a host is switched on, because it answered. `remote.reach` decides on "not-ready"."""
 
 
-def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
+def resolve_dead_arguments(survey: Survey, options: RecoverOptions) -> RecoverOptions:
     """Return the options with `dead` resolved to host names, and to hexadecimal ids for members without a host.
 
     An argument is a host name, else a member name, else a member id, else a host's address. Unknown ones are kept for
@@ -31,43 +31,53 @@ def resolved(survey: Survey, wish: RecoverOptions) -> RecoverOptions:
     responds.
     """
     hosts = {node.name for node in survey.nodes}
-    words = wish.dead - hosts - {member for _, member in wish.meant}
+    words = options.dead - hosts - {member for _, member in options.meant}
     if not words:
-        return wish
+        return options
     # The side that `--survivor` gives up may have the same member ids on other hosts.
-    chosen = [node.log.configuration_at_end for node in survey.nodes if node.name == wish.survivor and node.log]
-    known = (*(member for each in chosen for member in members_of(survey, each)), *_known_members(survey))
-    found = {word: _resolve_one(survey, word, known, wish.survivor) or _host_at(survey, word) for word in words}
+    chosen = [node.log.configuration_at_end for node in survey.nodes if node.name == options.survivor and node.log]
+    known = (
+        *(member for each in chosen for member in members_of_configuration(survey, each)),
+        *_list_all_known_members(survey),
+    )
+    found = {
+        word: _resolve_dead_argument(survey, word, known, options.survivor) or _find_host_by_address(survey, word)
+        for word in words
+    }
     members = {(word, to) for word, to in found.items() if to is not None}
-    dead = frozenset(found.get(word) or word for word in wish.dead)
+    dead = frozenset(found.get(word) or word for word in options.dead)
     spelt = frozenset((word, to) for word, to in found.items() if to is not None)
-    return replace(wish, dead=dead, meant=wish.meant | members, spelt=wish.spelt | spelt)
+    return replace(options, dead=dead, meant=options.meant | members, spelt=options.spelt | spelt)
 
 
-def _resolve_one(survey: Survey, word: str, known: Iterable[ClusterMember], survivor: str | None) -> str | None:
+def _resolve_dead_argument(
+    survey: Survey, argument: str, known: Iterable[ClusterMember], survivor: str | None
+) -> str | None:
     """Return the host or member id that an argument names; None if it is unknown."""
-    under_way = dict(_recorded_meanings(survey, over=False))
-    if word in under_way:
-        return under_way[word]
-    by_name = _named(survey, word) if word else None  # a member that never started has an empty name
-    member = by_name or next((member for member in known if member.id == _id(word)), None)
-    if member is not None and by_name is None and _may_lose_its_host(survey, member, survivor):
+    under_way = dict(_recorded_dead_resolutions(survey, finished=False))
+    if argument in under_way:
+        return under_way[argument]
+    by_name = (
+        _find_member_by_name(survey, argument) if argument else None
+    )  # a member that never started has an empty name
+    member = by_name or next((member for member in known if member.id == _parse_hex_id_or_none(argument)), None)
+    if member is not None and by_name is None and _has_foreign_data_on_host(survey, member, survivor):
         return hex_id(member.id)
     if member is None or (member.host is not None and ssh_responds(survey.node(member.host))):
-        past = dict(_recorded_meanings(survey, over=True)).get(word)
-        if past and (member is None or _id(past) != member.id):  # else its disk has come back
+        past = dict(_recorded_dead_resolutions(survey, finished=True)).get(argument)
+        if past and (member is None or _parse_hex_id_or_none(past) != member.id):  # else its disk has come back
             return past
         return None if member is None else member.host
     return member.host or hex_id(member.id)
 
 
-def _host_at(survey: Survey, address: str) -> str | None:
+def _find_host_by_address(survey: Survey, address: str) -> str | None:
     """Return the host that the inventory gives this address; None unless there is exactly one."""
     hosts = [node.name for node in survey.nodes if address in (node.host.address, node.host.etcd_address)]
     return hosts[0] if len(hosts) == 1 else None
 
 
-def _may_lose_its_host(survey: Survey, member: ClusterMember, survivor: str | None) -> bool:
+def _has_foreign_data_on_host(survey: Survey, member: ClusterMember, survivor: str | None) -> bool:
     """Return whether the member's host has another member's data, or data that `--survivor` gives up.
 
     After a disk was cloned or swapped, such a member may have no host once a side is given up. The advice then names it by
@@ -77,66 +87,70 @@ def _may_lose_its_host(survey: Survey, member: ClusterMember, survivor: str | No
         return False
     host = survey.node(member.host)
     given_up = any(node.name == survivor and have_diverged(host, node) for node in survey.nodes)
-    return given_up or own_id(host) not in (None, member.id)
+    return given_up or member_id_of(host) not in (None, member.id)
 
 
-def _named(survey: Survey, name: str) -> ClusterMember | None:
+def _find_member_by_name(survey: Survey, name: str) -> ClusterMember | None:
     """Return the member of that name in the most trusted membership; of two, the one whose host does not respond.
 
     Two can share a name when a member's disk was copied to another host.
     """
-    for row in _memberships(survey):
+    for row in _list_memberships_by_trust(survey):
         found = [member for member in row if member.name == name]
         if found:
             return min(found, key=lambda member: member.host is not None and ssh_responds(survey.node(member.host)))
     return None
 
 
-def dead_argument_for(survey: Survey, seat: ClusterMember) -> str:
+def dead_argument_for(survey: Survey, cluster_member: ClusterMember) -> str:
     """Return the `--dead` argument for a member: its host's name, else its own name if that is unambiguous, else its id."""
-    if seat.host is not None:
-        return seat.host
-    if any(map(is_given_up, survey.nodes)):
-        return hex_id(seat.id)  # the name may mean another member in the data that is given up
+    if cluster_member.host is not None:
+        return cluster_member.host
+    if any(map(is_data_given_up, survey.nodes)):
+        return hex_id(cluster_member.id)  # the name may mean another member in the data that is given up
     hosts = {node.name for node in survey.nodes}
-    named = {(other.id, other.host) for other in _known_members(survey) if other.name == seat.name}
-    alone = all(member == seat.id or host is None for member, host in named)
-    meant = _named(survey, seat.name)
-    mine = meant is None or meant.id == seat.id
-    return seat.name if seat.name and seat.name not in hosts and alone and mine else hex_id(seat.id)
+    named = {(other.id, other.host) for other in _list_all_known_members(survey) if other.name == cluster_member.name}
+    alone = all(member == cluster_member.id or host is None for member, host in named)
+    meant = _find_member_by_name(survey, cluster_member.name)
+    mine = meant is None or meant.id == cluster_member.id
+    return (
+        cluster_member.name
+        if cluster_member.name and cluster_member.name not in hosts and alone and mine
+        else hex_id(cluster_member.id)
+    )
 
 
-def _recorded_meanings(survey: Survey, *, over: bool) -> Iterator[tuple[str, str]]:
-    """Yield what arguments meant when runs started: finished runs if `over`, else open ones. Undone runs are skipped."""
+def _recorded_dead_resolutions(survey: Survey, *, finished: bool) -> Iterator[tuple[str, str]]:
+    """Yield what arguments meant when runs started: finished runs if `finished`, else open ones. Undone runs are skipped."""
     for node in survey.nodes:
-        for run_dir in sorted(node.keeps, key=lambda run_dir: run_dir.run):
-            if run_dir.pin is not None and not run_dir.undone and run_dir.finished == over:
-                yield from run_dir.pin.meant
+        for run_dir in sorted(node.run_dirs, key=lambda run_dir: run_dir.run):
+            if run_dir.manifest is not None and not run_dir.undone and run_dir.finished == finished:
+                yield from run_dir.manifest.meant
 
 
-def _id(word: str) -> int | None:
+def _parse_hex_id_or_none(word: str) -> int | None:
     try:
         return int(word, 16)
     except ValueError:
         return None
 
 
-def _known_members(survey: Survey) -> Iterator[ClusterMember]:
+def _list_all_known_members(survey: Survey) -> Iterator[ClusterMember]:
     """Yield every member that any node knows."""
-    return (member for row in _memberships(survey) for member in row)
+    return (member for row in _list_memberships_by_trust(survey) for member in row)
 
 
-def _memberships(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
+def _list_memberships_by_trust(survey: Survey) -> Iterator[tuple[ClusterMember, ...]]:
     """Yield every known membership, most trusted first: member lists, then logs from the furthest one down."""
     # A rebootstrapped cluster reuses the old member names, possibly for other hosts.
-    bootstrapped = rebootstrapped(survey)
-    for node in sorted(survey.nodes, key=lambda node: not node.healthy):
+    bootstrapped = find_rebootstrapped_hosts(survey)
+    for node in sorted(survey.nodes, key=lambda node: not node.is_healthy):
         if node.members:
-            yield members_of_list(survey, node.members)
+            yield members_of_live_list(survey, node.members)
     logs = [node.log for node in survey.nodes if node.log is not None and node.name not in bootstrapped]
     for log in sorted(logs, key=lambda log: (log.last, log.commit), reverse=True):
-        yield members_of(survey, log.configuration_at_end)
-        yield members_of(survey, log.configuration)
+        yield members_of_configuration(survey, log.configuration_at_end)
+        yield members_of_configuration(survey, log.configuration)
 
 
 def ssh_responds(node: NodeFacts) -> bool:
@@ -144,7 +158,7 @@ def ssh_responds(node: NodeFacts) -> bool:
     return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
 
 
-def dead_but_responding(survey: Survey, wish: RecoverOptions) -> tuple[NodeFacts, ...]:
+def find_responding_dead_hosts(survey: Survey, options: RecoverOptions) -> tuple[NodeFacts, ...]:
     """Return the hosts that were declared dead but respond."""
-    dead = resolved(survey, wish).dead
+    dead = resolve_dead_arguments(survey, options).dead
     return tuple(node for node in survey.nodes if node.name in dead and ssh_responds(node))

@@ -8,12 +8,17 @@ from dataclasses import dataclass, field, replace
 from itertools import takewhile
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster._erased import erased_volume
+from fleetrecover.cluster._erased import find_erased_volume_key
 from fleetrecover.cluster._routine import SLOW_TICK
-from fleetrecover.cluster.losses import Effect, Losses, classify, summarize
-from fleetrecover.cluster.objects import DEFINITIONS, NAMESPACES, name_of
-from fleetrecover.cluster.recurrence import recurring
-from fleetrecover.cluster.removals import Removal, first_marked, has_expired, removals
+from fleetrecover.cluster.losses import Effect, Losses, classify_key, summarize_losses
+from fleetrecover.cluster.objects import DEFINITIONS, NAMESPACES, object_name_of
+from fleetrecover.cluster.recurrence import find_recurring_removals
+from fleetrecover.cluster.removals import (
+    Removal,
+    list_non_routine_removals,
+    terminating_since_revision,
+    was_obsolete_when_deleted,
+)
 from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
@@ -56,17 +61,17 @@ class Deletion:
     follows: int = field(default=0, kw_only=True)
 
     @property
-    def before(self) -> int:
+    def revision_before(self) -> int:
         """The last revision at which nothing of it had happened. It names the deletion."""
         return self.began - 1
 
-    def touches(self, namespace: str) -> bool:
+    def affects_namespace(self, namespace: str) -> bool:
         """Return whether it took that namespace, or anything in it."""
         return any(objects.namespace_of(key) == namespace for key in self.keys)
 
-    def took(self, history: KeyHistory, version: KeyWrite) -> bool:
+    def has_deleted_version(self, history: KeyHistory, version: KeyWrite) -> bool:
         """Return whether it took this object, and not an earlier or later one of its name."""
-        then = history.get(version.key, self.before) if version.key in self.keys else None
+        then = history.get(version.key, self.revision_before) if version.key in self.keys else None
         return then is not None and then.created == version.created
 
 
@@ -78,62 +83,64 @@ class Scope:
     prefix: bytes = b""
     since: int = 0
 
-    def has(self, key: bytes) -> bool:
+    def matches_key(self, key: bytes) -> bool:
         """Return whether a key passes the filters."""
         return key.startswith(self.prefix) and (not self.namespaces or objects.namespace_of(key) in self.namespaces)
 
-    def options(self, keys: Collection[bytes]) -> tuple[str, ...]:
+    def to_undelete_options(self, keys: Collection[bytes]) -> tuple[str, ...]:
         """Return the filters as options of `undelete`, which refuses a namespace that has none of the keys."""
         words: list[str] = []
         for namespace in self.namespaces:
             if any(objects.namespace_of(key) == namespace for key in keys):
                 words += ["--namespace", namespace]
         if self.prefix:
-            words += ["--prefix", _shared(self.prefix)]
+            words += ["--prefix", _common_printable_prefix(self.prefix)]
         return tuple(words)
 
 
-def deletion_began(history: KeyHistory, write: KeyWrite) -> int:
+def deletion_start_revision(history: KeyHistory, write: KeyWrite) -> int:
     """Return the revision at which a deletion began, given its last write.
 
     Kubernetes first sets `deletionTimestamp` if the object has finalizers or a grace period. Any version from then on would be
     deleted again at once.
     """
-    return first_marked(history, write)
+    return terminating_since_revision(history, write)
 
 
-def deletions(history: KeyHistory, clock: RevisionClock, namespace: str = "", prefix: bytes = b"") -> list[Deletion]:
+def list_deletions(
+    history: KeyHistory, clock: RevisionClock, namespace: str = "", prefix: bytes = b""
+) -> list[Deletion]:
     """Return the deletions, newest first, without routine ones.
 
     `namespace` selects those that touch it, each as a whole. `prefix` narrows each to those keys.
     """
-    found = deletions_in(history, clock, Scope(prefix=prefix))
-    return [each for each in found if not namespace or each.touches(namespace)]
+    found = list_deletions_in_scope(history, clock, Scope(prefix=prefix))
+    return [each for each in found if not namespace or each.affects_namespace(namespace)]
 
 
-def deletions_in(history: KeyHistory, clock: RevisionClock, scope: Scope) -> list[Deletion]:
+def list_deletions_in_scope(history: KeyHistory, clock: RevisionClock, scope: Scope) -> list[Deletion]:
     """Return the deletions, newest first and without routine ones, each narrowed to a scope."""
-    removed = removals(history, clock)
-    series = recurring(history, removed)
+    removed = list_non_routine_removals(history, clock)
+    series = find_recurring_removals(history, removed)
     found = []
     previous = None
-    for group in _groups(clock, removed, series):
-        deletion = _deletion(history, group, scope, series)
+    for group in _group_removals(clock, removed, series):
+        deletion = _build_deletion(history, group, scope, series)
         if deletion is None or deletion.ended < scope.since:
             continue
         if not deletion.series:
-            if previous is not None and _may_continue(clock, previous, deletion):
-                deletion = replace(deletion, follows=previous.before)
+            if previous is not None and _may_be_same_delete_command(clock, previous, deletion):
+                deletion = replace(deletion, follows=previous.revision_before)
             previous = deletion
         found.append(deletion)
     return found[::-1]
 
 
-def _may_continue(clock: RevisionClock, earlier: Deletion, later: Deletion) -> bool:
+def _may_be_same_delete_command(clock: RevisionClock, earlier: Deletion, later: Deletion) -> bool:
     """Return whether a deletion took the same kind as an earlier one, during it or right after it."""
-    if set(map(objects.kind_of, earlier.roots)).isdisjoint(map(objects.kind_of, later.roots)):
+    if set(map(objects.object_kind_of, earlier.roots)).isdisjoint(map(objects.object_kind_of, later.roots)):
         return False
-    ended, began = clock.time_of(earlier.ended), clock.time_of(later.began)
+    ended, began = clock.time_of_revision(earlier.ended), clock.time_of_revision(later.began)
     return (
         ended is not None
         and began is not None
@@ -142,21 +149,23 @@ def _may_continue(clock: RevisionClock, earlier: Deletion, later: Deletion) -> b
     )
 
 
-def _groups(clock: RevisionClock, found: Sequence[Removal], series: Mapping[Removal, str]) -> list[list[Removal]]:
+def _group_removals(
+    clock: RevisionClock, all_removals: Sequence[Removal], series: Mapping[Removal, str]
+) -> list[list[Removal]]:
     """Join the removals that were asked for in one burst, and add to them those that they caused."""
     groups: list[list[Removal]] = []
     group_at: dict[int, list[Removal]] = {}  # by revision, so that a transaction is never split
     last_created: dict[int, int] = {}  # by revision, when the newest of its keys was created
-    for removal in found:
+    for removal in all_removals:
         last_created[removal.began] = max(removal.last.created, last_created.get(removal.began, 0))
     group_of: dict[Removal, list[Removal]] = {}
     bursts: dict[str, list[Removal]] = {}  # by place, the last removal of each burst that may go on
-    for removal in found:
+    for removal in all_removals:
         if removal.cause is not None:
             group = group_of[removal.cause]
         else:
-            place = series.get(removal) or _place(removal.key, clock)  # routine work joins no other burst
-            going = [each for each in bursts.get(place, ()) if _is_close(clock, each.began, removal.began)]
+            place = series.get(removal) or _burst_grouping_key(removal.key, clock)  # routine work joins no other burst
+            going = [each for each in bursts.get(place, ()) if _are_close_in_time(clock, each.began, removal.began)]
             # A key that was created during a burst is no part of it: the moment before that burst does not have it.
             fitting = [each for each in going if last_created[removal.began] < group_of[each][0].began]
             if removal.began in group_at:
@@ -176,24 +185,24 @@ def _groups(clock: RevisionClock, found: Sequence[Removal], series: Mapping[Remo
     return groups
 
 
-def _place(key: bytes, clock: RevisionClock) -> str:
+def _burst_grouping_key(key: bytes, clock: RevisionClock) -> str:
     """Return the part of the keys within which a burst counts. Without times, too little connects two namespaces."""
-    if clock and name_of(key):
+    if clock and object_name_of(key):
         return "Kubernetes"
-    named = classify(key, Effect.REMOVED)
+    named = classify_key(key, Effect.REMOVED)
     assert named is not None  # a heartbeat is no removal
     return named[0].prefix or named[0].namespace or named[0].kind
 
 
-def _is_close(clock: RevisionClock, earlier: int, later: int) -> bool:
-    start, end = clock.time_of(earlier), clock.time_of(later)
+def _are_close_in_time(clock: RevisionClock, earlier: int, later: int) -> bool:
+    start, end = clock.time_of_revision(earlier), clock.time_of_revision(later)
     if start is None or end is None:
         return later - earlier <= _BURST_REVISIONS
-    one_tick_apart = (clock.before(end) or 0) <= earlier
+    one_tick_apart = (clock.last_revision_before(end) or 0) <= earlier
     return end - start <= (SLOW_TICK if one_tick_apart else _BURST_SECONDS)
 
 
-def _lost(history: KeyHistory, group: Sequence[Removal]) -> dict[bytes, KeyWrite]:
+def _find_lost_versions(history: KeyHistory, group: Sequence[Removal]) -> dict[bytes, KeyWrite]:
     """Return the version from before the accident of each key that should come back."""
     before = group[0].began - 1
     lost = {}
@@ -202,38 +211,38 @@ def _lost(history: KeyHistory, group: Sequence[Removal]) -> dict[bytes, KeyWrite
         write = history.get(removal.key, before) if before >= history.first else removal.last
         if write is None:  # a controller made it meanwhile
             continue
-        if removal.cause in expired or has_expired(history, write):
+        if removal.cause in expired or was_obsolete_when_deleted(history, write):
             expired.add(removal)
         else:
             lost[removal.key] = write
     return lost
 
 
-def _deletion(
+def _build_deletion(
     history: KeyHistory, group: Sequence[Removal], scope: Scope, series: Mapping[Removal, str]
 ) -> Deletion | None:
-    everything = _lost(history, group)
-    lost = {key: write for key, write in everything.items() if scope.has(key)}
+    everything = _find_lost_versions(history, group)
+    lost = {key: write for key, write in everything.items() if scope.matches_key(key)}
     if not any(each.finished and each.key in lost for each in group):
         return None
     first = group[0]
     namespaces = set(map(objects.namespace_of, lost))
     namespace = namespaces.pop() if len(namespaces) == 1 else ""
-    filters = scope.options(lost)
-    options = _plain_options(history, first, sorted(lost), namespace if lost == everything else "")
-    keeps_filters = filters in ((), options[:2]) or options[:1] == ("--prefix",)  # that prefix is a longer one
-    if not options or not keeps_filters:
+    filters = scope.to_undelete_options(lost)
+    options = _simple_undelete_options(history, first, sorted(lost), namespace if lost == everything else "")
+    covers_filters = filters in ((), options[:2]) or options[:1] == ("--prefix",)  # that prefix is a longer one
+    if not options or not covers_filters:
         options = ("--deletion", str(first.began - 1), *filters)
     roots = [each for each in group if each.cause is None]
     patterns = {series.get(each, "") for each in roots}
-    states = Counter(_state(history, write) for write in lost.values())
+    states = Counter(_classify_deleted_object(history, write) for write in lost.values())
     absent = states["missing"] + states["deleted again"]
     return Deletion(
         began=first.began,
         ended=max(each.ended for each in group),
         namespace=namespace,
         whole=NAMESPACES + namespace.encode() in lost,
-        objects=summarize("", "", ((key, Effect.REMOVED) for key in sorted(lost))),
+        objects=summarize_losses("", "", ((key, Effect.REMOVED) for key in sorted(lost))),
         exists=not absent,
         undelete=options if first.began > history.first else (),
         keys=frozenset(lost),
@@ -244,50 +253,52 @@ def _deletion(
         outside=len(everything) - len(lost),
         deleted_again="deleted again" in states and "missing" not in states,
         missing=absent if states["back"] or states["other"] else 0,
-        erased=frozenset(erased_volume(history, write) for write in lost.values()) - {b""},
+        erased=frozenset(find_erased_volume_key(history, write) for write in lost.values()) - {b""},
     )
 
 
-def _state(history: KeyHistory, write: KeyWrite) -> str:
+def _classify_deleted_object(history: KeyHistory, write: KeyWrite) -> str:
     """Return whether a deleted object is "back", "missing", "deleted again" after it was back, or there as an "other" one.
 
     One that follows its owner is "derived".
     """
-    then = history.value(write)
-    if objects.is_derived(write.key, then):
+    then = history.read_value(write)
+    if objects.is_derived_by_controller(write.key, then):
         return "derived"
     now = history.get(write.key)
-    if now is None or objects.is_terminating(history.value(now)):
-        return "deleted again" if _was_back(history, write) else "missing"
+    if now is None or objects.is_terminating(history.read_value(now)):
+        return "deleted again" if _was_recreated_identically(history, write) else "missing"
     if now.created > write.revision and history.value_at(write.key, now.created) == then:
         return "back"  # and perhaps edited since
-    return "other" if objects.difference(write.key, then, history.value(now)) else "back"
+    return "other" if objects.classify_content_change(write.key, then, history.read_value(now)) else "back"
 
 
-def _was_back(history: KeyHistory, write: KeyWrite) -> bool:
+def _was_recreated_identically(history: KeyHistory, write: KeyWrite) -> bool:
     """Return whether a deleted key was later created with exactly this content, as `undelete` does."""
-    later = (each for each in history.versions(write.key) if each.revision == each.created > write.revision)
-    return any(history.value(each) == history.value(write) for each in later)
+    later = (each for each in history.iter_key_versions(write.key) if each.revision == each.created > write.revision)
+    return any(history.read_value(each) == history.read_value(write) for each in later)
 
 
-def _plain_options(history: KeyHistory, first: Removal, keys: Sequence[bytes], namespace: str) -> tuple[str, ...]:
+def _simple_undelete_options(
+    history: KeyHistory, first: Removal, keys: Sequence[bytes], namespace: str
+) -> tuple[str, ...]:
     """Return the option that names the namespace, the object or the prefix, if that selects exactly these keys."""
     at: tuple[str, ...] = ("--at", str(first.began - 1))
-    if name_of(keys[0]) is None:
-        prefix = _shared(keys[0], keys[-1])
-        then = [each.key for each in history.under(prefix.encode(), first.began - 1) if not each.lease]
+    if object_name_of(keys[0]) is None:
+        prefix = _common_printable_prefix(keys[0], keys[-1])
+        then = [each.key for each in history.keys_with_prefix(prefix.encode(), first.began - 1) if not each.lease]
         return ("--prefix", prefix, *at) if then == keys else ()
-    newest = next(history.versions(first.key))
-    if newest.revision <= first.ended and first_marked(history, newest) == first.began:
+    newest = next(history.iter_key_versions(first.key))
+    if newest.revision <= first.ended and terminating_since_revision(history, newest) == first.began:
         at = ()  # it is the default moment
     if first.key == NAMESPACES + namespace.encode() and first.began < first.ended:  # else it is encrypted
         return ("--namespace", namespace, *at)
     if keys == [first.key] and not first.key.startswith(NAMESPACES):
-        return ("--object", str(name_of(first.key)), *at)
+        return ("--object", str(object_name_of(first.key)), *at)
     return ()
 
 
-def _shared(*keys: bytes) -> str:
+def _common_printable_prefix(*keys: bytes) -> str:
     """Return the start that the keys share, as far as it can be typed."""
     shared = bytes(each[0] for each in takewhile(lambda each: len(set(each)) == 1, zip(*keys, strict=False)))
     return "".join(takewhile(lambda each: each.isprintable() and each != "\ufffd", shared.decode("utf-8", "replace")))

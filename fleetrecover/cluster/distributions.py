@@ -10,12 +10,12 @@ from __future__ import annotations
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.replica import have_diverged
-from fleetrecover.cluster.versions import image_version, running_version, survivor_version
+from fleetrecover.cluster.versions import data_version_of_node, image_version, oldest_running_version
 from fleetrecover.facts import NodeFacts, Server, Survey
 from fleetrecover.language import _
 
 
-def server_of(survey: Survey, node: NodeFacts) -> Server | None:
+def k3s_or_rke2_server_of(survey: Survey, node: NodeFacts) -> Server | None:
     """The node's k3s or RKE2 service; None if its etcd is a separate program."""
     own = own_container(survey, node)
     return own.server if own is not None else None
@@ -23,25 +23,25 @@ def server_of(survey: Survey, node: NodeFacts) -> Server | None:
 
 def server_directory(survey: Survey, node: NodeFacts) -> str:
     """The directory `server` of the node's k3s or RKE2; empty if it has neither."""
-    server = server_of(survey, node)
+    server = k3s_or_rke2_server_of(survey, node)
     return server.directory if server is not None else ""
 
 
-def lacks_binaries(survey: Survey, node: NodeFacts) -> bool:
+def lacks_etcd_binaries(survey: Survey, node: NodeFacts) -> bool:
     """Return whether the node is a k3s or RKE2 server without etcd's own programs, which neither of them installs."""
     own = own_container(survey, node)
     return own is not None and own.server is not None and not (image_version(own) and own.server.has_etcdctl)
 
 
-def embedded_version(survey: Survey) -> tuple[int, ...]:
+def embedded_etcd_version(survey: Survey) -> tuple[int, ...]:
     """Return the minor version that the programs must have: a newer etcd would convert the data. () if it is unknown."""
-    stored = (survivor_version(node) for node in survey.nodes)
-    return running_version(survey)[:2] if any(node.status for node in survey.nodes) else max(stored, default=())
+    stored = (data_version_of_node(node) for node in survey.nodes)
+    return oldest_running_version(survey)[:2] if any(node.status for node in survey.nodes) else max(stored, default=())
 
 
-def foreign_bootstrap(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
+def server_directory_with_foreign_ca(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
     """Return the `server` directory if its certificates belong to another cluster than the survivor's; else empty."""
-    own, theirs = server_of(survey, node), server_of(survey, survivor)
+    own, theirs = k3s_or_rke2_server_of(survey, node), k3s_or_rke2_server_of(survey, survivor)
     if own is None or theirs is None or own.authority in ("", theirs.authority):
         return ""
     # A member's CA also differs while the CA is being rotated. A first server founds each cluster with the same id.
@@ -49,12 +49,12 @@ def foreign_bootstrap(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> s
     return "" if member and not have_diverged(node, survivor) else own.directory
 
 
-def missing_token(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
+def missing_token_advice(survey: Survey, node: NodeFacts, survivor: NodeFacts) -> str:
     """Why the server could not decrypt the survivor's data, and what to do about it; empty if it has a token."""
-    own = server_of(survey, node)
+    own = k3s_or_rke2_server_of(survey, node)
     if own is None or own.token_source == "settings":
         return ""
-    if own.token_source == "disk" and not foreign_bootstrap(survey, node, survivor):
+    if own.token_source == "disk" and not server_directory_with_foreign_ca(survey, node, survivor):
         return ""
     program = own.program
     return _(

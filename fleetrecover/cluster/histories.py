@@ -10,23 +10,28 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.bumps import rewound
+from fleetrecover.cluster.bumps import revision_without_missed_bumps
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.lineage import ForkPoint, rebootstrapped_since, reset_kept_all_writes, reset_that_lost_writes
-from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
+from fleetrecover.cluster.lineage import (
+    ForkPoint,
+    did_reset_retain_all_writes,
+    find_reset_that_lost_writes,
+    find_run_before_rebootstrap,
+)
+from fleetrecover.cluster.members import addresses_of, host_of_url, member_id_of
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
     By,
     Replica,
-    compare,
+    compare_replicas,
     have_diverged,
 )
-from fleetrecover.cluster.run_data import read_from_backup
-from fleetrecover.cluster.runs import ActiveRun, find_open_run, run_of
+from fleetrecover.cluster.run_data import was_read_from_backup
+from fleetrecover.cluster.runs import ActiveRun, find_open_run, run_by_id
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.language import _, formatted, joined, ngettext
-from fleetrecover.util.timestamps import iso
+from fleetrecover.language import _, format_text, join_text, ngettext
+from fleetrecover.util.timestamps import format_utc_timestamp
 
 
 @dataclass(frozen=True)
@@ -39,22 +44,22 @@ class SeenRevision:
 
 def highest_stopped_revision(survey: Survey) -> SeenRevision | None:
     """Return the highest revision among stopped members. A running one may have advanced since the others were probed."""
-    return highest_revision([n for n in survey.nodes if not n.living])
+    return highest_revision([n for n in survey.nodes if not n.active_containers])
 
 
-def discarded_by_run(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
+def hosts_discarded_by_run(survey: Survey, run: ActiveRun | None) -> frozenset[str]:
     """Return the hosts whose data the open reset has replaced. That choice was made when the run started."""
     if run is None or run.kind != Remedy.RESET:
         return frozenset()
-    if survey.healthy and not any(node.keep(run.run) is not None for node in survey.healthy):
+    if survey.healthy_nodes and not any(node.run_dir(run.run) is not None for node in survey.healthy_nodes):
         return frozenset()  # the serving cluster did not come from this run
-    kept = {node.name for node, run_dir in run_of(survey, run.run).dirs if run_dir.original}
+    kept = {node.name for node, run_dir in run_by_id(survey, run.run).dirs if run_dir.original}
     return frozenset(kept - {run.survivor})
 
 
 def highest_revision(nodes: list[NodeFacts]) -> SeenRevision | None:
     """Return the highest revision on these nodes, and its host; None if none is known."""
-    found = [(revision, node.name) for node in nodes if (revision := Replica.of(node).revision) is not None]
+    found = [(revision, node.name) for node in nodes if (revision := Replica.from_node(node).revision) is not None]
     best = max(found, key=lambda pair: pair[0], default=None)
     return SeenRevision(*best) if best is not None else None
 
@@ -72,54 +77,56 @@ class History:
     nodes: tuple[NodeFacts, ...]
 
     @property
-    def names(self) -> str:
+    def host_names(self) -> str:
         """The host names, for a message."""
         return ", ".join(node.name for node in self.nodes)
 
     @property
-    def cluster(self) -> int | None:
+    def cluster_id(self) -> int | None:
         """Their cluster id."""
-        return next((found for node in self.nodes if (found := Replica.of(node).cluster_id) is not None), None)
+        return next((found for node in self.nodes if (found := Replica.from_node(node).cluster_id) is not None), None)
 
     @property
-    def serves(self) -> bool:
+    def has_quorum(self) -> bool:
         """Whether one of them has a quorum."""
-        return any(node.healthy for node in self.nodes)
+        return any(node.is_healthy for node in self.nodes)
 
     @property
-    def revision(self) -> int | None:
+    def highest_revision(self) -> int | None:
         """The highest revision among them."""
-        return max((found for node in self.nodes if (found := Replica.of(node).revision) is not None), default=None)
+        return max(
+            (found for node in self.nodes if (found := Replica.from_node(node).revision) is not None), default=None
+        )
 
     @property
-    def richest(self) -> NodeFacts:
+    def highest_revision_node(self) -> NodeFacts:
         """The node with the highest revision."""
-        return max(self.nodes, key=lambda node: Replica.of(node).revision or 0)
+        return max(self.nodes, key=lambda node: Replica.from_node(node).revision or 0)
 
     @property
-    def index(self) -> int:
+    def last_log_index(self) -> int:
         """The highest log index among them."""
         ends = [node.log.last.index for node in self.nodes if node.log]
         return max([*ends, *(node.status.commit for node in self.nodes if node.status)], default=0)
 
     @property
-    def commit(self) -> int:
+    def commit_index(self) -> int:
         """The highest commit index among them."""
         commits = [node.log.commit for node in self.nodes if node.log]
         return max([*commits, *(node.status.commit for node in self.nodes if node.status)], default=0)
 
     @property
-    def made(self) -> float | None:
+    def wal_created_at(self) -> float | None:
         """When their oldest WAL was created, by the workstation's clock; None if no filesystem records it."""
         return min((n.made - (n.clock_offset or 0.0) for n in self.nodes if n.made is not None), default=None)
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         """Whether all of them are empty."""
-        return all(Replica.of(node).is_empty for node in self.nodes)
+        return all(Replica.from_node(node).is_empty for node in self.nodes)
 
     @property
-    def writes(self) -> int | None:
+    def client_write_count(self) -> int | None:
         """The highest number of client writes in any readable log."""
         return max((n.log.writes for n in self.nodes if n.log is not None and n.log.writes is not None), default=None)
 
@@ -129,87 +136,111 @@ class History:
         return any(node.log.has_v2_keys for node in self.nodes if node.log is not None)
 
     @property
-    def exact(self) -> bool:
-        """Whether `revision` is exact and not only a lower bound."""
-        return self.empty or all(Replica.of(node).revision_is_exact for node in self.nodes)
+    def is_revision_exact(self) -> bool:
+        """Whether `highest_revision` is exact and not only a lower bound."""
+        return self.is_empty or all(Replica.from_node(node).is_revision_exact for node in self.nodes)
 
     @property
-    def replica(self) -> Replica:
+    def furthest_replica(self) -> Replica:
         """The furthest positions that any of the nodes has reached."""
-        return Replica(self.cluster, commit=self.commit, last=self.index, revision=self.revision)
+        return Replica(
+            self.cluster_id, commit=self.commit_index, last=self.last_log_index, revision=self.highest_revision
+        )
 
-    def told(self, *, cluster: bool = False, positions: bool = True) -> str:
+    def describe(self, *, cluster: bool = False, positions: bool = True) -> str:
         """Describe the history in one clause. `positions` are its last index and its commit index."""
-        parts = [_("{names} (available)", names=self.names) if self.serves else self.names]
+        parts = [_("{names} (available)", names=self.host_names) if self.has_quorum else self.host_names]
         name = (
-            _(" of cluster {member_id}", member_id=hex_id(self.cluster)) if cluster and self.cluster is not None else ""
+            _(" of cluster {member_id}", member_id=hex_id(self.cluster_id))
+            if cluster and self.cluster_id is not None
+            else ""
         )
         revision = (
             _("unknown")
-            if self.revision is None
-            else f"{self.revision:,}"
-            if self.exact
-            else _("at least {revision:,}", revision=self.revision)
+            if self.highest_revision is None
+            else f"{self.highest_revision:,}"
+            if self.is_revision_exact
+            else _("at least {revision:,}", revision=self.highest_revision)
         )
-        parts.append(formatted("{}: revision {}", name, revision))
+        parts.append(format_text("{}: revision {}", name, revision))
         if not any(node.log or node.status for node in self.nodes):
             parts.append(_(", no readable WAL"))
         elif positions:
-            parts.append(_(", last index {index:,}, committed up to {commit:,}", index=self.index, commit=self.commit))
-        if self.writes:
+            parts.append(
+                _(
+                    ", last index {index:,}, committed up to {commit:,}",
+                    index=self.last_log_index,
+                    commit=self.commit_index,
+                )
+            )
+        if self.client_write_count:
             parts.append(
                 ngettext(
-                    ", {writes:,} write in the WAL", ", {writes:,} writes in the WAL", self.writes, writes=self.writes
+                    ", {writes:,} write in the WAL",
+                    ", {writes:,} writes in the WAL",
+                    self.client_write_count,
+                    writes=self.client_write_count,
                 )
             )
         parts.append(_(", v2 keys (not compared)") if self.has_v2_keys else "")
-        parts.append(_(", empty") if self.empty else "")
-        parts.append(_(", created {time}", time=iso(self.made)) if self.made is not None else "")
-        return joined("", parts)
+        parts.append(_(", empty") if self.is_empty else "")
+        parts.append(
+            _(", created {time}", time=format_utc_timestamp(self.wal_created_at))
+            if self.wal_created_at is not None
+            else ""
+        )
+        return join_text("", parts)
 
 
-def ahead_of_cluster(survey: Survey, spare: Collection[str] = ()) -> tuple[NodeFacts, ...]:
+def find_nodes_ahead_of_cluster(survey: Survey, discarded_hosts: Collection[str] = ()) -> tuple[NodeFacts, ...]:
     """Return the nodes without a quorum whose data has something that the serving cluster lacks.
 
     Member ids are ignored, because a manual reset or a replacement may have removed the members that have the data.
-    `spare` are hosts whose data the operator has agreed to discard. An empty node has nothing to lose, however long its
+    `discarded_hosts` are hosts whose data the operator has agreed to discard. An empty node has nothing to lose, however long its
     log.
     """
     live = serving_nodes(survey)
     if not live:
         return ()
-    clusters = {Replica.of(node).cluster_id for node in live}
-    spare = {*spare, *(node.name for node in survey.nodes if Replica.of(node).is_empty_and_idle)}
+    clusters = {Replica.from_node(node).cluster_id for node in live}
+    discarded_hosts = {
+        *discarded_hosts,
+        *(node.name for node in survey.nodes if Replica.from_node(node).is_empty_and_idle),
+    }
     return tuple(
         node
         for node in survey.nodes
-        if (not node.healthy or read_from_backup(node))
-        and node.name not in spare
-        and Replica.of(node).cluster_id in {*clusters, None}
-        and not reset_kept_all_writes(survey, node)
-        and _has_more(survey, node, live)
+        if (not node.is_healthy or was_read_from_backup(node))
+        and node.name not in discarded_hosts
+        and Replica.from_node(node).cluster_id in {*clusters, None}
+        and not did_reset_retain_all_writes(survey, node)
+        and _has_data_cluster_lacks(survey, node, live)
     )
 
 
-def recoveries_that_lost(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, ForkPoint]:
+def find_recoveries_that_lost_writes(survey: Survey, nodes: Sequence[NodeFacts]) -> dict[str, ForkPoint]:
     """Return, by host, the recovery of the serving cluster that went on without that member's last writes.
 
     It is empty unless a record explains each of the nodes in that way: a cluster that began on wiped disks has none.
     """
     live = History(serving_nodes(survey))
     members = frozenset(member.id for each in live.nodes for member in each.members or ())
-    if not members or live.empty or rebootstrapped_since(survey):
+    if not members or live.is_empty or find_run_before_rebootstrap(survey):
         return {}
     forks = {}
     for node in nodes:
-        fork = None if node.healthy or read_from_backup(node) else reset_that_lost_writes(survey, node, members)
-        if fork is None or not fork.last or fork.cluster != live.cluster:
+        fork = (
+            None
+            if node.is_healthy or was_read_from_backup(node)
+            else find_reset_that_lost_writes(survey, node, members)
+        )
+        if fork is None or not fork.last or fork.cluster != live.cluster_id:
             return {}
         forks[node.name] = fork
     return forks
 
 
-def best_disk(survey: Survey) -> NodeFacts | None:
+def best_node_ahead_of_cluster(survey: Survey) -> NodeFacts | None:
     """Return the node with the highest revision among those that have more than the serving cluster, or None.
 
     A node of another cluster counts by its revision alone: wiped members may have bootstrapped under a new cluster id.
@@ -217,13 +248,17 @@ def best_disk(survey: Survey) -> NodeFacts | None:
     live = History(serving_nodes(survey))
     if not live.nodes:
         return None
-    ahead = list(ahead_of_cluster(survey, discarded_by_run(survey, find_open_run(survey))))
+    ahead = list(find_nodes_ahead_of_cluster(survey, hosts_discarded_by_run(survey, find_open_run(survey))))
     for node in survey.nodes:
-        replica = Replica.of(node)
-        if not node.healthy and replica.cluster_id != live.cluster and (replica.revision or 0) > (live.revision or 0):
+        replica = Replica.from_node(node)
+        if (
+            not node.is_healthy
+            and replica.cluster_id != live.cluster_id
+            and (replica.revision or 0) > (live.highest_revision or 0)
+        ):
             ahead.append(node)
-    readable = [node for node in ahead if Replica.of(node).has_revisions]
-    return History(tuple(readable)).richest if readable else None
+    readable = [node for node in ahead if Replica.from_node(node).has_revisions]
+    return History(tuple(readable)).highest_revision_node if readable else None
 
 
 def is_empty_but_diverged(survey: Survey, node: NodeFacts) -> bool:
@@ -233,74 +268,89 @@ def is_empty_but_diverged(survey: Survey, node: NodeFacts) -> bool:
     replacements.
     """
     live = serving_nodes(survey)
-    if not live or not Replica.of(node).is_empty_and_idle:
+    if not live or not Replica.from_node(node).is_empty_and_idle:
         return False
-    lead = compare(Replica.of(node), History(live).replica, by=By.KNOWN_COMMIT)
-    return lead.ahead or any(have_diverged(node, other) for other in live)
+    lead = compare_replicas(Replica.from_node(node), History(live).furthest_replica, by=By.KNOWN_COMMIT)
+    return lead.is_ahead or any(have_diverged(node, other) for other in live)
 
 
 def serving_nodes(survey: Survey) -> tuple[NodeFacts, ...]:
     """Return the healthy nodes, without any log or database that was read from a backup."""
-    return tuple(replace(node, log=None, db=None) if read_from_backup(node) else node for node in survey.healthy)
+    return tuple(
+        replace(node, log=None, db=None) if was_read_from_backup(node) else node for node in survey.healthy_nodes
+    )
 
 
-def _has_more(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
+def _has_data_cluster_lacks(survey: Survey, node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
     """Return whether a node has committed data that the serving nodes lack, or belongs to another history."""
     serving = History(tuple(live))
     # A follower is probed after the cluster and may have advanced in between. A backup cannot have, and an empty cluster
     # has not: writes beside it are older than it is.
-    predates_cluster = serving.empty and not Replica.of(node).is_empty
-    slack = FOLLOWER_SLACK if _follows(node, live) and not read_from_backup(node) and not predates_cluster else 0
-    disk, cluster = Replica.on_disk(node), Replica.of(live[0]).cluster_id
-    served = rewound(survey.nodes, cluster, serving.replica.revision or 0, disk.revision or 0)
-    if compare(disk, Replica.at(index=serving.replica.last, revision=served), by=_COMMITTED_DATA, slack=slack).ahead:
+    predates_cluster = serving.is_empty and not Replica.from_node(node).is_empty
+    slack = (
+        FOLLOWER_SLACK
+        if _is_current_follower(node, live) and not was_read_from_backup(node) and not predates_cluster
+        else 0
+    )
+    disk, cluster = Replica.from_node_disk(node), Replica.from_node(live[0]).cluster_id
+    served = revision_without_missed_bumps(
+        survey.nodes, cluster, serving.furthest_replica.revision or 0, disk.revision or 0
+    )
+    if compare_replicas(
+        disk,
+        Replica.from_position(index=serving.furthest_replica.last, revision=served),
+        by=_COMMITTED_DATA,
+        slack=slack,
+    ).is_ahead:
         return True
     # A second survey allows no slack: the cluster must by now have what the node had committed during the first.
     commit, revision = survey.decided.get(node.name, (0, 0))
-    if compare(Replica.at(index=commit, revision=revision), serving.replica, by=_COMMITTED_DATA).ahead:
+    if compare_replicas(
+        Replica.from_position(index=commit, revision=revision), serving.furthest_replica, by=_COMMITTED_DATA
+    ).is_ahead:
         return True
     member_ids = frozenset(member.id for each in live for member in each.members or ())
-    if member_ids and reset_that_lost_writes(survey, node, member_ids) is not None:
+    if member_ids and find_reset_that_lost_writes(survey, node, member_ids) is not None:
         return True
     return any(have_diverged(node, other) for other in live)
 
 
-def possibly_ahead(survey: Survey) -> dict[str, tuple[int, int]]:
+def positions_of_nodes_maybe_ahead(survey: Survey) -> dict[str, tuple[int, int]]:
     """Return (commit, revision) by host for running, unhealthy members that appear to be ahead of the serving cluster.
 
     A follower may simply have advanced between the probes, so the caller surveys again with this as `Survey.decided`.
     """
-    live = survey.healthy
-    serving, clusters = History(live).replica, {Replica.of(node).cluster_id for node in live}
+    live = survey.healthy_nodes
+    serving, clusters = History(live).furthest_replica, {Replica.from_node(node).cluster_id for node in live}
     found = {}
     for node in survey.nodes:
-        if node.up and not node.healthy and Replica.of(node).cluster_id in clusters:
-            disk = Replica.on_disk(node)
-            if compare(disk, serving, by=_COMMITTED_DATA).ahead:
+        if node.running_containers and not node.is_healthy and Replica.from_node(node).cluster_id in clusters:
+            disk = Replica.from_node_disk(node)
+            if compare_replicas(disk, serving, by=_COMMITTED_DATA).is_ahead:
                 found[node.name] = (disk.commit or 0, disk.revision or 0)
     return found
 
 
-def _follows(node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
+def _is_current_follower(node: NodeFacts, live: Sequence[NodeFacts]) -> bool:
     """Return whether a node runs as a member of the serving cluster, in its current term."""
-    runs = bool(node.up)
+    runs = bool(node.running_containers)
     terms = {each.status.raft_term for each in live if each.status}
     member_ids = {member.id for each in live for member in each.members or ()}
     return runs and node.log is not None and node.log.last.term in terms and node.log.node_id in member_ids
 
 
-def by_cluster(survey: Survey, clusters: Iterable[Iterable[str]]) -> tuple[History, ...]:
+def histories_of_host_groups(survey: Survey, host_groups: Iterable[Iterable[str]]) -> tuple[History, ...]:
     """Return one history per cluster, given each cluster's hosts."""
-    return tuple(History(tuple(survey.node(name) for name in names)) for names in clusters)
+    return tuple(History(tuple(survey.node(name) for name in names)) for names in host_groups)
 
 
-def histories(survey: Survey) -> tuple[History, ...]:
+def group_nodes_by_history(survey: Survey) -> tuple[History, ...]:
     """Group the nodes that have a log so that no two in a group have diverged. Empty nodes form groups of their own."""
     groups: list[list[NodeFacts]] = []
     for node in survey.nodes:
         if node.log is None:
             continue
-        home = next((group for group in groups if all(_same_history(node, other) for other in group)), None)
+        home = next((group for group in groups if all(_have_same_history(node, other) for other in group)), None)
         if home is None:
             groups.append([node])
         else:
@@ -308,44 +358,46 @@ def histories(survey: Survey) -> tuple[History, ...]:
     return tuple(History(tuple(group)) for group in groups)
 
 
-def _same_history(one: NodeFacts, other: NodeFacts) -> bool:
-    return Replica.of(one).is_empty == Replica.of(other).is_empty and not have_diverged(one, other)
+def _have_same_history(one: NodeFacts, other: NodeFacts) -> bool:
+    return Replica.from_node(one).is_empty == Replica.from_node(other).is_empty and not have_diverged(one, other)
 
 
-def discarded_for_survivor(survey: Survey, survivor: str | None) -> frozenset[str]:
+def hosts_discarded_for_survivor(survey: Survey, survivor: str | None) -> frozenset[str]:
     """Return the hosts of other clusters, if a member of a serving cluster was named as survivor."""
-    chief = next((node for node in survey.healthy if node.name == survivor), None)
+    chief = next((node for node in survey.healthy_nodes if node.name == survivor), None)
     if chief is None:
         return frozenset()
     return frozenset(
         node.name
         for node in survey.nodes
         # A node that has a leader may be serving clients, so naming a survivor is not enough to discard it.
-        if Replica.of(node).cluster_id not in (None, Replica.of(chief).cluster_id)
+        if Replica.from_node(node).cluster_id not in (None, Replica.from_node(chief).cluster_id)
         and (node.status is None or not node.status.leader_id)
     )
 
 
 def best_history(sides: Sequence[History]) -> History | None:
     """Return the furthest history, by revision if all are known, else by commit index; None if the best two are level."""
-    all_known = all(history.revision is not None for history in sides)
-    lowest = min((history.revision or 0 for history in sides), default=0)
+    all_known = all(history.highest_revision is not None for history in sides)
+    lowest = min((history.highest_revision or 0 for history in sides), default=0)
 
     def rank(history: History) -> tuple[bool, int, int, int]:
-        revision = rewound(history.nodes, history.cluster, history.revision or 0, lowest)
-        return (not history.empty, revision if all_known else 0, history.commit, history.index)
+        revision = revision_without_missed_bumps(
+            history.nodes, history.cluster_id, history.highest_revision or 0, lowest
+        )
+        return (not history.is_empty, revision if all_known else 0, history.commit_index, history.last_log_index)
 
     order = sorted(sides, key=rank, reverse=True)
     level = len(order) > 1 and rank(order[0]) == rank(order[1])
     # A few v2 heartbeats make a longer log than all the keys that the other side has.
-    if len(order) > 1 and order[1].has_v2_keys and order[0].revision == order[1].revision:
+    if len(order) > 1 and order[1].has_v2_keys and order[0].highest_revision == order[1].highest_revision:
         return None
     return None if level else order[0]
 
 
-def survivor_in(side: History) -> NodeFacts | None:
+def choose_survivor_of_side(side: History) -> NodeFacts | None:
     """Return the node to name with `--survivor` to keep a side: a healthy one, else the voter with the latest WAL."""
-    healthy = [node for node in side.nodes if node.healthy]
+    healthy = [node for node in side.nodes if node.is_healthy]
     voters = [
         (node.log.last, node)
         for node in side.nodes
@@ -354,37 +406,37 @@ def survivor_in(side: History) -> NodeFacts | None:
     return healthy[0] if healthy else max(voters, key=lambda pair: pair[0], default=(None, None))[1]
 
 
-def is_best_of(side: History, survivor: NodeFacts) -> bool:
+def has_all_data_of_side(side: History, survivor: NodeFacts) -> bool:
     """Return whether a survivor has all that its side has. `--survivor` would otherwise skip a salvage or a fuller disk."""
-    rest = (node for node in side.nodes if survivor_in(History((node,))) is None)
-    fuller = any((Replica.of(node).revision or 0) > (Replica.of(survivor).revision or 0) for node in rest)
-    return survivor.healthy or not (fuller or survivor.damage)
+    rest = (node for node in side.nodes if choose_survivor_of_side(History((node,))) is None)
+    fuller = any((Replica.from_node(node).revision or 0) > (Replica.from_node(survivor).revision or 0) for node in rest)
+    return survivor.is_healthy or not (fuller or survivor.damage)
 
 
-def can_give_up(survey: Survey, kept: History, other: History) -> bool:
+def can_discard_other_side(survey: Survey, kept: History, other: History) -> bool:
     """Return whether `recover` may fence and replace the side `other` in order to keep `kept`.
 
     A side that has a leader may be someone else's cluster, of which the inventory lists a host by mistake. It counts as
     ours only if that leader and all its members are in the inventory, and the two sides claim a host in common, or it is
     a copy of the kept member whose `--initial-cluster` names that member's host.
     """
-    if kept.empty and not other.empty:
+    if kept.is_empty and not other.is_empty:
         return False
     # The operator has decided one conflict, and has not been shown this second one.
-    if any(map(is_given_up, survey.nodes)) and best_history((kept, other)) is other:
+    if any(map(is_data_given_up, survey.nodes)) and best_history((kept, other)) is other:
         return False
     leaders = {node.status.leader_id for node in other.nodes if node.status is not None} - {0}
-    if not leaders or not leaders <= {own_id(node) for node in other.nodes}:
+    if not leaders or not leaders <= {member_id_of(node) for node in other.nodes}:
         return not leaders
-    theirs = _claimed_hosts(survey, other)
+    theirs = _hosts_in_membership(survey, other)
     if None in theirs:
         return False
-    return bool(theirs & _claimed_hosts(survey, kept)) or _is_copy_among_peers(survey, other, kept)
+    return bool(theirs & _hosts_in_membership(survey, kept)) or _is_copy_among_peers(survey, other, kept)
 
 
 def _is_copy_among_peers(survey: Survey, side: History, kept: History) -> bool:
     """Return whether each etcd of a side runs as a member of `kept`, although it was set up as a peer of that member."""
-    if not {own_id(node) for node in side.nodes} <= {own_id(node) for node in kept.nodes}:
+    if not {member_id_of(node) for node in side.nodes} <= {member_id_of(node) for node in kept.nodes}:
         return False
     wanted = {address for node in kept.nodes for address in addresses_of(node)}
     for node in side.nodes:
@@ -395,12 +447,12 @@ def _is_copy_among_peers(survey: Survey, side: History, kept: History) -> bool:
     return True
 
 
-def _claimed_hosts(survey: Survey, side: History) -> set[str | None]:
+def _hosts_in_membership(survey: Survey, side: History) -> set[str | None]:
     """Return a side's hosts and those of its members. None stands for a member outside the inventory."""
     claimed: set[str | None] = {node.name for node in side.nodes}
     for node in side.nodes:
         listed = node.members or (node.log.configuration_at_end.members if node.log is not None else ())
-        for member in (each for each in listed if each.id != own_id(node)):
+        for member in (each for each in listed if each.id != member_id_of(node)):
             named = {host_of_url(url) for url in member.peer_urls}
             claimed.add(next((each.name for each in survey.nodes if named & addresses_of(each)), None))
     return claimed
@@ -410,23 +462,23 @@ GIVEN_UP = "given-up"
 """The problem kind for data that `--survivor` gives up, and the suffix of data that the operator moved for that reason."""
 
 
-def is_given_up(node: NodeFacts) -> bool:
-    """Return whether `without_data_of` has hidden the node's data."""
+def is_data_given_up(node: NodeFacts) -> bool:
+    """Return whether `hide_data_of_hosts` has hidden the node's data."""
     return node.log_problem is not None and node.log_problem.kind == GIVEN_UP
 
 
-def without_data_of(survey: Survey, hosts: Collection[str]) -> Survey:
+def hide_data_of_hosts(survey: Survey, hosts: Collection[str]) -> Survey:
     """Return the survey as if these hosts' data were unusable, so that a plan fences them, backs it up and replaces it."""
     if not hosts:
         return survey
     problem = Problem(GIVEN_UP, _("--survivor gives its data up"))
 
-    def blank(node: NodeFacts) -> NodeFacts:
+    def hide_node_data(node: NodeFacts) -> NodeFacts:
         silent = replace(node, status=None, status_problem=None, members=None, alarms=None, check=None, pair=None)
         return replace(silent, log=None, log_problem=problem, db=None, db_problem=problem)
 
     return replace(
         survey,
-        nodes=tuple(blank(node) if node.name in hosts else node for node in survey.nodes),
+        nodes=tuple(hide_node_data(node) if node.name in hosts else node for node in survey.nodes),
         decided={name: at for name, at in survey.decided.items() if name not in hosts},
     )

@@ -5,16 +5,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.members import ClusterMember, members_of, quorum, voting
+from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration, quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_data import adopted
-from fleetrecover.cluster.runs import ActiveRun, find_open_run, runs_of
+from fleetrecover.cluster.run_data import is_reset_copy_installed
+from fleetrecover.cluster.runs import ActiveRun, find_open_run, list_runs
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, NodeFacts, RunManifest, Survey, settle
+from fleetrecover.facts import RESEED, NodeFacts, RunManifest, Survey, mark_permanent_containers
 
 
-def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
+def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
     """Return the survey with the runs that need no further work marked as finished. The next run closes them on the
     nodes.
 
@@ -22,13 +22,17 @@ def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
     - a completed reset whose cluster has lost its quorum again, with every missing voter declared dead;
     - a reseed whose survivor is gone, and whose data is in place on other nodes.
     """
-    over = {run.id for run in runs_of(survey) if run.is_over}
-    run, wish = find_open_run(survey), resolved(survey, wish)
-    if run is not None and run.pinned and run.kind == Remedy.RESET:
-        survivor = survey.at_hand(run.survivor)
-        membership = post_reset_membership(survey, wish.dead, run.run, run.survivor) if survivor is not None else None
-        left = (membership is not None and membership.lost) or seeds_outlive_survivor(survey, wish.dead, run)
-        if left and not survey.healthy:  # with a quorum, the run is finished normally
+    over = {run.id for run in list_runs(survey) if run.is_over}
+    run, options = find_open_run(survey), resolve_dead_arguments(survey, options)
+    if run is not None and run.has_moved_data and run.kind == Remedy.RESET:
+        survivor = survey.accessible_node(run.survivor)
+        membership = (
+            post_reset_membership(survey, options.dead, run.run, run.survivor) if survivor is not None else None
+        )
+        left = (membership is not None and membership.is_quorum_lost_for_good) or is_seeded_and_survivor_gone(
+            survey, options.dead, run
+        )
+        if left and not survey.healthy_nodes:  # with a quorum, the run is finished normally
             over.add(run.run)
         # A reset supersedes earlier repairs, which a node that was unreachable still shows as open.
         over |= {
@@ -36,26 +40,28 @@ def close_stale(survey: Survey, wish: RecoverOptions) -> Survey:
             for manifest in _open_manifests(survey)
             if manifest.kind == Remedy.REPAIR and manifest.run < run.run
         }
-    return replace(survey, nodes=tuple(_mark_finished(node, over) for node in survey.nodes))
+    return replace(survey, nodes=tuple(_mark_runs_finished(node, over) for node in survey.nodes))
 
 
 def _open_manifests(survey: Survey) -> Iterator[RunManifest]:
-    return (run_dir.pin for node in survey.nodes for run_dir in node.open_keeps() if run_dir.pin is not None)
-
-
-def superseded(survey: Survey, run: str) -> Survey:
-    """Return the survey with a run marked as finished, because another run replaces it."""
-    return replace(survey, nodes=tuple(_mark_finished(node, {run}) for node in survey.nodes))
-
-
-def _mark_finished(node: NodeFacts, over: Collection[str]) -> NodeFacts:
-    if not any(run_dir.run in over for run_dir in node.open_keeps()):
-        return node
-    stale = {run_dir.run for run_dir in node.open_keeps() if run_dir.run in over and not run_dir.undoing}
-    run_dirs = tuple(
-        replace(run_dir, finished=True, stale=True) if run_dir.run in stale else run_dir for run_dir in node.keeps
+    return (
+        run_dir.manifest for node in survey.nodes for run_dir in node.open_run_dirs() if run_dir.manifest is not None
     )
-    return replace(node, keeps=run_dirs, containers=settle(node.containers, run_dirs))
+
+
+def mark_run_superseded(survey: Survey, run: str) -> Survey:
+    """Return the survey with a run marked as finished, because another run replaces it."""
+    return replace(survey, nodes=tuple(_mark_runs_finished(node, {run}) for node in survey.nodes))
+
+
+def _mark_runs_finished(node: NodeFacts, run_ids: Collection[str]) -> NodeFacts:
+    if not any(run_dir.run in run_ids for run_dir in node.open_run_dirs()):
+        return node
+    stale = {run_dir.run for run_dir in node.open_run_dirs() if run_dir.run in run_ids and not run_dir.undoing}
+    run_dirs = tuple(
+        replace(run_dir, finished=True, stale=True) if run_dir.run in stale else run_dir for run_dir in node.run_dirs
+    )
+    return replace(node, keeps=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
 
 
 @dataclass(frozen=True)
@@ -74,19 +80,19 @@ class PostResetMembership:
     away: tuple[ClusterMember, ...]
 
     @property
-    def enough(self) -> bool:
+    def can_form_quorum(self) -> bool:
         """Whether the survivor and the reachable voters form a quorum."""
         return len(self.at_hand) + 1 >= quorum(self.voters)
 
     @property
-    def lost(self) -> bool:
+    def is_quorum_lost_for_good(self) -> bool:
         """Whether there is no quorum, and no voter is left to wait for."""
-        return not self.enough and not self.away
+        return not self.can_form_quorum and not self.away
 
 
-def _withdrawn(survey: Survey, member: ClusterMember, run: str) -> bool:
+def _was_data_removed_by_undo(survey: Survey, member: ClusterMember, run: str) -> bool:
     """Return whether an undo of the run has removed this voter's data, so that it is gone although its host is reachable."""
-    run_dir = survey.node(member.host).keep(run) if member.host is not None else None
+    run_dir = survey.node(member.host).run_dir(run) if member.host is not None else None
     return run_dir is not None and run_dir.undone
 
 
@@ -97,90 +103,98 @@ def post_reset_membership(survey: Survey, dead: frozenset[str], run: str, surviv
     `dead` are the host names, member names or hexadecimal ids that the operator has declared dead.
     """
     chief = survey.node(survivor)
-    if not adopted(chief, run) or chief.healthy or chief.log is None:
+    if not is_reset_copy_installed(chief, run) or chief.is_healthy or chief.log is None:
         return None
-    known = voting(members_of(survey, chief.log.configuration_at_end))
+    known = voting_members(members_of_configuration(survey, chief.log.configuration_at_end))
     if all(member.id == chief.log.node_id for member in known):
         return None
     wanted = [
         member
         for member in known
-        if member.id != chief.log.node_id and not member.among(dead) and not _withdrawn(survey, member, run)
+        if member.id != chief.log.node_id
+        and not member.is_named_in(dead)
+        and not _was_data_removed_by_undo(survey, member, run)
     ]
-    run_dir = chief.keep(run)
-    reseeded = run_dir is not None and run_dir.pin is not None and run_dir.pin.method == RESEED
+    run_dir = chief.run_dir(run)
+    reseeded = run_dir is not None and run_dir.manifest is not None and run_dir.manifest.method == RESEED
     hosts = {
-        member.host: member for member in wanted if member.host is not None and survey.node(member.host).accessible
+        member.host: member for member in wanted if member.host is not None and survey.node(member.host).is_accessible
     }
     # A seeded member that has lost its data has forgotten what it acknowledged, so it must not vote again.
-    reachable = {host: member for host, member in hosts.items() if not reseeded or _has_data(survey.node(host), run)}
+    reachable = {
+        host: member
+        for host, member in hosts.items()
+        if not reseeded or _has_data_or_staged_seed(survey.node(host), run)
+    }
     return PostResetMembership(len(known), reachable, tuple(member for member in wanted if member.host not in hosts))
 
 
-def _has_data(node: NodeFacts, run: str) -> bool:
-    return node.has_member or has_staged_seed(node, run)
+def _has_data_or_staged_seed(node: NodeFacts, run: str) -> bool:
+    return node.has_member_data or has_staged_seed(node, run)
 
 
 def seeded_nodes(survey: Survey, run: str) -> tuple[NodeFacts, ...]:
     """Return the accessible nodes that have a complete copy of a reseed's data, staged or in place."""
     return tuple(
-        node for node in survey.nodes if node.accessible and (has_staged_seed(node, run) or _seed_in_place(node, run))
+        node
+        for node in survey.nodes
+        if node.is_accessible and (has_staged_seed(node, run) or _is_seed_installed(node, run))
     )
 
 
 def has_staged_seed(node: NodeFacts, run: str) -> bool:
     """Return whether an open reseed has staged its data on the node, and no member data is in place."""
-    run_dir = node.keep(run)
-    return run_dir is not None and not run_dir.closed and run_dir.work and not node.has_member
+    run_dir = node.run_dir(run)
+    return run_dir is not None and not run_dir.is_closed and run_dir.work and not node.has_member_data
 
 
-def _seed_in_place(node: NodeFacts, run: str) -> bool:
+def _is_seed_installed(node: NodeFacts, run: str) -> bool:
     """Return whether the node's data directory holds this run's seed. No election raises the term as high as MARGIN."""
-    run_dir, log = node.keep(run), node.log
-    if run_dir is None or (run_dir.pin is not None and run_dir.pin.method != RESEED):
+    run_dir, log = node.run_dir(run), node.log
+    if run_dir is None or (run_dir.manifest is not None and run_dir.manifest.method != RESEED):
         return False
-    moved = not run_dir.closed and (run_dir.original or run_dir.no_data) and not run_dir.copying
-    return moved and node.has_member and log is not None and log.hard_state.term >= MARGIN
+    moved = not run_dir.is_closed and (run_dir.original or run_dir.no_data) and not run_dir.has_pending_copy
+    return moved and node.has_member_data and log is not None and log.hard_state.term >= MARGIN
 
 
-def survivor_replaced(survey: Survey, run: ActiveRun) -> bool:
+def was_survivor_disk_replaced(survey: Survey, run: ActiveRun) -> bool:
     """Return whether the survivor's machine or disk was replaced, so that the run has no data there any more."""
-    survivor = survey.at_hand(run.survivor)
+    survivor = survey.accessible_node(run.survivor)
     if survivor is None or survivor.data is None:
         return False
-    run_dir = survivor.keep(run.run)
+    run_dir = survivor.run_dir(run.run)
     if run_dir is None:
         return True
     seeded = [node for node in seeded_nodes(survey, run.run) if node is not survivor]
-    if run_dir.undone or run_dir.copying or run_dir.parted:
+    if run_dir.undone or run_dir.has_pending_copy or run_dir.parted:
         return False
     if run_dir.original:  # the seed that replaced the original is gone, and other nodes run on it
         return (
             run_dir.proof is not None
-            and not survivor.has_member
-            and any(_seed_in_place(node, run.run) for node in seeded)
+            and not survivor.has_member_data
+            and any(_is_seed_installed(node, run.run) for node in seeded)
         )
-    return not survivor.has_member or bool(seeded)
+    return not survivor.has_member_data or bool(seeded)
 
 
-def survivor_lost_after_undo(survey: Survey, run: ActiveRun) -> bool:
+def was_survivor_lost_after_undo(survey: Survey, run: ActiveRun) -> bool:
     """Return whether a partial undo restored the survivor's data, and that data has since been lost."""
-    survivor = survey.at_hand(run.survivor)
-    run_dir = survivor.keep(run.run) if survivor is not None else None
+    survivor = survey.accessible_node(run.survivor)
+    run_dir = survivor.run_dir(run.run) if survivor is not None else None
     return (
         survivor is not None
         and run_dir is not None
         and run_dir.undone
         and not run_dir.original
-        and not survivor.has_member
+        and not survivor.has_member_data
     )
 
 
-def seeds_outlive_survivor(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
+def is_seeded_and_survivor_gone(survey: Survey, dead: frozenset[str], run: ActiveRun) -> bool:
     """Return whether a reseed's survivor is gone, and every node that was seeded has the seed in place.
 
     The run is then over, and those nodes are ordinary members: they may form a quorum, or one may be the next survivor.
     """
-    gone = run.survivor in dead or survivor_replaced(survey, run)
+    gone = run.survivor in dead or was_survivor_disk_replaced(survey, run)
     seeded = seeded_nodes(survey, run.run) if run.method == RESEED and gone else ()
-    return bool(seeded) and all(_seed_in_place(node, run.run) for node in seeded)
+    return bool(seeded) and all(_is_seed_installed(node, run.run) for node in seeded)

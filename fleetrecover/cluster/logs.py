@@ -16,10 +16,10 @@ def has_no_writes(log: Log) -> bool:
     This does not prove that there never was one. A wiped member that bootstrapped again looks the same, also after elections
     and membership changes have made its log longer.
     """
-    return is_bootstrap_only(log) or (log.writes == 0 and log.from_the_beginning)
+    return is_bootstrap_only(log) or (log.writes == 0 and log.has_full_history)
 
 
-def has_extra_writes(log: Log, other: Log) -> bool:
+def has_extra_uncommitted_writes(log: Log, other: Log) -> bool:
     """Return whether `log` has uncommitted client writes that `other` lacks."""
     uncommitted = sum(log.above_commit.values())
     client_writes = uncommitted - log.above_commit.get("conf-change", 0) - log.above_commit.get("empty", 0)

@@ -77,10 +77,10 @@ class Losses:
     backed_up: tuple[str, ...] = field(default=(), kw_only=True)
 
 
-def classify(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:
+def classify_key(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:
     """Return the group and the name of a key, or None for a heartbeat.
 
-    >>> group, name = classify(b"/registry/lab.test/widgets/shop/one", Effect.REMOVED)
+    >>> group, name = classify_key(b"/registry/lab.test/widgets/shop/one", Effect.REMOVED)
     >>> group.kind, group.namespace, name
     ('widgets.lab.test', 'shop', 'one')
     """
@@ -101,13 +101,13 @@ def classify(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:
     return ObjectGroup(effect, "", namespace, kind), name
 
 
-def summarize(source: str, target: str, changes: Iterable[tuple[bytes, Effect]]) -> Losses:
+def summarize_losses(source: str, target: str, changes: Iterable[tuple[bytes, Effect]]) -> Losses:
     """Group the changed keys. Memory is bounded however many there are."""
     counts = Counter[ObjectGroup]()
     names: dict[ObjectGroup, list[str]] = {}
     heartbeats = named = 0
     for key, effect in changes:
-        found = classify(key, effect)
+        found = classify_key(key, effect)
         if found is None:
             heartbeats += 1
             continue

@@ -24,12 +24,12 @@ def quorum(voters: int) -> int:
     return voters // 2 + 1
 
 
-def logs_needed(voters: int) -> int:
+def logs_needed_for_all_writes(voters: int) -> int:
     """Return how many intact logs always include one with every acknowledged write: n − q + 1.
 
     Every acknowledged write is on q voters, and n − q + 1 voters cannot all be among the other n − q.
 
-    >>> [logs_needed(n) for n in (1, 2, 3, 4, 5)]
+    >>> [logs_needed_for_all_writes(n) for n in (1, 2, 3, 4, 5)]
     [1, 1, 2, 2, 3]
     """
     return voters - quorum(voters) + 1
@@ -48,33 +48,33 @@ class ClusterMember:
     @property
     def label(self) -> str:
         """The name for messages: the host's, else the member's, else its id."""
-        return self.host or self.name or self.by_id
+        return self.host or self.name or self.id_label
 
     @property
-    def called(self) -> str:
+    def label_with_noun(self) -> str:
         """The label, starting with the word "member"."""
-        return _("member {member}", member=self.host or self.name) if self.host or self.name else self.by_id
+        return _("member {member}", member=self.host or self.name) if self.host or self.name else self.id_label
 
     @property
-    def by_id(self) -> str:
+    def id_label(self) -> str:
         """The unambiguous label, by id."""
         return _("member {id:x}", id=self.id)
 
-    def among(self, names: frozenset[str]) -> bool:
+    def is_named_in(self, names: frozenset[str]) -> bool:
         """Return whether `names`, the resolved arguments of `--dead`, include this member."""
         # A member's name counts only if it has no host, because it may equal another member's host name.
         own = {self.host} if self.host is not None else {self.name}
         return bool(names & {*own, hex_id(self.id)})
 
 
-def is_following_learner(node: NodeFacts, seat: ClusterMember) -> bool:
+def is_learner_with_leader(node: NodeFacts, member: ClusterMember) -> bool:
     """Return whether the node runs as this learner and has a leader. A learner answers no linearizable read."""
     status = node.status
     return (
-        seat.learner
+        member.learner
         and status is not None
         and status.is_learner
-        and status.member_id == seat.id
+        and status.member_id == member.id
         and status.leader_id != 0
     )
 
@@ -136,32 +136,36 @@ def port_of_url(url: str) -> int:
         return PEER_PORT
 
 
-def own_id(node: NodeFacts) -> int | None:
+def member_id_of(node: NodeFacts) -> int | None:
     """Return the member id that the node's running etcd reports, else the one in its WAL."""
     if node.status is not None:
         return node.status.member_id
     return node.log.node_id if node.log is not None else None
 
 
-def locate_members(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
+def map_members_to_hosts(
+    survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
+) -> tuple[ClusterMember, ...]:
     """Find each member's host: by the id in its data, else by its peer address, else by its etcd name."""
     asked = ("seats", members, learners)
-    if asked not in survey.answers:
-        survey.answers[asked] = _match_hosts(survey, members, learners)
-    return cast("tuple[ClusterMember, ...]", survey.answers[asked])
+    if asked not in survey.derived_cache:
+        survey.derived_cache[asked] = _match_members_to_hosts(survey, members, learners)
+    return cast("tuple[ClusterMember, ...]", survey.derived_cache[asked])
 
 
-def members_of_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
+def members_of_live_list(survey: Survey, listed: Iterable[LiveMember]) -> tuple[ClusterMember, ...]:
     """Return the members of a running etcd's member list, with their hosts."""
     members = tuple(Member(m.id, m.name, m.peer_urls, m.client_urls, m.is_learner) for m in listed)
-    return locate_members(survey, members, frozenset(m.id for m in members if m.learner))
+    return map_members_to_hosts(survey, members, frozenset(m.id for m in members if m.learner))
 
 
-def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str, *, former: str = "") -> str:
+def choose_member_name(
+    members: Iterable[ClusterMember], node: NodeFacts, old: str, hostname: str, *, former: str = ""
+) -> str:
     """Return a host's member name: the existing one, else its `former` one, else `old` with `hostname` replaced by its
     own, else the host's name.
     """
-    named = [member for member in seats if member.name]
+    named = [member for member in members if member.name]
     for member in named:
         if member.host == node.name:
             return member.name
@@ -172,7 +176,7 @@ def member_name(seats: Iterable[ClusterMember], node: NodeFacts, old: str, hostn
     return node.name
 
 
-def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts) -> str:
+def choose_peer_address(survey: Survey, members: Iterable[ClusterMember], node: NodeFacts) -> str:
     """The address in a host's etcd URLs: the inventory's `etcd_address`, else its member's peer address, else its SSH address.
 
     A peer address that belongs to another host is skipped: that happens when disks were swapped.
@@ -180,22 +184,24 @@ def peer_address(survey: Survey, seats: Iterable[ClusterMember], node: NodeFacts
     if node.host.etcd_address:
         return node.host.etcd_address
     others = {address for each in survey.nodes if each.name != node.name for address in addresses_of(each)}
-    for member in seats:
+    for member in members:
         named = host_of_url(member.peer_urls[0]) if member.host == node.name and member.peer_urls else ""
         if named and named not in others:
             return named
     return node.host.address
 
 
-def voting(seats: Iterable[ClusterMember]) -> list[ClusterMember]:
+def voting_members(members: Iterable[ClusterMember]) -> list[ClusterMember]:
     """Return the members that are not learners."""
-    return [member for member in seats if not member.learner]
+    return [member for member in members if not member.learner]
 
 
-def _match_hosts(survey: Survey, members: tuple[Member, ...], learners: frozenset[int]) -> tuple[ClusterMember, ...]:
+def _match_members_to_hosts(
+    survey: Survey, members: tuple[Member, ...], learners: frozenset[int]
+) -> tuple[ClusterMember, ...]:
     # If two hosts have the same member id, the one whose etcd runs is that member.
     running_last = sorted(survey.nodes, key=lambda node: node.status is not None)
-    held = {own: node for node in running_last if (own := own_id(node)) is not None}
+    held = {own: node for node in running_last if (own := member_id_of(node)) is not None}
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
     by_id = {
         m.id: held[m.id] for m in members if m.id in held and not _may_run_elsewhere(survey, m, held[m.id], addresses)
@@ -204,7 +210,11 @@ def _match_hosts(survey: Survey, members: tuple[Member, ...], learners: frozense
     found: list[ClusterMember] = []
     for member in sorted(members, key=lambda m: m.id not in by_id):
         # After a disk swap, the host at a member's address holds another member's data.
-        likely = (by_id.get(member.id), _by_address(addresses, member), _by_name(survey, member))
+        likely = (
+            by_id.get(member.id),
+            _find_node_by_peer_address(addresses, member),
+            _find_node_by_member_name(survey, member),
+        )
         node = next((each for each in likely if each is not None and each.name not in taken), None)
         if node is not None:
             taken[node.name] = member.id
@@ -232,19 +242,19 @@ def _may_run_elsewhere(
     """
     if holder.status is not None:
         return False
-    home = _by_address(addresses, member)
-    return home is not None and not home.reachable and bool(survey.healthy)
+    home = _find_node_by_peer_address(addresses, member)
+    return home is not None and not home.reachable and bool(survey.healthy_nodes)
 
 
-def members_of(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
+def members_of_configuration(survey: Survey, configuration: Configuration) -> tuple[ClusterMember, ...]:
     """Return the members of a configuration in a log, with their hosts. Voters without known addresses are included."""
     known = {member.id: member for member in configuration.members}
     ids = configuration.voters | configuration.learners
     members = tuple(known.get(member_id, Member(member_id)) for member_id in sorted(ids))
-    return locate_members(survey, members, configuration.learners)
+    return map_members_to_hosts(survey, members, configuration.learners)
 
 
-def voter_hosts(survey: Survey, configuration: Configuration) -> frozenset[str]:
+def possible_voter_hosts(survey: Survey, configuration: Configuration) -> frozenset[str]:
     """Return the hosts on which the voters of a configuration may belong, wherever their disks are now.
 
     If a disk is on a foreign host and its own host is unknown, every inaccessible host is a possibility.
@@ -252,15 +262,17 @@ def voter_hosts(survey: Survey, configuration: Configuration) -> frozenset[str]:
     addresses = [(node, addresses_of(node)) for node in survey.nodes]
     found: set[str] = set()
     for member in (each for each in configuration.members if each.id in configuration.voters):
-        home = _by_address(addresses, member) or _by_name(survey, member)
+        home = _find_node_by_peer_address(addresses, member) or _find_node_by_member_name(survey, member)
         if home is not None:
             found.add(home.name)
-        elif any(own_id(node) == member.id and _advertises_other_address(node, member) for node in survey.nodes):
-            found |= {node.name for node in survey.nodes if not node.accessible}
+        elif any(member_id_of(node) == member.id and _advertises_other_address(node, member) for node in survey.nodes):
+            found |= {node.name for node in survey.nodes if not node.is_accessible}
     return frozenset(found)
 
 
-def _by_address(addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: Member) -> NodeFacts | None:
+def _find_node_by_peer_address(
+    addresses: Sequence[tuple[NodeFacts, frozenset[str]]], member: Member
+) -> NodeFacts | None:
     hosts = {host_of_url(url) for url in member.peer_urls} - {""}
     matching = [node for node, at in addresses if hosts & at]
     return matching[0] if len(matching) == 1 else None
@@ -272,7 +284,7 @@ def _advertises_other_address(node: NodeFacts, member: Member) -> bool:
     return bool(mine and member.peer_urls) and not mine & {host_of_url(url) for url in member.peer_urls}
 
 
-def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
+def _find_node_by_member_name(survey: Survey, member: Member) -> NodeFacts | None:
     if not member.name:
         return None
     matching = [
@@ -284,7 +296,7 @@ def _by_name(survey: Survey, member: Member) -> NodeFacts | None:
     return matching[0] if len(matching) == 1 else None
 
 
-def live_seats(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMember, ...]:
+def live_members(survey: Survey, live: Sequence[NodeFacts]) -> tuple[ClusterMember, ...]:
     """Return the members in a healthy node's member list; empty if no list could be read."""
     listed = next((node.members for node in live if node.members is not None), None)
-    return members_of_list(survey, listed or ())
+    return members_of_live_list(survey, listed or ())

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster._certificate_checks import covers
-from fleetrecover.cluster.certificates import files_missing
-from fleetrecover.cluster.distributions import lacks_binaries, server_of
+from fleetrecover.cluster._certificate_checks import san_matches_host
+from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, lacks_etcd_binaries
 from fleetrecover.commands import node_programs
-from fleetrecover.commands.paths import spare_root
+from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.facts import Certificate, Container, NodeFacts, Supervisor, SupervisorKind, Survey
-from fleetrecover.runtime import named_by_unit
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.runtime import uses_systemd_unit
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 ROOT = "(uid 0)"
 """How the name of a login with root's rights ends."""
@@ -23,20 +23,22 @@ _BRINGS_ETCD = ("etcd", "compose", "kubelet", "k3s", "rke2")
 """The words in a unit or cron line that may start an etcd."""
 
 
-def is_read_only(node: NodeFacts) -> bool:
+def is_data_dir_read_only(node: NodeFacts) -> bool:
     """Return whether even root cannot write in the data directory."""
     data = node.data
     return data is not None and data.who.endswith(ROOT) and data.unwritable == data.real
 
 
-def is_full(node: NodeFacts) -> bool:
+def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     """Return whether the filesystem has no room for an etcd that has exited with an error, or has yet to create its files.
 
     The free space alone does not rule out an etcd that has its files, because root may write in a reserve beyond it.
     """
     data = node.data
     is_empty = data is not None and not data.has_member and not data.forbidden and data.absent is None
-    is_staging = any(run_dir.moved for run_dir in node.open_keeps())  # the run reuses the space of its own copies
+    is_staging = any(
+        run_dir.has_moved_data for run_dir in node.open_run_dirs()
+    )  # the run reuses the space of its own copies
     return ((is_empty and not is_staging) or bool(node.last_error)) and _lacks_space(node)
 
 
@@ -47,7 +49,7 @@ def _lacks_space(node: NodeFacts) -> bool:
     return min(data.free, data.wal_free if data.wal else data.free) < SPACE_MARGIN
 
 
-def runs_without_mount(node: NodeFacts, instance: Container | None) -> bool:
+def has_run_without_mount(node: NodeFacts, instance: Container | None) -> bool:
     """Return whether etcd last ran on the files below an absent mount, and has client writes there.
 
     They may still be a copy from before the data moved to that disk: see `cluster._disks`.
@@ -55,37 +57,50 @@ def runs_without_mount(node: NodeFacts, instance: Container | None) -> bool:
     data = node.data
     if data is None or data.absent is None:
         return False
-    if not data.wal and any(not run_dir.path.startswith(spare_root(data.path)) for run_dir in node.open_keeps()):
+    if not data.wal and any(
+        not run_dir.path.startswith(runs_root_for_absent_disk(data.path)) for run_dir in node.open_run_dirs()
+    ):
         return True  # a run has judged so, and may have moved the files since
     if data.absent.written is None:
         return False
-    if node.serves is not None:
-        return node.serves.revision > _EMPTY_REVISION
+    if node.status_if_healthy is not None:
+        return node.status_if_healthy.revision > _EMPTY_REVISION
     if node.log is None or (node.db is not None and node.db.revision == _EMPTY_REVISION):
         return False
-    started = seconds(instance.started_at) if instance is not None else None
+    started = parse_iso_timestamp(instance.started_at) if instance is not None else None
     if started is None:
         return not data.absent.at_boot
     return data.absent.written >= started  # etcd writes at each start, so it has not run on older files
 
 
-def cannot_run(node: NodeFacts) -> bool:
-    """Return whether etcd would exit on this host as it is now. `diagnosis.rules.hosts.obstacle` says why."""
+def cannot_run_etcd(node: NodeFacts) -> bool:
+    """Return whether etcd would exit on this host as it is now. `diagnosis.rules.hosts.first_host_obstacle_finding` says why."""
     if node.launcher is not None and node.launcher.is_broken:
         return True
     if node.data is not None and node.data.absent is not None:
         return True  # the next mount would hide what it writes
-    if files_missing(node) or node.missing_paths or node.lost_addresses or node.missing_user or lacks_etcdctl(node):
+    if (
+        list_tls_file_faults(node)
+        or node.missing_paths
+        or node.lost_addresses
+        or node.missing_user
+        or lacks_etcdctl(node)
+    ):
         return True
-    return misnamed_certificate(node) or _has_expired(node) or cannot_write(node) or is_full(node)
+    return (
+        has_misnamed_peer_certificate(node)
+        or _has_expired_certificate(node)
+        or cannot_write_run_files(node)
+        or is_blocked_by_full_disk(node)
+    )
 
 
 def lacks_etcdctl(node: NodeFacts) -> bool:
     """Return whether the node's etcd is a service that cannot be queried."""
-    return any(each.lacks_etcdctl for each in node.theirs)
+    return any(each.lacks_etcdctl for each in node.own_containers)
 
 
-def _has_expired(node: NodeFacts) -> bool:
+def _has_expired_certificate(node: NodeFacts) -> bool:
     renews_itself = any(each.server is not None for each in node.containers)
     return not renews_itself and any(each.expired or each.ca_ended for each in node.certificates)
 
@@ -95,12 +110,12 @@ def peer_certificate(node: NodeFacts) -> Certificate | None:
     return next((each for each in node.certificates if each.peer_hosts and not each.problem), None)
 
 
-def misnamed_certificate(node: NodeFacts) -> bool:
+def has_misnamed_peer_certificate(node: NodeFacts) -> bool:
     """Return whether the peer certificate names none of the hosts in the node's peer URLs, so that no member can connect."""
     found = peer_certificate(node)
     if found is None or not found.names:  # older versions of etcd then accept the common name
         return False
-    return not any(covers(name, host) for name in found.names for host in found.peer_hosts)
+    return not any(san_matches_host(name, host) for name in found.names for host in found.peer_hosts)
 
 
 def trusts_other_ca(node: NodeFacts, peer: NodeFacts) -> bool:
@@ -115,51 +130,55 @@ _FOR_DATA = frozenset({"chown", "cp", "diff", "ln", "mkfifo", "mktemp", "tar", "
 """The required programs without which a host can still be locked, fenced and started."""
 
 
-def programs_lacking(survey: Survey, node: NodeFacts, *, survivor: bool = False) -> tuple[str, ...]:
+def list_missing_required_programs(survey: Survey, node: NodeFacts, *, survivor: bool = False) -> tuple[str, ...]:
     """Return the missing programs that a host needs to get new data or, as the `survivor`, to have its data copied."""
     unused = set()
     # Other hosts compare their data by its hash. Only a separate WAL and a k3s server's files are copied there.
-    if not (survivor or server_of(survey, node) or (node.data is not None and node.data.wal)):
+    if not (survivor or k3s_or_rke2_server_of(survey, node) or (node.data is not None and node.data.wal)):
         unused.add("diff")
     # etcd's own programs travel in an archive.
-    services = [each for each in survey.nodes if each.accessible and named_by_unit(survey.fleet, each.host)]
-    getting = [each.name for each in services if each.lacks_image or lacks_binaries(survey, each)]
+    services = [each for each in survey.nodes if each.is_accessible and uses_systemd_unit(survey.fleet, each.host)]
+    getting = [each.name for each in services if each.lacks_image or lacks_etcd_binaries(survey, each)]
     if node.name not in getting and not (survivor and any(each.lacks_image for each in services)):
         unused.add("tar")
-    return tuple(name for name in node_programs.required(node.missing_programs) if name not in unused)
+    return tuple(name for name in node_programs.filter_required_programs(node.missing_programs) if name not in unused)
 
 
-def cannot_write(node: NodeFacts) -> bool:
+def cannot_write_run_files(node: NodeFacts) -> bool:
     """Return whether no run can lock the host, or record anything there."""
     data = node.data
-    if data is not None and data.absent is not None and data.keep_root.startswith(f"{data.absent.path}/"):
+    if data is not None and data.absent is not None and data.backup_root.startswith(f"{data.absent.path}/"):
         return True
-    if data is not None and is_full(node) and data.free < _RECORD_SPACE:
+    if data is not None and is_blocked_by_full_disk(node) and data.free < _RECORD_SPACE:
         return True
-    return is_read_only(node) or not _FOR_DATA.issuperset(node_programs.required(node.missing_programs))
+    return is_data_dir_read_only(node) or not _FOR_DATA.issuperset(
+        node_programs.filter_required_programs(node.missing_programs)
+    )
 
 
-def is_bystander(node: NodeFacts, run: str) -> bool:
+def must_skip_idle_unwritable_host(node: NodeFacts, run: str) -> bool:
     """Return whether a run has to leave a host untouched, and safely can: no etcd runs there, and nothing would start one."""
-    is_armed = any(each.armed for each in node.containers)
+    is_armed = any(each.runs_or_autostarts for each in node.containers)
     may_start = is_armed or any(_may_start_etcd(each, node) for each in node.starters)
-    return cannot_write(node) and node.keep(run) is None and not may_start and node.starters_problem is None
+    return (
+        cannot_write_run_files(node) and node.run_dir(run) is None and not may_start and node.starters_problem is None
+    )
 
 
 def _may_start_etcd(starter: Supervisor, node: NodeFacts) -> bool:
     """A survey lists every unit that mentions a container runtime, including the runtime's own daemon."""
     if not (starter.active or starter.enabled):
         return False
-    words = (*_BRINGS_ETCD, *(each.given_name for each in node.containers))
+    words = (*_BRINGS_ETCD, *(each.original_name for each in node.containers))
     return starter.kind is SupervisorKind.ENGINE or any(word in f"{starter.name} {starter.commands}" for word in words)
 
 
-def not_supplied(paths: Sequence[str], supplied: Sequence[str]) -> tuple[str, ...]:
+def exclude_supplied_paths(paths: Sequence[str], supplied: Sequence[str]) -> tuple[str, ...]:
     """Return the paths that are neither among the supplied files nor a directory above one."""
     return tuple(path for path in paths if not any(f"{file}/".startswith(f"{path}/") for file in supplied))
 
 
-def is_removed_cause(node: NodeFacts, error: str) -> bool:
+def is_error_cause_fixed(node: NodeFacts, error: str) -> bool:
     """Return whether a logged error names a condition that the survey has checked, and that the host no longer has."""
     if "no space left on device" in error:
         return node.data is not None and not _lacks_space(node)
@@ -167,12 +186,12 @@ def is_removed_cause(node: NodeFacts, error: str) -> bool:
         return node.data is not None and not node.data.unwritable
     if "cannot assign requested address" in error:
         return any(f" {address}:" in error for address in node.listen_addresses)
-    if "no such file or directory" in error and not files_missing(node):
+    if "no such file or directory" in error and not list_tls_file_faults(node):
         files = [path for each in node.certificates if not each.problem for path in (each.path, each.key, each.ca)]
         return any(f" {path}:" in error for path in files)
     return False
 
 
-def current_error(node: NodeFacts) -> str:
+def unresolved_exit_error(node: NodeFacts) -> str:
     """Return the error with which the node's etcd has exited, or "" if its cause has been removed since."""
-    return "" if is_removed_cause(node, node.last_error) else node.last_error
+    return "" if is_error_cause_fixed(node, node.last_error) else node.last_error

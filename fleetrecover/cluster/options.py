@@ -24,7 +24,7 @@ class Remedy(StrEnum):
 class RecoverOptions:
     """The operator's options for `recover`. `survivor` is a host; `dead` are hosts or members as they were typed.
 
-    `declared_dead.resolved` resolves `dead`. It records each argument that is not a host name, with the host or member
+    `declared_dead.resolve_dead_arguments` resolves `dead`. It records each argument that is not a host name, with the host or member
     id that it names, in `meant`, and in `spelt` for use in messages.
 
     `work_dir` is a directory on the survivor that takes the backup if there is no space for a copy. `method` is AUTO,

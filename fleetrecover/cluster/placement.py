@@ -11,7 +11,15 @@ from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import ClusterMember, addresses_of, host_of_url, own_id, port_of_url, quorum, voting
+from fleetrecover.cluster.members import (
+    ClusterMember,
+    addresses_of,
+    host_of_url,
+    member_id_of,
+    port_of_url,
+    quorum,
+    voting_members,
+)
 from fleetrecover.facts import AWAITS_QUORUM, NodeFacts, PeerPort, Survey
 
 _LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
@@ -52,40 +60,44 @@ class PeerUrlChange:
         return self.seat
 
 
-def misplaced(
-    survey: Survey, seats: Sequence[ClusterMember], sole: Collection[str] = (), *, sure: bool = False
+def find_misplaced_members(
+    survey: Survey, members: Sequence[ClusterMember], sole_member_hosts: Collection[str] = (), *, sure: bool = False
 ) -> tuple[MisplacedMember, ...]:
     """Return the members that do not run where their peer URL points.
 
     An address that is not in the inventory may be a second interface of the right host. It counts only if the instance
-    advertises another one, and the host is either in `sole` (a survivor that is alone after its reset) or, unless
+    advertises another one, and the host is either in `sole_member_hosts` (a survivor that is alone after its reset) or, unless
     `sure` is set, unhealthy. On the same terms, an address of the right host counts if etcd does not listen there.
     """
     found = []
-    for member in seats:
+    for member in members:
         if member.host is None or not member.peer_urls:
             continue
         node = survey.node(member.host)
-        if own_id(node) != member.id:
+        if member_id_of(node) != member.id:
             continue
         named = {host_of_url(url) for url in member.peer_urls} - {""}
-        wanted = wanted_urls(survey, node)
+        wanted = advertised_peer_urls(survey, node)
         others = [other.name for other in survey.nodes if other.name != node.name and named & addresses_of(other)]
         # `etcdctl snapshot restore` without flags leaves http://localhost:2380, at which no other host can join the member.
         local = (
             len(survey.nodes) > 1 and bool(named) and named <= _LOOPBACK and not {*map(host_of_url, wanted)} & _LOOPBACK
         )
         moved = bool(wanted) and (
-            local or node.name in sole or (not sure and not node.healthy and not {*wanted} & {*member.peer_urls})
+            local
+            or node.name in sole_member_hosts
+            or (not sure and not node.is_healthy and not {*wanted} & {*member.peer_urls})
         )
         elsewhere = not named & addresses_of(node) and (bool(others) or moved)
-        listens = any(_may_lead_to(survey, node, url, is_sole=node.name in sole) for url in member.peer_urls)
+        listens = any(
+            _may_url_reach_node(survey, node, url, is_sole=node.name in sole_member_hosts) for url in member.peer_urls
+        )
         if elsewhere or (moved and not listens) or are_temporary_urls(member.peer_urls):
             found.append(MisplacedMember(member, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
 
 
-def _may_lead_to(survey: Survey, node: NodeFacts, url: str, *, is_sole: bool) -> bool:
+def _may_url_reach_node(survey: Survey, node: NodeFacts, url: str, *, is_sole: bool) -> bool:
     """Return whether a peer could reach the node's etcd at a URL, judging by what etcd advertises and listens on.
 
     A NAT may forward an address that is not the host's own. A member that `is_sole` can lose no peer by a new URL, so it
@@ -102,29 +114,33 @@ def _may_lead_to(survey: Survey, node: NodeFacts, url: str, *, is_sole: bool) ->
     return not {address, *_EVERY_ADDRESS}.isdisjoint(map(host_of_url, own.config.listen_peer_urls))
 
 
-def displaced(
-    survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str] = frozenset()
+def find_displaced_members(
+    survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str] = frozenset()
 ) -> tuple[ClusterMember, ...]:
     """Return the members, not declared dead, whose data is on no host and at whose peer URL another member serves."""
     # A disk that could not be read may hold the member's data.
-    if not all(node.name in dead or _disk_known(node) for node in survey.nodes):
+    if not all(node.name in dead or _is_disk_content_known(node) for node in survey.nodes):
         return ()
-    ids = {member.id for member in seats}
+    ids = {member.id for member in members}
 
-    def taken(member: ClusterMember) -> bool:
+    def is_peer_url_taken(member: ClusterMember) -> bool:
         named = {host_of_url(url) for url in member.peer_urls} - {""}
         there = [node for node in survey.nodes if named & addresses_of(node)]
-        return bool(there) and all(node.healthy and own_id(node) in ids - {member.id} for node in there)
+        return bool(there) and all(node.is_healthy and member_id_of(node) in ids - {member.id} for node in there)
 
-    return tuple(member for member in seats if member.host is None and not member.among(dead) and taken(member))
+    return tuple(
+        member
+        for member in members
+        if member.host is None and not member.is_named_in(dead) and is_peer_url_taken(member)
+    )
 
 
-def _disk_known(node: NodeFacts) -> bool:
+def _is_disk_content_known(node: NodeFacts) -> bool:
     empty = node.data is not None and not node.data.has_member
-    return node.accessible and (empty or own_id(node) is not None)
+    return node.is_accessible and (empty or member_id_of(node) is not None)
 
 
-def wanted_urls(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
+def advertised_peer_urls(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     """Return the peer URLs that the node's own instance advertises; empty if unknown."""
     found = own_container(survey, node)
     return found.peer_urls if found is not None else ()
@@ -139,10 +155,10 @@ def are_temporary_urls(peer_urls: Sequence[str]) -> bool:
     return any(url.rpartition(":")[2].startswith("0") for url in peer_urls)
 
 
-def temporary_url(url: str) -> str:
+def temporary_peer_url(url: str) -> str:
     """Return another spelling of the same address. etcd treats it as a different URL, and peers can still connect.
 
-    >>> temporary_url("https://10.0.0.1:2380"), temporary_url("https://[fd00::1]:2380")
+    >>> temporary_peer_url("https://10.0.0.1:2380"), temporary_peer_url("https://[fd00::1]:2380")
     ('https://10.0.0.1:02380', 'https://[fd00::1]:02380')
     """
     scheme, _, rest = url.partition("://")
@@ -150,8 +166,8 @@ def temporary_url(url: str) -> str:
     return f"{scheme}://{host}:0{port_of_url(url)}"
 
 
-def changes(
-    wrong: Sequence[MisplacedMember], seats: Sequence[ClusterMember], removed: Collection[int] = ()
+def plan_peer_url_changes(
+    misplaced_members: Sequence[MisplacedMember], members: Sequence[ClusterMember], removed: Collection[int] = ()
 ) -> tuple[tuple[PeerUrlChange, ...], tuple[tuple[MisplacedMember, ClusterMember], ...]]:
     """Return the URL changes in an order that etcd accepts, and the blocked members with the member that holds their
     URL.
@@ -160,56 +176,63 @@ def changes(
     quorum, because each affects a member that was already unreachable at its URL. Members in `removed` are gone before
     the first change.
     """
-    now = {member.id: set(member.peer_urls) for member in seats if member.id not in removed}
-    todo = [each for each in wrong if each.wanted and each.seat.id in now]
+    now = {member.id: set(member.peer_urls) for member in members if member.id not in removed}
+    todo = [each for each in misplaced_members if each.wanted and each.member.id in now]
     made: list[PeerUrlChange] = []
     blocked: list[tuple[MisplacedMember, ClusterMember]] = []
 
-    def holder(one: MisplacedMember) -> ClusterMember | None:
-        return next((s for s in seats if s.id in now and s.id != one.seat.id and now[s.id] & set(one.wanted)), None)
+    def find_url_holder(one: MisplacedMember) -> ClusterMember | None:
+        return next((s for s in members if s.id in now and s.id != one.member.id and now[s.id] & set(one.wanted)), None)
 
     while todo:
-        free = next((each for each in todo if holder(each) is None), None)
+        free = next((each for each in todo if find_url_holder(each) is None), None)
         if free is not None:
-            made.append(PeerUrlChange(free.seat, free.host, free.wanted))
-            now[free.seat.id] = set(free.wanted)
+            made.append(PeerUrlChange(free.member, free.host, free.wanted))
+            now[free.member.id] = set(free.wanted)
             todo.remove(free)
             continue
         first = todo[0]
-        other = holder(first)
-        held = {each.seat.id for each in todo}
-        if other is None or other.id not in held or are_temporary_urls(tuple(now[first.seat.id])):
+        other = find_url_holder(first)
+        held = {each.member.id for each in todo}
+        if other is None or other.id not in held or are_temporary_urls(tuple(now[first.member.id])):
             blocked += [(first, other)] if other is not None else []
             todo.remove(first)
             continue
-        aside = tuple(temporary_url(url) for url in first.wanted)
-        made.append(PeerUrlChange(first.seat, first.host, aside, detour=True))
-        now[first.seat.id] = set(aside)
+        aside = tuple(temporary_peer_url(url) for url in first.wanted)
+        made.append(PeerUrlChange(first.member, first.host, aside, detour=True))
+        now[first.member.id] = set(aside)
     return tuple(made), tuple(blocked)
 
 
-def can_elect(survey: Survey, seats: Sequence[ClusterMember], ready: Sequence[str], *, sure: bool = False) -> bool:
-    """Return whether the voters on the `ready` hosts could elect a leader once started. For `sure`, see `misplaced`.
+def can_elect_leader(
+    survey: Survey, members: Sequence[ClusterMember], ready_hosts: Sequence[str], *, sure: bool = False
+) -> bool:
+    """Return whether the voters on the `ready_hosts` hosts could elect a leader once started. For `sure`, see `find_misplaced_members`.
 
     A misplaced member can reach only the correctly placed members that its committed configuration lists. A vote goes
     only to a log that is at least as long as the voter's.
     """
-    need = quorum(len(voting(seats)))
-    wrong = {each.host for each in misplaced(survey, seats, sure=sure)} & set(ready)
+    need = quorum(len(voting_members(members)))
+    wrong = {each.host for each in find_misplaced_members(survey, members, sure=sure)} & set(ready_hosts)
 
-    def finds(one: str, other: str) -> bool:
-        log, known = survey.node(one).log, own_id(survey.node(other))
+    def can_reach_peer(one: str, other: str) -> bool:
+        log, known = survey.node(one).log, member_id_of(survey.node(other))
         return other not in wrong and (log is None or known in log.configuration.voters | log.configuration.learners)
 
-    def votes(voter: str, stands: str) -> bool:
+    def would_vote_for(voter: str, stands: str) -> bool:
         ends = [log.last for name in (voter, stands) if (log := survey.node(name).log) is not None]
-        hears = voter == stands or not {voter, stands} & wrong or finds(voter, stands) or finds(stands, voter)
+        hears = (
+            voter == stands
+            or not {voter, stands} & wrong
+            or can_reach_peer(voter, stands)
+            or can_reach_peer(stands, voter)
+        )
         return hears and ends == sorted(ends)
 
-    return any(sum(votes(voter, stands) for voter in ready) >= need for stands in ready)
+    return any(sum(would_vote_for(voter, stands) for voter in ready_hosts) >= need for stands in ready_hosts)
 
 
-def closed_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPort | None:
+def find_closed_peer_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPort | None:
     """Return the peer port of `target` if something between the hosts keeps `source` from connecting to it."""
     port = next((each for each in source.ports if each.name == target.name), None)
     own = own_container(survey, target)
@@ -220,29 +243,31 @@ def closed_port(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerPor
         return None
     if port.answer == "silent":
         # Docker forwards a published port only while its container runs, and a firewall may drop the rest.
-        return port if target.up or own.network == "host" else None
+        return port if target.running_containers or own.network == "host" else None
     waits = target.status_problem is not None and target.status_problem.kind == AWAITS_QUORUM
     listens = target.status is not None or waits
     return port if port.answer == "refused" and listens else None
 
 
-def ports_between(survey: Survey, node: NodeFacts, peer: NodeFacts) -> tuple[PeerPort, ...]:
+def closed_ports_between(survey: Survey, node: NodeFacts, peer: NodeFacts) -> tuple[PeerPort, ...]:
     """Return the closed ports that cut a host off from a peer; empty if one may be able to connect to the other.
 
     One direction is enough for etcd: a member both sends and receives over connections that it has opened. A host
     without an instance has no port to test, so its own attempt decides.
     """
-    outward, inward = closed_port(survey, node, peer), closed_port(survey, peer, node)
+    outward, inward = find_closed_peer_port(survey, node, peer), find_closed_peer_port(survey, peer, node)
     if outward is None or (inward is None and node.containers):
         return ()
     return (outward, inward) if inward is not None else (outward,)
 
 
-def port_against_join(survey: Survey, node: NodeFacts, contact: NodeFacts) -> PeerPort | None:
+def find_port_blocking_join(survey: Survey, node: NodeFacts, contact: NodeFacts) -> PeerPort | None:
     """Return a closed port that a join needs: the joiner's, for its data, or that of the only member, for the member list."""
-    directions = [(contact, node)] if len(survey.healthy) > 1 else [(contact, node), (node, contact)]
+    directions = [(contact, node)] if len(survey.healthy_nodes) > 1 else [(contact, node), (node, contact)]
     for source, target in directions:
-        may_hang = bool(target.living) and target.status is None  # then its port falls silent without any firewall
-        if not may_hang and (port := closed_port(survey, source, target)) is not None:
+        may_hang = (
+            bool(target.active_containers) and target.status is None
+        )  # then its port falls silent without any firewall
+        if not may_hang and (port := find_closed_peer_port(survey, source, target)) is not None:
             return port
     return None

@@ -18,10 +18,10 @@ _GENERATED = re.compile(rb"(?!k8s$).*\d.*|[a-f]{4,}|[bcdfghj-np-tv-xz]{5,}")
 """A word with a digit, a part of a UUID, or a suffix of Kubernetes' generateName, which has no vowel."""
 
 
-def _pattern(key: bytes) -> bytes:
+def _generated_name_pattern(key: bytes) -> bytes:
     """Return a key with a star for the generated words of its name.
 
-    >>> _pattern(b"/registry/secrets/ci-2/build-17-xzqrt"), _pattern(b"/registry/namespaces/shop")
+    >>> _generated_name_pattern(b"/registry/secrets/ci-2/build-17-xzqrt"), _generated_name_pattern(b"/registry/namespaces/shop")
     (b'/registry/secrets/ci-2/build-*', b'/registry/namespaces/shop')
     """
     directory, slash, name = key.rpartition(b"/")
@@ -29,7 +29,7 @@ def _pattern(key: bytes) -> bytes:
     return directory + slash + re.sub(rb"\*(?:[-._]\*)+", b"*", starred)
 
 
-def recurring(history: KeyHistory, removed: Sequence[Removal]) -> dict[Removal, str]:
+def find_recurring_removals(history: KeyHistory, removed: Sequence[Removal]) -> dict[Removal, str]:
     """Return the pattern of each removal that belongs to a series, given all removals in their order.
 
     In a series, new objects are created between the deletions. Objects that only go one after another are none.
@@ -38,27 +38,29 @@ def recurring(history: KeyHistory, removed: Sequence[Removal]) -> dict[Removal, 
     for removal in removed:
         # The names of all volumes are generated, so their pattern says nothing.
         if removal.cause is None and not removal.key.startswith(VOLUMES):
-            by_pattern.setdefault(_pattern(removal.key), []).append(removal)
+            by_pattern.setdefault(_generated_name_pattern(removal.key), []).append(removal)
     found: dict[Removal, str] = {}
     for pattern, series in by_pattern.items():
         if len({each.began for each in series}) < ROUNDS:
             continue
         events = [(each.began, "deleted") for each in series]
-        events += [(revision, "created") for revision in _creations(history, pattern, series)]
+        events += [(revision, "created") for revision in _creation_revisions(history, pattern, series)]
         steps = pairwise(what for __, what in [(0, "created"), *sorted(events)])
         if sum(step == ("created", "deleted") for step in steps) >= ROUNDS:
-            found |= dict.fromkeys(series, str(objects.name_of(pattern) or pattern.decode(errors="backslashreplace")))
+            found |= dict.fromkeys(
+                series, str(objects.object_name_of(pattern) or pattern.decode(errors="backslashreplace"))
+            )
     return found
 
 
-def _creations(history: KeyHistory, pattern: bytes, series: Sequence[Removal]) -> Iterator[int]:
+def _creation_revisions(history: KeyHistory, pattern: bytes, series: Sequence[Removal]) -> Iterator[int]:
     """Yield the revisions that created a new name of a pattern, or a new object that was deleted in its turn."""
-    for key in history.keys_ever(pattern.partition(b"*")[0] or pattern):
-        if _pattern(key) == pattern:
-            yield min((each.created for each in history.versions(key) if not each.deleted), default=0)
+    for key in history.keys_ever_written(pattern.partition(b"*")[0] or pattern):
+        if _generated_name_pattern(key) == pattern:
+            yield min((each.created for each in history.iter_key_versions(key) if not each.is_deletion), default=0)
     seen = set()
     for removal in series:
-        identity = removal.key, objects.metadata_or_empty(history.value(removal.last)).uid
+        identity = removal.key, objects.parse_metadata_or_empty(history.read_value(removal.last)).uid
         if identity not in seen:  # else `undelete` created it
             seen.add(identity)
             yield removal.last.created

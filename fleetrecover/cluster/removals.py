@@ -10,7 +10,7 @@ from itertools import chain, islice
 from fleetrecover import bounds
 from fleetrecover.cluster import helm, objects
 from fleetrecover.cluster._routine import ROUTINE_KINDS
-from fleetrecover.cluster.losses import REGISTRY, Effect, classify
+from fleetrecover.cluster.losses import REGISTRY, Effect, classify_key
 from fleetrecover.cluster.objects import (
     CLAIMS,
     DEFINITIONS,
@@ -47,7 +47,7 @@ class Removal:
         return self.last.key
 
     @property
-    def root(self) -> Removal:
+    def root_cause(self) -> Removal:
         """The removal that someone asked for, and that led to this one."""
         found = self
         while found.cause is not None:
@@ -55,67 +55,71 @@ class Removal:
         return found
 
 
-def first_marked(history: KeyHistory, write: KeyWrite) -> int:
+def terminating_since_revision(history: KeyHistory, write: KeyWrite) -> int:
     """Return the revision since which an object has had a `deletionTimestamp`, or else that of this write."""
     began = write.revision
-    for earlier in history.versions(write.key, write.revision - 1):
-        if not objects.is_terminating(history.value(earlier)):
+    for earlier in history.iter_key_versions(write.key, write.revision - 1):
+        if not objects.is_terminating(history.read_value(earlier)):
             break
         began = earlier.revision
     return began
 
 
-def still_terminating(history: KeyHistory) -> Iterator[Removal]:
+def list_unfinished_removals(history: KeyHistory) -> Iterator[Removal]:
     """Yield the unfinished removals: all of HOLDERS, and the others that were written to within the history."""
-    for write in history.under(REGISTRY.encode()):
+    for write in history.keys_with_prefix(REGISTRY.encode()):
         was_updated = write.version > 1 and write.revision > history.first
-        if (was_updated or write.key.startswith(HOLDERS)) and objects.is_terminating(history.value(write)):
-            yield Removal(write, first_marked(history, write), history.last, finished=False)
+        if (was_updated or write.key.startswith(HOLDERS)) and objects.is_terminating(history.read_value(write)):
+            yield Removal(write, terminating_since_revision(history, write), history.last, finished=False)
 
 
-def has_expired(history: KeyHistory, write: KeyWrite) -> bool:
+def was_obsolete_when_deleted(history: KeyHistory, write: KeyWrite) -> bool:
     """Return whether this version of an object had served its purpose when it was deleted, and so must stay away."""
-    if not (helm.is_record(write.key) or write.key.startswith((JOBS, PODS))):
+    if not (helm.is_release_record(write.key) or write.key.startswith((JOBS, PODS))):
         return False
     end = history.next_deletion(write)
-    if helm.is_record(write.key):
-        return helm.is_pending(history, write) or (end is not None and helm.was_pruned(history, end))
-    then = history.value(write)
-    if objects.has_finished(write.key, then):
+    if helm.is_release_record(write.key):
+        return helm.is_pending_record(history, write) or (end is not None and helm.was_record_pruned(history, end))
+    then = history.read_value(write)
+    if objects.has_pod_or_job_finished(write.key, then):
         return write.key.startswith(JOBS) and objects.has_ttl(then)  # Kubernetes would delete it again
     if end is None:
         return False
     # It would run a second time. A pod that was stopped by its deletion ends too, so only earlier versions count.
-    return objects.has_finished(write.key, history.value_at(write.key, first_marked(history, end) - 1))
+    return objects.has_pod_or_job_finished(
+        write.key, history.value_at(write.key, terminating_since_revision(history, end) - 1)
+    )
 
 
-def removals(history: KeyHistory, clock: RevisionClock) -> list[Removal]:
+def list_non_routine_removals(history: KeyHistory, clock: RevisionClock) -> list[Removal]:
     """Return the removals in the order in which they began, without routine ones."""
     # One more than `undelete` takes, so that it refuses a deletion that is cut short here.
-    found = list(islice(_finished(history, clock), bounds.DELETED_KEYS + 1))
-    found += still_terminating(history)
+    found = list(islice(_list_finished_removals(history, clock), bounds.DELETED_KEYS + 1))
+    found += list_unfinished_removals(history)
     found.sort(key=lambda each: (each.began, each.last.created))
-    direct = _deleted_directly(found)
+    direct = _find_direct_etcd_deletions(found)
     causes = _Causes(history)
     for removal in found:
-        removal.cause = causes.simultaneous_owner(removal) if removal in direct else causes.of(removal)
+        removal.cause = (
+            causes.find_simultaneous_owner_removal(removal) if removal in direct else causes.find_cause(removal)
+        )
         causes.add(removal)  # afterwards, so that causes cannot form a cycle
     routine: set[Removal] = set()
     for removal in found:
         if removal in direct:
             continue
         if removal.cause is None:
-            if _has_ended(history, removal) or _was_replaced(history, removal):
+            if _had_served_its_purpose(history, removal) or _was_replaced_by_controller(history, removal):
                 routine.add(removal)
         elif removal.cause in routine:
-            if _is_a_loss(history, removal):
+            if _is_irreplaceable_loss(history, removal):
                 removal.cause = None  # it begins a deletion of its own
             else:
                 routine.add(removal)
     return [each for each in found if each not in routine]
 
 
-def _deleted_directly(found: Sequence[Removal]) -> set[Removal]:
+def _find_direct_etcd_deletions(found: Sequence[Removal]) -> set[Removal]:
     """Return the removals that share a revision, as after `etcdctl del --prefix`.
 
     Kubernetes deletes one key per revision, so these are neither its routine work nor the result of an earlier removal.
@@ -123,60 +127,64 @@ def _deleted_directly(found: Sequence[Removal]) -> set[Removal]:
     sudden = [each for each in found if each.began == each.ended]
     counts = Counter(each.ended for each in sudden)
     # The API server makes a Service's IPAddress by itself, and deletes one that it sees before the Service.
-    return {each for each in sudden if counts[each.ended] > 1 and objects.kind_of(each.key) != "ipaddresses"}
+    return {each for each in sudden if counts[each.ended] > 1 and objects.object_kind_of(each.key) != "ipaddresses"}
 
 
-def _finished(history: KeyHistory, clock: RevisionClock) -> Iterator[Removal]:
-    for end in chain(helm.kept_uninstalls(history), history.deletions()):
-        if classify(end.key, Effect.REMOVED) is None:  # a heartbeat
+def _list_finished_removals(history: KeyHistory, clock: RevisionClock) -> Iterator[Removal]:
+    for end in chain(helm.find_uninstalls_with_history(history), history.iter_deletions()):
+        if classify_key(end.key, Effect.REMOVED) is None:  # a heartbeat
             continue
         last = history.get(end.key, end.revision - 1)
         if last is None or last.lease:
             continue
-        began = first_marked(history, end)
-        if helm.is_record(end.key):
-            began = min(began, helm.uninstall_began(history, clock, end))
+        began = terminating_since_revision(history, end)
+        if helm.is_release_record(end.key):
+            began = min(began, helm.uninstall_start_revision(history, clock, end))
         yield Removal(last, began, end.revision)
 
 
-def _version_before(history: KeyHistory, removal: Removal) -> KeyWrite:
+def _version_before_removal(history: KeyHistory, removal: Removal) -> KeyWrite:
     return history.get(removal.key, removal.began - 1) or removal.last
 
 
-def _has_ended(history: KeyHistory, removal: Removal) -> bool:
+def _had_served_its_purpose(history: KeyHistory, removal: Removal) -> bool:
     """Return whether an object had served its purpose, so that nothing is lost with it."""
-    key, before = removal.key, _version_before(history, removal)
-    value = history.value(before)
-    if objects.kind_of(key) in ROUTINE_KINDS or has_expired(history, before):
+    key, before = removal.key, _version_before_removal(history, removal)
+    value = history.read_value(before)
+    if objects.object_kind_of(key) in ROUTINE_KINDS or was_obsolete_when_deleted(history, before):
         return True
-    if not objects.has_finished(key, value):
+    if not objects.has_pod_or_job_finished(key, value):
         return False
     is_hook = "helm.sh/hook" in objects.labels_and_annotations(value)
-    return key.startswith(PODS) or is_hook or bool(objects.metadata_or_empty(value).controller)
+    return key.startswith(PODS) or is_hook or bool(objects.parse_metadata_or_empty(value).controller)
 
 
-def _was_replaced(history: KeyHistory, removal: Removal) -> bool:
+def _was_replaced_by_controller(history: KeyHistory, removal: Removal) -> bool:
     """Return whether an object's controller has made an equivalent one. Kubernetes always does for what it derives."""
-    key, then = removal.key, history.value(_version_before(history, removal))
-    if objects.is_derived(key, then):
+    key, then = removal.key, history.read_value(_version_before_removal(history, removal))
+    if objects.is_derived_by_controller(key, then):
         return True
-    meta = objects.metadata_or_empty(then)
+    meta = objects.parse_metadata_or_empty(then)
     if not meta.controller or key.startswith(CLAIMS):
         return False
-    later = [each for each in history.versions(key) if each.revision > removal.ended and not each.deleted]
+    later = [each for each in history.iter_key_versions(key) if each.revision > removal.ended and not each.is_deletion]
     if not later:
         return False
-    successor = history.value(later[-1])
-    if objects.metadata_or_empty(successor).uid == meta.uid:  # `undelete` wrote it, and may have to resume this row
+    successor = history.read_value(later[-1])
+    if (
+        objects.parse_metadata_or_empty(successor).uid == meta.uid
+    ):  # `undelete` wrote it, and may have to resume this row
         return False
     return not key.startswith(SECRETS) or objects.content_digest(key, successor) == objects.content_digest(key, then)
 
 
-def _is_a_loss(history: KeyHistory, removal: Removal) -> bool:
+def _is_irreplaceable_loss(history: KeyHistory, removal: Removal) -> bool:
     """Return whether an object is missed although the removal that caused its own is routine."""
     if not removal.key.startswith(_IRREPLACEABLE):
         return False
-    return not _has_ended(history, removal.root) and not _was_replaced(history, removal)
+    return not _had_served_its_purpose(history, removal.root_cause) and not _was_replaced_by_controller(
+        history, removal
+    )
 
 
 class _Causes:
@@ -189,38 +197,38 @@ class _Causes:
 
     def add(self, removal: Removal) -> None:
         self.by_key[removal.key] = removal
-        if uid := objects.metadata_or_empty(self.history.value(removal.last)).uid:
+        if uid := objects.parse_metadata_or_empty(self.history.read_value(removal.last)).uid:
             self.by_uid[uid] = removal
 
-    def of(self, removal: Removal) -> Removal | None:
-        value = self.history.value(removal.last)
-        return self._owner(removal, value) or self._container(removal, value)
+    def find_cause(self, removal: Removal) -> Removal | None:
+        value = self.history.read_value(removal.last)
+        return self._find_owner_removal(removal, value) or self._find_enclosing_removal(removal, value)
 
-    def simultaneous_owner(self, removal: Removal) -> Removal | None:
-        owner = self._owner(removal, self.history.value(removal.last))
+    def find_simultaneous_owner_removal(self, removal: Removal) -> Removal | None:
+        owner = self._find_owner_removal(removal, self.history.read_value(removal.last))
         return owner if owner is not None and owner.began == removal.began else None
 
-    def _owner(self, removal: Removal, value: bytes) -> Removal | None:
+    def _find_owner_removal(self, removal: Removal, value: bytes) -> Removal | None:
         """Return the removal of the owner, service or claim that this object followed."""
         if removal.key.startswith(ENDPOINTS):
             service = SERVICES + removal.key.removeprefix(ENDPOINTS)
             return None if self.history.get(service, removal.began) else self.by_key.get(service)
-        uids = objects.metadata_or_empty(value).owners
-        if removal.key.startswith(VOLUMES) and objects.loses_its_data(value):
-            uids += (objects.claim_uid(value),)
+        uids = objects.parse_metadata_or_empty(value).owners
+        if removal.key.startswith(VOLUMES) and objects.is_erased_with_claim(value):
+            uids += (objects.bound_claim_uid(value),)
         gone = []
         for uid in self.by_uid.keys() & uids:
             owner = self.by_uid[uid]
-            now = objects.metadata_or_empty(self.history.value_at(owner.key, removal.began))
+            now = objects.parse_metadata_or_empty(self.history.value_at(owner.key, removal.began))
             if now.uid != uid or now.terminating:  # else it had been brought back
                 gone.append(owner)
         # The garbage collector waits for the last owner.
         return max(gone, key=lambda each: each.began, default=None)
 
-    def _container(self, removal: Removal, value: bytes) -> Removal | None:
+    def _find_enclosing_removal(self, removal: Removal, value: bytes) -> Removal | None:
         """Return the removal of the namespace, definition or Helm release during which this object went."""
-        keys = objects.containers_of(removal.key)
-        if record := helm.newest_record(self.history, removal.key, value, removal.began):
+        keys = objects.namespace_and_crd_keys(removal.key)
+        if record := helm.newest_release_record(self.history, removal.key, value, removal.began):
             keys.append(record.key)
         for key in keys:
             container = self.by_key.get(key)

@@ -28,9 +28,9 @@ class DbFault(Enum):
     OUTDATED = auto()  # older than the snapshot with which the log starts
 
 
-def _db_fault(node: NodeFacts) -> DbFault | None:
+def _classify_database_fault(node: NodeFacts) -> DbFault | None:
     # A database that is written while it is read may look damaged.
-    if (node.up and not node.damage) or node.log is None:
+    if (node.running_containers and not node.damage) or node.log is None:
         return None
     start, problem, db = node.log.snapshot.index, node.db_problem, node.db
     if problem is not None and problem.kind == "corrupt":
@@ -65,7 +65,7 @@ class Replica:
     live: bool = False
 
     @classmethod
-    def on_disk(cls, node: NodeFacts) -> Replica:
+    def from_node_disk(cls, node: NodeFacts) -> Replica:
         """Return what a node's WAL and database show, without what its running etcd reports."""
         log, db = node.log, node.db
         return cls(
@@ -76,28 +76,28 @@ class Replica:
             revision=db.revision if db else None,
             db_revision=db.revision if db else None,
             log=log,
-            db_fault=_db_fault(node),
+            db_fault=_classify_database_fault(node),
             db_stable=db is not None and db.stable,
-            running=bool(node.up),
-            live=bool(node.living),
+            running=bool(node.running_containers),
+            live=bool(node.active_containers),
         )
 
     @classmethod
-    def of(cls, node: NodeFacts) -> Replica:
+    def from_node(cls, node: NodeFacts) -> Replica:
         """Return all that is known of a node's data: its disk, and the cluster id and revision that its etcd reports."""
-        disk, status = cls.on_disk(node), node.status
+        disk, status = cls.from_node_disk(node), node.status
         if status is None:
             return disk
         revision = max(status.revision, disk.revision or 0)
         return replace(disk, cluster_id=status.cluster_id, revision=revision, status=status)
 
     @classmethod
-    def kept(cls, data: KeptData) -> Replica:
+    def from_backup(cls, data: KeptData) -> Replica:
         """Return the replica in a run's backup."""
         return cls(data.cluster_id, commit=data.commit, last=data.index, revision=data.revision)
 
     @classmethod
-    def at(cls, *, index: int | None = None, revision: int | None = None) -> Replica:
+    def from_position(cls, *, index: int | None = None, revision: int | None = None) -> Replica:
         """Return a replica of which only the position was recorded, with everything up to `index` committed and applied."""
         return cls(commit=index, last=index, applied=index, revision=revision)
 
@@ -118,7 +118,7 @@ class Replica:
         # The log decides, because the database lags behind acknowledged writes after every crash. A log that starts with a
         # snapshot may belong to restored data, so it counts only if the revision confirms it.
         confirmed = self.log.snapshot.index == 0 or self.revision is not None
-        return confirmed and self.log.from_the_beginning and self.log.writes == 0
+        return confirmed and self.log.has_full_history and self.log.writes == 0
 
     @property
     def is_empty_and_idle(self) -> bool:
@@ -129,33 +129,33 @@ class Replica:
     # Do its database and its log agree?
 
     @property
-    def applied_past_log(self) -> bool:
+    def has_applied_past_log(self) -> bool:
         """Whether the consistent index was past the end of the log when they were read: enough to refuse to start on it."""
         return self.applied is not None and self.last is not None and self.applied > self.last
 
     @property
-    def db_ahead_of_log(self) -> bool:
-        """Whether `applied_past_log` holds for a database that was not being written. The database is read after the log."""
-        return self.applied_past_log and self.db_stable
+    def is_db_ahead_of_log(self) -> bool:
+        """Whether `has_applied_past_log` holds for a database that was not being written. The database is read after the log."""
+        return self.has_applied_past_log and self.db_stable
 
     @property
-    def lost_wal_entries(self) -> bool:
+    def has_lost_wal_entries(self) -> bool:
         """Whether the WAL has lost entries that the database applied. Such a member would skip the next committed entries."""
         # A member with a quorum may have applied writes between the two reads.
-        return self.db_ahead_of_log and not (self.status is not None and self.status.healthy)
+        return self.is_db_ahead_of_log and not (self.status is not None and self.status.healthy)
 
     @property
-    def skips_writes(self) -> bool:
+    def is_skipping_writes(self) -> bool:
         """Whether etcd runs a new log beside an old database, and so skips every entry up to the old consistent index."""
         status = self.status
         # A write between the probes also moves the consistent index ahead, but it changes the revision too.
         if status is None or self.db_revision != status.revision:
             return False
         # The revision of a database that was being written is taken from the status, and so proves nothing.
-        return self.db_ahead_of_log and (self.applied or 0) > status.commit
+        return self.is_db_ahead_of_log and (self.applied or 0) > status.commit
 
     @property
-    def revision_is_exact(self) -> bool:
+    def is_revision_exact(self) -> bool:
         """Whether the revision covers the whole log: etcd reported it, or the database has applied the last entry."""
         return self.status is not None or (
             self.applied is not None and self.last is not None and self.applied >= self.last
@@ -222,32 +222,32 @@ class Comparison:
     reason: str = ""
 
     @property
-    def ahead(self) -> bool:
+    def is_ahead(self) -> bool:
         """Whether `a` is known to be further along than `b`."""
         return self.order is Order.AHEAD
 
     @property
-    def diverged(self) -> bool:
+    def has_diverged(self) -> bool:
         """Whether the replicas are known to belong to different histories."""
         return self.order is Order.DIVERGED
 
     @property
-    def contained(self) -> bool:
+    def is_same_or_behind(self) -> bool:
         """Whether `b` is known to have everything that `a` has. This is not `not ahead`: UNKNOWN is neither."""
         return self.order in (Order.SAME, Order.BEHIND)
 
 
-def compare(a: Replica, b: Replica, *, by: By, slack: int = 0) -> Comparison:
+def compare_replicas(a: Replica, b: Replica, *, by: By, slack: int = 0) -> Comparison:
     """Return how `a` relates to `b`. A lead of up to `slack` entries or revisions is ignored.
 
-    >>> compare(Replica.at(index=9, revision=4), Replica.at(index=7), by=By.COMMIT)
+    >>> compare_replicas(Replica.from_position(index=9, revision=4), Replica.from_position(index=7), by=By.COMMIT)
     Comparison(order=<Order.AHEAD: 3>, revisions=0, entries=2, reason='')
-    >>> compare(Replica.at(index=7, revision=4), Replica.at(index=7), by=By.COMMIT | By.REVISION).order
+    >>> compare_replicas(Replica.from_position(index=7, revision=4), Replica.from_position(index=7), by=By.COMMIT | By.REVISION).order
     <Order.UNKNOWN: 5>
     """
-    if _have_diverged(a, b, by):
+    if _have_replicas_diverged(a, b, by):
         return Comparison(Order.DIVERGED)
-    leads = list(_leads(a, b, by))
+    leads = list(_position_differences(a, b, by))
     if any(lead is not None and lead > slack for _, lead in leads):
         revisions = max([0, *(lead or 0 for unit, lead in leads if unit is By.REVISION)])
         entries = max([0, *(lead or 0 for unit, lead in leads if unit is not By.REVISION)])
@@ -255,11 +255,11 @@ def compare(a: Replica, b: Replica, *, by: By, slack: int = 0) -> Comparison:
     # One position proves a lead, but only all of them together rule one out.
     if not leads or any(lead is None for _, lead in leads):
         return Comparison(Order.UNKNOWN)
-    level = all(lead is not None and lead <= slack for _, lead in _leads(b, a, by))
+    level = all(lead is not None and lead <= slack for _, lead in _position_differences(b, a, by))
     return Comparison(Order.SAME if level else Order.BEHIND)
 
 
-def _leads(a: Replica, b: Replica, by: By) -> Iterator[tuple[By, int | None]]:
+def _position_differences(a: Replica, b: Replica, by: By) -> Iterator[tuple[By, int | None]]:
     """Yield the lead of `a` over `b` for each selected position; None if either side's is missing."""
     revision = b.revision
     if By.DATABASE in by:
@@ -278,7 +278,7 @@ def _leads(a: Replica, b: Replica, by: By) -> Iterator[tuple[By, int | None]]:
             yield position, None if mine is None or theirs is None else mine - theirs
 
 
-def _have_diverged(a: Replica, b: Replica, by: By) -> bool:
+def _have_replicas_diverged(a: Replica, b: Replica, by: By) -> bool:
     if by & (By.LOG_FORK | By.COMMITTED_ENTRIES):
         if a.log is None or b.log is None:
             return False
@@ -293,10 +293,10 @@ def _have_diverged(a: Replica, b: Replica, by: By) -> bool:
             and differ <= min(a.known_commit or 0, b.known_commit or 0)
         ):
             return True
-    return By.REVISION_ORDER in by and _revisions_fall(a, b)
+    return By.REVISION_ORDER in by and _has_inverted_revision_order(a, b)
 
 
-def _revisions_fall(a: Replica, b: Replica) -> bool:
+def _has_inverted_revision_order(a: Replica, b: Replica) -> bool:
     # A database that may be written gives no consistent pair of numbers. An empty one has a finding of its own.
     if any(each.live or not each.db_stable or each.is_empty for each in (a, b)):
         return False
@@ -306,18 +306,18 @@ def _revisions_fall(a: Replica, b: Replica) -> bool:
 
 def have_diverged(one: NodeFacts, other: NodeFacts, by: By = By.HISTORY) -> bool:
     """Return whether the data of two nodes is known to belong to different histories."""
-    return compare(Replica.of(one), Replica.of(other), by=by).diverged
+    return compare_replicas(Replica.from_node(one), Replica.from_node(other), by=by).has_diverged
 
 
-def rebootstrapped(survey: Survey) -> dict[str, str]:
+def find_rebootstrapped_hosts(survey: Survey) -> dict[str, str]:
     """Return the hosts that were wiped and bootstrapped a new, empty cluster while another host has data, with the reasons.
 
     Such a host is neither evidence nor a member of the cluster to recover. Its data is still backed up.
     """
-    with_data = [node for node in survey.nodes if node.log is not None and not Replica.of(node).is_empty]
+    with_data = [node for node in survey.nodes if node.log is not None and not Replica.from_node(node).is_empty]
     found: dict[str, str] = {}
     for node in survey.nodes:
-        if not Replica.of(node).is_empty_and_idle:
+        if not Replica.from_node(node).is_empty_and_idle:
             continue
         # An empty log that agrees with the others may belong to a member that was cut off early, and that one still votes.
         other = next((each for each in with_data if have_diverged(node, each)), None)
@@ -330,7 +330,7 @@ def rebootstrapped(survey: Survey) -> dict[str, str]:
     return found
 
 
-def uninstalled_snapshot(node: NodeFacts) -> int:
+def uninstalled_snapshot_index(node: NodeFacts) -> int:
     """Return the index of a leader's database that the WAL continues from, but that etcd would not use; 0 if there is none.
 
     etcd renames `INDEX.snap.db` to `db` without a flush, and stores the new index in the old database as it closes it.
@@ -342,9 +342,9 @@ def uninstalled_snapshot(node: NodeFacts) -> int:
     return index if index in node.received and node.db.consistent_index >= index else 0
 
 
-def without_database(node: NodeFacts) -> str:
+def describe_database_fault(node: NodeFacts) -> str:
     """Explain to the user why etcd cannot start with the node's database; empty if `Replica.db_fault` is None."""
-    replica = Replica.on_disk(node)
+    replica = Replica.from_node_disk(node)
     if replica.db_fault is None or node.log is None:
         return ""
     what = {

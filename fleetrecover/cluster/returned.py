@@ -23,26 +23,30 @@ class ReturnedMember:
     armed: bool
 
 
-def returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
+def find_returned_members(survey: Survey, members: frozenset[int], dead: frozenset[str]) -> tuple[ReturnedMember, ...]:
     """Return the hosts that have this cluster's data under an id that is not in its member list."""
-    clusters = {status.cluster_id for status in survey.serving}
+    clusters = {status.cluster_id for status in survey.healthy_statuses}
     found = []
     for node in survey.nodes:
         log = node.log
         if log is None or node.name in dead or log.cluster_id not in clusters or log.node_id in members:
             continue
-        if not node.has_member:
+        if not node.has_member_data:
             continue
-        found.append(ReturnedMember(node.name, log.node_id, log.configuration_at_end.voters, may_start(survey, node)))
+        found.append(
+            ReturnedMember(
+                node.name, log.node_id, log.configuration_at_end.voters, runs_or_autostarts_etcd(survey, node)
+            )
+        )
     return tuple(found)
 
 
-def may_start(survey: Survey, node: NodeFacts) -> bool:
+def runs_or_autostarts_etcd(survey: Survey, node: NodeFacts) -> bool:
     """Return whether an etcd with network access runs on the node, or would after a reboot."""
-    return any(not c.isolated and c.armed for c in node.theirs)
+    return any(not c.is_isolated and c.runs_or_autostarts for c in node.own_containers)
 
 
-def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
+def hosts_able_to_form_old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
     """Return the hosts of returned members that could start and form a quorum of their old configuration."""
     for one in returned:
         mine = [other for other in returned if other.armed and other.member_id in one.electorate]
@@ -51,13 +55,15 @@ def old_quorum(returned: Sequence[ReturnedMember]) -> tuple[str, ...]:
     return ()
 
 
-def split_brain(survey: Survey) -> tuple[tuple[str, ...], ...]:
+def find_split_brain_sides(survey: Survey) -> tuple[tuple[str, ...], ...]:
     """Return the groups of healthy nodes that disagree about the membership; empty unless there is a split brain."""
     groups: dict[frozenset[int], list[str]] = {}
     for node in survey.nodes:
-        if node.healthy and node.members is not None:
+        if node.is_healthy and node.members is not None:
             groups.setdefault(frozenset(member.id for member in node.members), []).append(node.name)
     disjoint = {
-        ids: names for ids, names in groups.items() if any(status.member_id not in ids for status in survey.serving)
+        ids: names
+        for ids, names in groups.items()
+        if any(status.member_id not in ids for status in survey.healthy_statuses)
     }
     return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()

@@ -8,4 +8,4 @@ from fleetrecover.facts import NodeFacts
 
 def run_paths(node: NodeFacts, run: str) -> RunPaths:
     """Return the paths of a run's files on the node."""
-    return RunPaths.of(node.data, run)
+    return RunPaths.from_data_dir(node.data, run)

@@ -9,11 +9,11 @@ from functools import cached_property
 from typing import cast
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_data import pins_survivor
+from fleetrecover.cluster.run_data import has_fixed_survivor
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
-from fleetrecover.language import _, joined
-from fleetrecover.util.run_names import LAST, match_run
+from fleetrecover.language import _, join_text
+from fleetrecover.util.run_names import LAST, match_run_id
 
 
 class RunState(Enum):
@@ -37,19 +37,19 @@ class Run:
     id: str
     dirs: tuple[tuple[NodeFacts, RunDir], ...] = ()
 
-    def dir_on(self, name: str) -> RunDir | None:
+    def run_dir_on_host(self, name: str) -> RunDir | None:
         """Return the run's directory on a host, if it has one."""
         return next((run_dir for node, run_dir in self.dirs if node.name == name), None)
 
     @property
     def manifests(self) -> tuple[RunManifest, ...]:
         """The manifests that could be read, in inventory order."""
-        return tuple(run_dir.pin for _, run_dir in self.dirs if run_dir.pin)
+        return tuple(run_dir.manifest for _, run_dir in self.dirs if run_dir.manifest)
 
     @property
     def kind(self) -> str:
-        """What the run has become: see `kind_of`."""
-        return kind_of(run_dir for _, run_dir in self.dirs)
+        """What the run has become: see `run_kind_of`."""
+        return run_kind_of(run_dir for _, run_dir in self.dirs)
 
     @property
     def survivor(self) -> str:
@@ -64,38 +64,38 @@ class Run:
     @property
     def state(self) -> RunState:
         """The run's state. An undo in progress on one node overrides what the others show."""
-        if self.undoing_on:
+        if self.hosts_with_open_undo:
             return RunState.UNDOING
-        if (active := self.active) is not None:
-            return RunState.PINNED if active.pinned else RunState.OPEN
-        if self.undone_anywhere:
+        if (active := self.active_run) is not None:
+            return RunState.PINNED if active.has_moved_data else RunState.OPEN
+        if self.is_undone_anywhere:
             return RunState.UNDONE
-        return RunState.FINISHED if self.closed_anywhere else RunState.UNKNOWN
+        return RunState.FINISHED if self.is_closed_anywhere else RunState.UNKNOWN
 
     @property
     def is_over(self) -> bool:
         """Whether the run is closed, even if a node that was unreachable at the time does not show it."""
         # One finished node is enough. An undo counts only on a node with a quorum: otherwise the others still need it.
-        return any(run_dir.finished or (run_dir.undone and node.healthy) for node, run_dir in self.dirs)
+        return any(run_dir.finished or (run_dir.undone and node.is_healthy) for node, run_dir in self.dirs)
 
     @property
-    def closed_anywhere(self) -> bool:
+    def is_closed_anywhere(self) -> bool:
         """Whether any node marks the run as finished or undone."""
-        return any(run_dir.closed for _, run_dir in self.dirs)
+        return any(run_dir.is_closed for _, run_dir in self.dirs)
 
     @property
-    def undone_anywhere(self) -> bool:
+    def is_undone_anywhere(self) -> bool:
         """Whether an undo has completed on any node."""
         return any(run_dir.undone for _, run_dir in self.dirs)
 
     @property
-    def undoing_on(self) -> tuple[str, ...]:
+    def hosts_with_open_undo(self) -> tuple[str, ...]:
         """The hosts on which an undo has started and not ended."""
         return tuple(node.name for node, run_dir in self.dirs if run_dir.undoing)
 
     @property
     def is_stale(self) -> bool:
-        """Whether no node marks the run as finished, and `close_stale` has closed it on all of them."""
+        """Whether no node marks the run as finished, and `mark_stale_runs_finished` has closed it on all of them."""
         return bool(self.manifests) and all(run_dir.stale for _, run_dir in self.dirs)
 
     @property
@@ -104,29 +104,29 @@ class Run:
         return self.id.startswith("trial-")
 
     @property
-    def planned_reset(self) -> bool:
+    def was_reset_planned(self) -> bool:
         """Whether the run has reset a cluster or was going to. Unlike `kind`, this stays true if it ended as a repair."""
         return any(manifest.kind == RESET for manifest in self.manifests)
 
     @property
-    def names_only(self) -> bool:
+    def only_restores_names(self) -> bool:
         """Whether all manifests say that the run only gave containers their names back."""
         return bool(self.manifests) and all(manifest.names_only for manifest in self.manifests)
 
     @property
-    def backups(self) -> tuple[tuple[NodeFacts, RunDir], ...]:
+    def removable_backups(self) -> tuple[tuple[NodeFacts, RunDir], ...]:
         """The directories that `clean` can remove: closed and on a reachable node. There are none during an undo."""
         if any(run_dir.undoing and not run_dir.undone for _, run_dir in self.dirs):
             return ()
         return tuple(
-            (node, run_dir) for node, run_dir in self.dirs if node.reachable and run_dir.pin and run_dir.closed
+            (node, run_dir) for node, run_dir in self.dirs if node.reachable and run_dir.manifest and run_dir.is_closed
         )
 
     @cached_property
-    def active(self) -> ActiveRun | None:
+    def active_run(self) -> ActiveRun | None:
         """What is needed to resume the run, from the nodes on which it is still open; None if there are none."""
         over = self.is_over
-        still_open = [(node, d) for node, d in self.dirs if d.pin and not d.closed and (d.undoing or not over)]
+        still_open = [(node, d) for node, d in self.dirs if d.manifest and not d.is_closed and (d.undoing or not over)]
         if not still_open:
             return None
         manifest = _latest_manifest(still_open)
@@ -134,7 +134,7 @@ class Run:
             run=self.id,
             survivor=manifest.survivor,
             kind=manifest.kind,
-            pinned=any(run_dir.moved for _, run_dir in still_open),
+            pinned=any(run_dir.has_moved_data for _, run_dir in still_open),
             nodes=tuple(node.name for node, _ in still_open),
             started=manifest.started,
             dead=manifest.dead,
@@ -145,51 +145,55 @@ class Run:
 
 def _latest_manifest(dirs: Sequence[tuple[NodeFacts, RunDir]]) -> RunManifest:
     # Nodes on which data was moved take precedence: the survivor must not change after that.
-    manifests = [d.pin for _, d in dirs if d.pin and d.moved] or [d.pin for _, d in dirs if d.pin]
+    manifests = [d.manifest for _, d in dirs if d.manifest and d.has_moved_data] or [
+        d.manifest for _, d in dirs if d.manifest
+    ]
     # A run that began by starting members and then had to reset one is a reset.
     return max(manifests, key=lambda manifest: (manifest.kind == Remedy.RESET, manifest.started))
 
 
-def runs_of(survey: Survey) -> tuple[Run, ...]:
+def list_runs(survey: Survey) -> tuple[Run, ...]:
     """Return every run that has a directory on some node, oldest first. The result is cached on the survey."""
-    if "runs" not in survey.answers:
+    if "runs" not in survey.derived_cache:
         dirs: dict[str, list[tuple[NodeFacts, RunDir]]] = {}
         for node in survey.nodes:
-            for run_dir in node.keeps:
+            for run_dir in node.run_dirs:
                 dirs.setdefault(run_dir.run, []).append((node, run_dir))
-        survey.answers["runs"] = tuple(Run(run_id, tuple(dirs[run_id])) for run_id in sorted(dirs))
-    return cast("tuple[Run, ...]", survey.answers["runs"])
+        survey.derived_cache["runs"] = tuple(Run(run_id, tuple(dirs[run_id])) for run_id in sorted(dirs))
+    return cast("tuple[Run, ...]", survey.derived_cache["runs"])
 
 
-def run_of(survey: Survey, run_id: str) -> Run:
+def run_by_id(survey: Survey, run_id: str) -> Run:
     """Return the run with that id. It has no directories if no node knows it."""
-    return next((run for run in runs_of(survey) if run.id == run_id), Run(run_id))
+    return next((run for run in list_runs(survey) if run.id == run_id), Run(run_id))
 
 
-def last_recovery(survey: Survey) -> RunDir | None:
+def last_recovery_run_dir(survey: Survey) -> RunDir | None:
     """Return a directory of the latest reset or restore that finished and was not undone; the one with the proof, if any."""
-    for run in reversed(runs_of(survey)):
-        finished = [d for _, d in run.dirs if d.pin and d.pin.kind != Remedy.REPAIR and d.finished and not d.undone]
+    for run in reversed(list_runs(survey)):
+        finished = [
+            d for _, d in run.dirs if d.manifest and d.manifest.kind != Remedy.REPAIR and d.finished and not d.undone
+        ]
         if finished:
             return max(finished, key=lambda run_dir: run_dir.proof is not None)
     return None
 
 
-def later_runs(survey: Survey, run_id: str, hosts: Collection[str]) -> tuple[str, ...]:
+def later_runs_not_undone(survey: Survey, run_id: str, hosts: Collection[str]) -> tuple[str, ...]:
     """Return the later runs that are not undone on one of the hosts, oldest first. They must be undone before this one."""
     return tuple(
         run.id
-        for run in runs_of(survey)
+        for run in list_runs(survey)
         if run.id > run_id and any(node.name in hosts and not run_dir.undone for node, run_dir in run.dirs)
     )
 
 
 def can_undo(survey: Survey, run: str) -> bool:
     """Return whether advice may offer `undo` for an open run. Undoing a repair is refused while the cluster has a quorum."""
-    found = run_of(survey, run)
+    found = run_by_id(survey, run)
     repairs = any(manifest.kind not in (RESET, RESTORE) and not manifest.names_only for manifest in found.manifests)
-    resets = any(pins_survivor(run_dir) for _, run_dir in found.dirs)
-    return not survey.healthy or not repairs or resets
+    resets = any(has_fixed_survivor(run_dir) for _, run_dir in found.dirs)
+    return not survey.healthy_nodes or not repairs or resets
 
 
 def find_open_run(survey: Survey) -> ActiveRun | None:
@@ -197,52 +201,56 @@ def find_open_run(survey: Survey) -> ActiveRun | None:
 
     The cluster name is ignored, because the run may have been started from a workstation whose inventory uses another.
     """
-    active = [run.active for run in runs_of(survey) if run.active is not None]
-    return max(active, key=lambda run: (run.pinned, run.run), default=None)
+    active = [run.active_run for run in list_runs(survey) if run.active_run is not None]
+    return max(active, key=lambda run: (run.has_moved_data, run.run), default=None)
 
 
-def find_run(survey: Survey, wanted: str) -> str:
+def find_run_id_on_nodes(survey: Survey, wanted: str) -> str:
     """Return the id of the run that `wanted` names: an id, a prefix or suffix of one, or LAST for the latest not
     undone.
 
     Raises InputError if there is no single match, and Undetermined if no node is reachable.
     """
     if not any(node.reachable for node in survey.nodes):
-        problems = joined("; ", (node.problem.message for node in survey.nodes if node.problem))
+        problems = join_text("; ", (node.problem.message for node in survey.nodes if node.problem))
         raise Undetermined(
             _("no node can be reached: {problems}; nothing was changed", problems=problems),
             hint=_("`fleetrecover diagnose` shows details"),
         )
-    runs = [run for run in runs_of(survey) if wanted != LAST or (run.manifests and not run.undone_anywhere)]
-    return match_run(wanted, {run.id for run in runs}, where=NODES)
+    runs = [run for run in list_runs(survey) if wanted != LAST or (run.manifests and not run.is_undone_anywhere)]
+    return match_run_id(wanted, {run.id for run in runs}, where=NODES)
 
 
-def closed_runs(survey: Survey) -> tuple[str, ...]:
+def closed_run_ids(survey: Survey) -> tuple[str, ...]:
     """Return the ids of the runs that are finished or undone on some node, oldest first."""
-    return tuple(run.id for run in runs_of(survey) if any(run_dir.pin and run_dir.closed for _, run_dir in run.dirs))
+    return tuple(
+        run.id for run in list_runs(survey) if any(run_dir.manifest and run_dir.is_closed for _, run_dir in run.dirs)
+    )
 
 
 NODES = _("on any node that can be reached")
 
 
-def kind_of(keeps: Iterable[RunDir]) -> str:
+def run_kind_of(run_dirs: Iterable[RunDir]) -> str:
     """Return a run's kind: restore or reset if it became one on any node, else start or repair.
 
     A planned reset counts as a repair if the quorum returned before it had moved any data.
     """
-    there = [(run_dir.pin.kind, run_dir) for run_dir in keeps if run_dir.pin]
+    there = [(run_dir.manifest.kind, run_dir) for run_dir in run_dirs if run_dir.manifest]
     kinds = {kind for kind, _ in there}
-    if Remedy.REPAIR in kinds and not any(kind == Remedy.RESET and _has_reset(run_dir) for kind, run_dir in there):
+    if Remedy.REPAIR in kinds and not any(
+        kind == Remedy.RESET and _has_reset_begun(run_dir) for kind, run_dir in there
+    ):
         kinds -= {Remedy.RESET.value}
     return next((kind for kind in (RESTORE, Remedy.RESET.value) if kind in kinds), next(iter(sorted(kinds)), ""))
 
 
-def _has_reset(run_dir: RunDir) -> bool:
+def _has_reset_begun(run_dir: RunDir) -> bool:
     return (
-        run_dir.moved
+        run_dir.has_moved_data
         or run_dir.undone
         or run_dir.undoing
-        or bool(run_dir.withdrawn or run_dir.discarded or run_dir.reset_at)
+        or bool(run_dir.withdrawn or run_dir.discarded or run_dir.reset_proof)
     )
 
 

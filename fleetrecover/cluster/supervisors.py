@@ -4,31 +4,37 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.instances import own_name
-from fleetrecover.commands.units import SETTINGS, can_be_named
+from fleetrecover.cluster.instances import own_instance_name
+from fleetrecover.commands.units import SETTINGS, is_safe_in_unit_file
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, KubernetesSettings
-from fleetrecover.runtime import Manager, lines_about, managers_of, remakes, starts_a_program
+from fleetrecover.runtime import (
+    Manager,
+    find_commands_for_container,
+    find_container_managers,
+    recreates_container,
+    runs_etcd_without_container,
+)
 from fleetrecover.steps.dependents import ROLLING
 
 
-def manager_of(node: NodeFacts, container: Container) -> Manager | None:
+def first_supervisor_of(node: NodeFacts, container: Container) -> Manager | None:
     """Return the first supervisor that would start the container by itself, if any."""
-    return next(managers_of(container, node.starters), None)
+    return next(find_container_managers(container, node.starters), None)
 
 
-def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
+def describe_why_unit_unblockable(node: NodeFacts, starter: Supervisor) -> str:
     """Return why a unit cannot be blocked from starting; empty if it can. See commands/units.py."""
-    root = node.data.keep_root if node.data is not None else ""
-    forced = [c.name for c in node.theirs if c.forced and remakes(starter, c.given_name)]
+    root = node.data.backup_root if node.data is not None else ""
+    forced = [c.name for c in node.own_containers if c.forced and recreates_container(starter, c.original_name)]
     if not starter.service:
         return _("systemd does not report its type")
     if not starter.lasting:
         return _("it is generated or transient, so it disappears when it is stopped")
     if not starter.settings:
         return _("the login user may not write in {settings}", settings=SETTINGS)
-    if not can_be_named(root):
+    if not is_safe_in_unit_file(root):
         return _("the path {root!r} cannot be written in a unit file", root=root)
     if forced:
         return _(
@@ -37,17 +43,20 @@ def cannot_hold(node: NodeFacts, starter: Supervisor) -> str:
     return ""
 
 
-def recreating_units(node: NodeFacts, name: str) -> Iterator[Supervisor]:
+def units_recreating_container(node: NodeFacts, name: str) -> Iterator[Supervisor]:
     """Yield the units that recreate the container of that name at each start."""
-    return (unit for unit in node.starters if unit.kind is SupervisorKind.UNIT and remakes(unit, name))
+    return (unit for unit in node.starters if unit.kind is SupervisorKind.UNIT and recreates_container(unit, name))
 
 
-def recreated_by_unit(node: NodeFacts, container: Container) -> bool:
+def is_recreated_by_blockable_unit(node: NodeFacts, container: Container) -> bool:
     """Return whether a unit that can be blocked recreates the container at each start. Stopping the unit may destroy it."""
-    return any(not cannot_hold(node, unit) for unit in recreating_units(node, container.given_name))
+    return any(
+        not describe_why_unit_unblockable(node, unit)
+        for unit in units_recreating_container(node, container.original_name)
+    )
 
 
-def own_units(node: NodeFacts) -> Iterator[Supervisor]:
+def units_running_etcd_directly(node: NodeFacts) -> Iterator[Supervisor]:
     """Yield the units that run etcd directly on the host, unless the node's runtime is systemd itself."""
     if any(container.id.partition("+")[0].endswith(".service") for container in node.containers):
         return
@@ -55,15 +64,17 @@ def own_units(node: NodeFacts) -> Iterator[Supervisor]:
         if (
             supervisor.kind is SupervisorKind.UNIT
             and (supervisor.active or supervisor.enabled)
-            and starts_a_program(supervisor)
+            and runs_etcd_without_container(supervisor)
         ):
             yield supervisor
 
 
-def supervised_elsewhere(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
+def find_supervised_instances(node: NodeFacts) -> tuple[tuple[Container, Manager], ...]:
     """Return the node's own instances that another supervisor would restart. These must not be stopped."""
-    theirs = (c for c in node.containers if c.made_for is None)
-    return tuple((c, manager) for c in theirs for manager in managers_of(c, node.starters) if not manager.harmless)
+    theirs = (c for c in node.containers if c.created_for_role is None)
+    return tuple(
+        (c, manager) for c in theirs for manager in find_container_managers(c, node.starters) if not manager.harmless
+    )
 
 
 def clients_to_restart(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
@@ -73,28 +84,30 @@ def clients_to_restart(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
     return tuple(fleet.kubernetes.restart)
 
 
-def dependents_of(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
+def dependent_names_of(fleet: Fleet, node: NodeFacts) -> tuple[str, ...]:
     """Return the names of what must stop on a host while etcd's data goes back in time. They need not exist there."""
     snapshots = () if node.is_secondary else (ROLLING,)
     return (*snapshots, *clients_to_restart(fleet, node))
 
 
-def names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
+def instance_names_of(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     """Return the current and intended names of the node's own instances."""
-    theirs = (c.given_name for c in node.theirs)
-    return tuple(dict.fromkeys((own_name(survey, node), *theirs)))
+    theirs = (c.original_name for c in node.own_containers)
+    return tuple(dict.fromkeys((own_instance_name(survey, node), *theirs)))
 
 
-def units_of(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
+def units_starting_etcd(survey: Survey, node: NodeFacts) -> dict[str, tuple[Supervisor, str]]:
     """Return the units that start the node's etcd, by unit name, each with the name of its container."""
     found: dict[str, tuple[Supervisor, str]] = {}
     for supervisor in node.starters:
-        about = next((name for name in names_of(survey, node) if lines_about(supervisor, name)), None)
+        about = next(
+            (name for name in instance_names_of(survey, node) if find_commands_for_container(supervisor, name)), None
+        )
         if supervisor.kind is SupervisorKind.UNIT and about is not None:
             found.setdefault(supervisor.name, (supervisor, about))
     return found
 
 
-def made_by_unit(node: NodeFacts, container: Container) -> bool:
+def is_recreated_by_unit(node: NodeFacts, container: Container) -> bool:
     """Return whether a unit may recreate the container at any moment, so that its id is not stable."""
-    return any(True for _ in recreating_units(node, container.given_name))
+    return any(True for _ in units_recreating_container(node, container.original_name))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster._unknown_log import has_unknown_log
+from fleetrecover.cluster._unknown_log import has_unreadable_etcd_log
 from fleetrecover.facts import NodeFacts
 
 STALLED = 5.0
@@ -21,25 +21,25 @@ def has_slow_disk(node: NodeFacts) -> bool:
     return stalled or (node.flush_times is not None and node.flush_times.mean >= SLOW_FLUSH)
 
 
-def suffers_from_its_disk(node: NodeFacts) -> bool:
+def is_impaired_by_slow_disk(node: NodeFacts) -> bool:
     """Return whether a running member's disk is slow, and has stalled it or keeps it from serving."""
-    if not node.up or not has_slow_disk(node):
+    if not node.running_containers or not has_slow_disk(node):
         return False
     if node.symptoms is not None and sum(node.symptoms.stalls) >= STALLED:
         return True
-    if has_unknown_log(node) and node.flush_times is not None and node.flush_times.mean >= _LOGGED_FLUSH:
+    if has_unreadable_etcd_log(node) and node.flush_times is not None and node.flush_times.mean >= _LOGGED_FLUSH:
         return True
     # Without a leader it cannot serve on any disk.
-    return not node.healthy and node.status is not None and node.status.leader_id != 0
+    return not node.is_healthy and node.status is not None and node.status.leader_id != 0
 
 
-def keeps_being_stopped(node: NodeFacts) -> bool:
+def was_stopped_repeatedly(node: NodeFacts) -> bool:
     """Return whether a member was stopped several times while it served."""
-    return node.has_member and node.symptoms is not None and node.symptoms.stops >= SEVERAL_STOPS
+    return node.has_member_data and node.symptoms is not None and node.symptoms.stops >= SEVERAL_STOPS
 
 
-def has_lasting_cause(node: NodeFacts) -> bool:
+def has_fault_outlasting_recovery(node: NodeFacts) -> bool:
     """Return whether a member with intact data would be as unhealthy after a restart or a replacement."""
     if node.damage or node.log is None:
         return False
-    return suffers_from_its_disk(node) or keeps_being_stopped(node) or bool(node.foreign_files)
+    return is_impaired_by_slow_disk(node) or was_stopped_repeatedly(node) or bool(node.foreign_files)

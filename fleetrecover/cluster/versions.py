@@ -5,40 +5,40 @@ from __future__ import annotations
 import re
 
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.etcd.output import refuses_newer_data
+from fleetrecover.etcd.output import is_downgrade_error
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.util.text import version_numbers
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util.text import parse_version_numbers
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 
-def version_of(survey: Survey, node: NodeFacts) -> str:
+def etcd_version_of(survey: Survey, node: NodeFacts) -> str:
     """Return the node's etcd version as reported, else from its image tag; empty if unknown."""
     if node.status is not None and node.status.version:
         return node.status.version
     own = own_container(survey, node)
-    found = re.search(r":v?(\d+\.\d+\.\d+)", _etcd_image(own)) if own is not None else None
+    found = re.search(r":v?(\d+\.\d+\.\d+)", _etcd_image_name_and_tag(own)) if own is not None else None
     return found[1] if found else ""
 
 
-def _etcd_image(container: Container) -> str:
+def _etcd_image_name_and_tag(container: Container) -> str:
     """Return the image's name and tag; empty for Rancher's own image, whose tag is not the version of its etcd."""
     image = container.image.rpartition("/")[2]
     return "" if image.startswith("rancher:") else image
 
 
-def running_version(survey: Survey) -> tuple[int, ...]:
+def oldest_running_version(survey: Survey) -> tuple[int, ...]:
     """Return the oldest responding etcd's version, such as (3, 5, 16), else the databases', such as (3, 5); () if
     unknown.
     """
     versions = [node.status.version for node in survey.nodes if node.status is not None]
     versions = versions or [node.db.cluster_version.removesuffix(".0") for node in survey.nodes if node.db is not None]
-    numbers = [version_numbers(each) for each in versions]
+    numbers = [parse_version_numbers(each) for each in versions]
     return min((each for each in numbers if each), default=())
 
 
-def hashes_compacted(version: str) -> bool:
+def can_hash_at_compact_revision(version: str) -> bool:
     """Return whether `hashkv` accepts the revision of the last compaction after later writes (etcd's PR 16047, 16048)."""
-    numbers = version_numbers(version)
+    numbers = parse_version_numbers(version)
     return numbers >= (3, 5, 10) or (3, 4, 27) <= numbers < (3, 5)
 
 
@@ -61,23 +61,23 @@ _GATES_SINCE = {"FastLeaseKeepAlive": (3, 7), "PriorityRequest": (3, 7)}
 
 def is_supported(version: str) -> bool:
     """Return whether the version is between OLDEST and NEWEST."""
-    return OLDEST <= version_numbers(version, 2) <= NEWEST
+    return OLDEST <= parse_version_numbers(version, 2) <= NEWEST
 
 
-def survivor_version(chief: NodeFacts) -> tuple[int, ...]:
+def data_version_of_node(node: NodeFacts) -> tuple[int, ...]:
     """Return the minor version of the survivor's data once its whole log is applied; () if unknown."""
-    stored = chief.db.version if chief.db is not None else ""
-    logged = chief.log.configuration_at_end.cluster_version if chief.log is not None else ""
-    return max(version_numbers(each, 2) for each in (stored, logged))
+    stored = node.db.version if node.db is not None else ""
+    logged = node.log.configuration_at_end.cluster_version if node.log is not None else ""
+    return max(parse_version_numbers(each, 2) for each in (stored, logged))
 
 
-def data_version(survey: Survey) -> tuple[int, ...]:
+def newest_data_version(survey: Survey) -> tuple[int, ...]:
     """Return the newest minor version that wrote any database, such as (3, 6); () if unknown."""
     versions = [node.db.version for node in survey.nodes if node.db is not None]
-    return max((version_numbers(each, 2) for each in versions), default=())
+    return max((parse_version_numbers(each, 2) for each in versions), default=())
 
 
-def wrong_tags(survey: Survey) -> frozenset[str]:
+def images_with_misleading_tags(survey: Survey) -> frozenset[str]:
     """Return the images whose tag is not their etcd version.
 
     A tag is wrong if it is below OLDEST, or if the container has run on data that the tagged version cannot read. A
@@ -89,24 +89,24 @@ def wrong_tags(survey: Survey) -> frozenset[str]:
         own = own_container(survey, node)
         if own is None:
             continue
-        tagged, made = image_version(own), seconds(own.created)
-        mine = version_numbers(node.db.version, 2) if node.db is not None else ()
+        tagged, made = image_version(own), parse_iso_timestamp(own.created)
+        mine = parse_version_numbers(node.db.version, 2) if node.db is not None else ()
         wrote = made is not None and any(sign.mtime > made for sign in node.signs)
         ran = wrote or own.exit_code in _SIGNALLED
         if tagged and (tagged < OLDEST or (ran and tagged < mine)):
             wrong.add(own.image)
     # etcd 3.4 writes to its WAL before it finds that the cluster is newer.
-    refusing = (own_container(survey, node) for node in survey.nodes if refuses_newer_data(node.last_error))
+    refusing = (own_container(survey, node) for node in survey.nodes if is_downgrade_error(node.last_error))
     return frozenset(wrong - {own.image for own in refusing if own is not None and image_version(own) >= OLDEST})
 
 
 def image_version(container: Container) -> tuple[int, ...]:
     """Return the minor version in the image tag, such as (3, 6); () if the tag has none."""
-    found = re.search(r":v?(\d+)\.(\d+)(?![\d])", _etcd_image(container))
+    found = re.search(r":v?(\d+)\.(\d+)(?![\d])", _etcd_image_name_and_tag(container))
     return (int(found[1]), int(found[2])) if found else ()
 
 
-def unknown_flags(container: Container, version: tuple[int, ...]) -> tuple[str, ...]:
+def flags_rejected_by_version(container: Container, version: tuple[int, ...]) -> tuple[str, ...]:
     """Return the container's flags and feature gates that this etcd version rejects. Environment variables are not flags."""
     config = container.config
     if config is None or container.spec is None or config.opaque or not version:

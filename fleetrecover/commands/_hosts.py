@@ -15,7 +15,7 @@ _DYNAMIC_USER = re.compile(r"^\s*DynamicUser\s*=\s*(yes|true|on|1)\b", re.MULTIL
 """systemd then creates the user at each start."""
 
 
-def missing_user(instance: Container) -> Probe[str] | None:
+def find_missing_user(instance: Container) -> Probe[str] | None:
     """Read the name of a service's user if the host lacks it, and else "". None if the instance needs no such account."""
     spec = instance.spec
     if not isinstance(spec, UnitSpec) or instance.state == "running" or _DYNAMIC_USER.search(spec.settings):
@@ -28,7 +28,7 @@ def missing_user(instance: Container) -> Probe[str] | None:
     return Probe(Command("etcd-user", script, timeout=limits.PEEK), lambda result: name if result.text.strip() else "")
 
 
-def leads_nowhere(address: str, port: int) -> Probe[bool]:
+def probe_address_unreachable(address: str, port: int) -> Probe[bool]:
     """Read whether nothing at all answers at an address. A refusal is an answer, and a failure to try proves nothing."""
     script = (
         f"said=$(LC_ALL=C timeout {limits.PORT} bash -c 'exec 3<>\"/dev/tcp/$0/$1\"' {quote(address)} {port} 2>&1)\n"

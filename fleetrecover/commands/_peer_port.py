@@ -15,7 +15,7 @@ _TIMED_OUT = ("124", "143")
 """The exit codes of `timeout` in coreutils and in BusyBox."""
 
 
-def listen(port: int, connections: int) -> Probe[bool]:
+def listen_on_port(port: int, connections: int) -> Probe[bool]:
     """Accept that many connections, and answer nothing. The value says that it listened until its time was up.
 
     It is false without openssl, and if the port is taken.
@@ -72,11 +72,11 @@ def query_port(address: str, port: int, path: str, files: CertificateFiles, *, n
 
     def parse(result: Result) -> PortReply:
         over_tls, __, over_http = result.text.partition("\0")
-        named = _CLUSTER_ID.search(result.text.replace("\0", "\n"))
+        id_match = _CLUSTER_ID.search(result.text.replace("\0", "\n"))
         certificates = "\n".join(_CERTIFICATE.findall(over_tls)).encode()
         was_asked = _has_connected(over_http) and (_has_connected(over_tls) or not needs_tls)
         may_be_etcd = bool(certificates) or "alert" in over_tls or "etcd" in over_http.lower()
-        return PortReply(int(named[1], 16) if named else None, certificates, was_asked and not may_be_etcd)
+        return PortReply(int(id_match[1], 16) if id_match else None, certificates, was_asked and not may_be_etcd)
 
     return Probe(Command("peer-cluster", script, timeout=limits.PORTS + 2 * limits.PORT), parse)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.commands.shell import function, node_script
+from fleetrecover.commands.shell import define_shell_function, load_node_script
 
 MANIFESTS = "/etc/kubernetes/manifests"
 
@@ -45,11 +45,11 @@ SETTINGS = (
 """The files that configure a kubelet. A later one overrides an earlier one."""
 
 
-DETECT = node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
+DETECT = load_node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
 """Sets `engine` to the kubelet's container runtime."""
 
 
-MEMBER = node_script("pod-member.sh").rstrip()
+MEMBER = load_node_script("pod-member.sh").rstrip()
 
 
 DIRECTORIES = rf"""
@@ -61,12 +61,14 @@ fenced_dir=$manifests.fleetrecover
 
 
 QUERIES = (
-    function("cri", f'{CRICTL} "$@"')
-    + function("crio_pid", f'cri {_PID} "$1"')
-    + function("docker_pid", f'{_DOCKER_PID} "$1"')
-    + function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
-    + function("docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect')
+    define_shell_function("cri", f'{CRICTL} "$@"')
+    + define_shell_function("crio_pid", f'cri {_PID} "$1"')
+    + define_shell_function("docker_pid", f'{_DOCKER_PID} "$1"')
+    + define_shell_function("crio_etcd_ids", f'cri ps "$@" --quiet {_OF_CRIO} | only_of_member cri inspect')
+    + define_shell_function(
+        "docker_etcd_ids", f'docker ps "$@" --quiet --no-trunc {_OF_DOCKER} | only_of_member docker inspect'
+    )
 )
 
 
-ENGINE = f"{MEMBER}\n{DETECT}\n{QUERIES}" + node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS)
+ENGINE = f"{MEMBER}\n{DETECT}\n{QUERIES}" + load_node_script("pod-engine.sh", FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS)

@@ -8,8 +8,8 @@ from dataclasses import dataclass
 from fleetrecover import limits
 from fleetrecover.commands._pod_scripts import DIRECTORIES, ENGINE, SETTINGS
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.shell import node_script, quote
-from fleetrecover.etcd.output import plain_line
+from fleetrecover.commands.shell import load_node_script, quote
+from fleetrecover.etcd.output import extract_log_message
 from fleetrecover.etcd.symptoms import WINDOW
 from fleetrecover.model import Command, Result
 
@@ -25,12 +25,12 @@ _LAST_EXIT = """awk '
 """
 
 
-def last_exit(unit: str) -> Probe[tuple[int, str]]:
+def read_last_unit_exit(unit: str) -> Probe[tuple[int, str]]:
     """Read the code with which a service last exited, and its last error before that; (0, "") if it was killed or stopped."""
 
     def parse(result: Result) -> tuple[int, str]:
         code, __, error = result.text.strip().partition(" ")
-        return (int(code), plain_line(error)) if re.fullmatch("[1-9][0-9]{0,2}", code) else (0, "")
+        return (int(code), extract_log_message(error)) if re.fullmatch("[1-9][0-9]{0,2}", code) else (0, "")
 
     journal = f"journalctl --quiet --no-pager --output cat --since '{int(WINDOW)} seconds ago' --unit {quote(unit)}"
     return Probe(Command("last-exit", f"{journal} | {_LAST_EXIT}", timeout=limits.PEEK), parse)
@@ -44,7 +44,7 @@ class PodStops:
     drivers: tuple[tuple[str, str], ...]
 
 
-def pod_stops() -> Probe[PodStops]:
+def read_pod_stop_causes() -> Probe[PodStops]:
     """Read why the kubelet may keep stopping etcd's static pod."""
 
     def parse(result: Result) -> PodStops:
@@ -58,5 +58,5 @@ def pod_stops() -> Probe[PodStops]:
         differ = len({driver for __, driver in drivers}) > 1
         return PodStops(sandboxes > 1, tuple(drivers) if differ else ())
 
-    script = DIRECTORIES + ENGINE + node_script("pod-stops.sh", FR_SETTINGS=SETTINGS)
+    script = DIRECTORIES + ENGINE + load_node_script("pod-stops.sh", FR_SETTINGS=SETTINGS)
     return Probe(Command("pod-stops", script, timeout=limits.PEEK), parse)

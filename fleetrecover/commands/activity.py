@@ -6,7 +6,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command
-from fleetrecover.util.parsing import whole
+from fleetrecover.util.parsing import parse_bounded_int
 
 BUSY_TICKS = 10
 """The CPU time a second, in hundredths, from which an etcd counts as working. An idle one uses one or two."""
@@ -18,14 +18,14 @@ _USED = r"""used() { cat /proc/[0-9]*/stat 2>/dev/null |
 """
 
 
-def etcd_is_working() -> Probe[bool]:
+def probe_etcd_activity() -> Probe[bool]:
     """Observe the node's etcd processes for a moment, and tell whether they are computing or reading from disk."""
     script = f"{_USED}before=$(used); sleep {limits.AT_WORK}; echo $(($(used) - before))\n"
     command = Command("etcd-activity", script, timeout=limits.PEEK)
     return Probe(command, lambda result: int(result.text) >= BUSY_TICKS * limits.AT_WORK)
 
 
-def written(path: str) -> Probe[int]:
+def read_disk_usage(path: str) -> Probe[int]:
     """Read how many bytes a file or directory takes on disk."""
     command = Command("written", f"du -sk {quote(path)}\n", timeout=limits.PEEK)
-    return Probe(command, lambda result: 1024 * whole(result.text.partition("\t")[0]))
+    return Probe(command, lambda result: 1024 * parse_bounded_int(result.text.partition("\t")[0]))

@@ -15,7 +15,7 @@ from fleetrecover import limits
 from fleetrecover.commands import busy
 from fleetrecover.commands.shell import quote
 from fleetrecover.model import Command, Result
-from fleetrecover.util.parsing import understood
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 T_co = TypeVar("T_co", covariant=True)
 
@@ -50,9 +50,9 @@ class Probe(Generic[T_co]):
 
     def parse(self, result: Result) -> T_co:
         """Parse a result. Raises only FormatError."""
-        return understood(self.command.name, lambda: self.meaning(result))
+        return parse_or_raise_format_error(self.command.name, lambda: self.meaning(result))
 
-    def after_good(self) -> Self:
+    def only_after_success(self) -> Self:
         """Return a copy that runs only if the previous command in its batch succeeded."""
         return replace(self, command=replace(self.command, after_good=True))
 
@@ -74,7 +74,7 @@ class Action:
     outline: tuple[str, ...] | None = field(default=None, kw_only=True)
 
     @classmethod
-    def of(
+    def from_lines(
         cls,
         name: str,
         lines: Sequence[str],
@@ -88,29 +88,29 @@ class Action:
         script = "\n".join(["set -eu", "umask 077", *lines, ""])
         return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(lines)), undo, ends_alone)
 
-    def outlined(self, *commands: str) -> Action:
+    def with_outline(self, *commands: str) -> Action:
         """Return a copy with this outline."""
         return replace(self, outline=commands)
 
-    def writing(self, path: str, size: int) -> Action:
+    def with_progress_path(self, path: str, size: int) -> Action:
         """Return a copy whose progress is how far `path` has grown towards `size` bytes."""
         return replace(self, command=replace(self.command, writes=(path, size)))
 
-    def guarded(self, hold: str, token: str) -> Command:
+    def guard_with_lock(self, lock_dir: str, token: str) -> Command:
         """Return a command that runs only if the run with `token` has the node's lock and no other Action is running.
 
-        `hold` is the lock directory. A marker beside it, which outlives the lock, shows whether an Action is running
+        `lock_dir` is the lock directory. A marker beside it, which outlives the lock, shows whether an Action is running
         (see `busy`). The token is checked again after the marker is set, because the lock may have been broken in
         between.
         """
-        held = f"holder=; {{ read -r holder <{quote(f'{hold}/token')}; }} 2>/dev/null || true"
+        held = f"holder=; {{ read -r holder <{quote(f'{lock_dir}/token')}; }} 2>/dev/null || true"
         mine = f'{held}; [ "$holder" = {quote(token)} ] || '
         name, limit = self.command.name, self.command.timeout
         script = "\n".join(
             [
                 "umask 077",
                 f"{mine}exit {LOST_HOLD}",
-                *busy.claim(hold, name, limit, refused=BUSY),
+                *busy.claim_busy_marker(lock_dir, name, limit, refusal_code=BUSY),
                 f'{mine}{{ rm -f "$busy" "$busy.$$"; exit {LOST_HOLD}; }}',
                 *(busy.WITH_THE_CONNECTION if self.ends_alone else ()),
                 "(",
@@ -123,7 +123,7 @@ class Action:
                 "",
             ]
         )
-        return replace(self.command, script=script, shown=self.command.display)
+        return replace(self.command, script=script, shown=self.command.display_text)
 
 
 @dataclass(frozen=True)
@@ -134,7 +134,7 @@ class Busy:
     seconds: float
 
 
-def busy_with(result: Result) -> Busy | None:
+def parse_blocking_action(result: Result) -> Busy | None:
     """Return the blocking Action if the exit code is BUSY, else None. The node's values are bounded."""
     if result.exit_code != BUSY:
         return None
@@ -142,10 +142,10 @@ def busy_with(result: Result) -> Busy | None:
     return Busy(found[1], float(min(int(found[2]), busy.LONGEST))) if found else Busy("a command", 120.0)
 
 
-def snapshot_action(
+def action_with_default_umask(
     name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
 ) -> Action:
-    """Build an Action like `Action.of`, but with the node's umask, so that systemd and cron can read a schedule's files."""
+    """Build an Action like `Action.from_lines`, but with the node's umask, so that systemd and cron can read a schedule's files."""
     return Action(
         Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
     )

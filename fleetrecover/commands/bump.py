@@ -15,7 +15,7 @@ from fleetrecover.commands.codes import NOT_OURS
 from fleetrecover.commands.etcdctl import NEXT_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.seed import DATABASE, SNAP
-from fleetrecover.commands.shell import printf, quote, synced, write_file
+from fleetrecover.commands.shell import flush_path, printf, quote, write_file
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bump import Patch
@@ -27,13 +27,13 @@ BUMPED = "bumped"
 RECORD = "bump.json"
 """The file in BUMPED that says what was bumped, so that a resumed run can use that copy."""
 WITH_VALUES = 32 * bounds.MIB
-"""The largest database whose values `content` covers. etcdctl prints about 20 MB of them a second."""
+"""The largest database whose values `hash_unleased_keys` covers. etcdctl prints about 20 MB of them a second."""
 OF_LISTING = -3
-"""The `compact_revision` of a proof whose hash is a `KeyDigest.short` without values, and not etcd's own."""
+"""The `compact_revision` of a proof whose hash is a `KeyDigest.truncated_hash` without values, and not etcd's own."""
 PAGE_BYTES = 64 * bounds.MIB
 """The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 PAGE = 50_000
-"""Keys in one page of `content`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
+"""Keys in one page of `hash_unleased_keys`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
 
 # Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
 # each page. The result then does not depend on where the pages end, which changes when a lease expires.
@@ -75,7 +75,7 @@ class KeyDigest:
     sha256: str
 
     @property
-    def short(self) -> int:
+    def truncated_hash(self) -> int:
         """The first 48 bits of the SHA-256, which any reader of JSON keeps exactly."""
         return int(self.sha256[:12], 16)
 
@@ -83,7 +83,7 @@ class KeyDigest:
         return f"{self.keys:,} keys with SHA-256 {self.sha256[:12]}"
 
 
-def content(
+def hash_unleased_keys(
     ctl: Etcdctl, page: int = PAGE, *, values: bool = True, pages: int = 1, from_index: bool = False, revision: int = 0
 ) -> Probe[KeyDigest]:
     """Return a probe that hashes the keys on the node, now or at `revision`. Unlike `hashkv`, it is the same after a bump.
@@ -97,7 +97,7 @@ def content(
         words.append("--keys-only")
     if revision:
         words.append(f"--rev={revision}")
-    get = ctl.line(words, timeout=limits.HASH)
+    get = ctl.format_command_line(words, timeout=limits.HASH)
     body, order = (_SORTED_PAGES, "LC_ALL=C sort | ") if from_index and not values else (_PAGES, "")
     script = (
         f'{SHA}get() {{ {get} "$@"; }}\n{_RECORDS}limit={page} pages={pages} from=\n{_SHORTER if pages > 1 else ""}'
@@ -117,54 +117,56 @@ def content(
     return Probe(Command("bump-content", script, timeout=limits.HASH_KEYS, shown=shown), parse)
 
 
-def write_record(paths: RunPaths, part: str, record: Mapping[str, object]) -> Action:
+def write_bump_record(paths: RunPaths, part: str, record: Mapping[str, object]) -> Action:
     """Write RECORD into a copy."""
-    path = posixpath.join(paths.at(part), RECORD)
-    return Action.of("bump-record", [write_file(path, json.dumps(record).encode())], shown=_("write {path}", path=path))
+    path = posixpath.join(paths.path_of(part), RECORD)
+    return Action.from_lines(
+        "bump-record", [write_file(path, json.dumps(record).encode())], shown=_("write {path}", path=path)
+    )
 
 
-def read_record(paths: RunPaths) -> Probe[Any]:
+def read_bump_record(paths: RunPaths) -> Probe[Any]:
     """Read the RECORD of a finished copy. Fails if there is none."""
-    script = f"cat {quote(posixpath.join(paths.at(BUMPED), RECORD))}\n"
+    script = f"cat {quote(posixpath.join(paths.path_of(BUMPED), RECORD))}\n"
     return Probe(Command("bump-record", script, timeout=limits.PEEK), lambda result: json.loads(result.text))
 
 
-def snapshot_index(paths: RunPaths, part: str) -> Probe[int]:
+def read_latest_snap_index(paths: RunPaths, part: str) -> Probe[int]:
     """Return a probe for the index of a copy's latest `.snap` file, 0 if it has none.
 
     It then flushes the file system, which takes as long as etcd's own flush of that file. etcd records the snapshot in its WAL
     right after that.
     """
-    directory = posixpath.join(paths.at(part), SNAP)
+    directory = posixpath.join(paths.path_of(part), SNAP)
 
     def parse(result: Result) -> int:
         indexes = re.findall(r"^[0-9a-f]{16}-([0-9a-f]{16})\.snap$", result.text, re.MULTILINE)
         return max((int(index, 16) for index in indexes), default=0)
 
-    script = f"ls {quote(directory)} || exit 1\n{synced(directory)}\n"
+    script = f"ls {quote(directory)} || exit 1\n{flush_path(directory)}\n"
     return Probe(Command("bump-snapshots", script, timeout=limits.SETTLED), parse)
 
 
 def patch_database(paths: RunPaths, part: str, patches: Sequence[Patch]) -> Action:
     """Write patches into the database of a copy whose etcd is stopped."""
-    database = posixpath.join(paths.at(part), DATABASE)
+    database = posixpath.join(paths.path_of(part), DATABASE)
     writes = (
         f"{{ {printf(patch.data)}; }} | dd of={quote(database)} bs=1 seek={patch.offset} conv=notrunc 2>/dev/null"
         for patch in patches
     )
-    return Action.of(
+    return Action.from_lines(
         "bump-database",
         # A link could lead to the original.
-        [f"[ -f {quote(database)} ] && [ ! -L {quote(database)} ] || exit {NOT_OURS}", *writes, synced(database)],
+        [f"[ -f {quote(database)} ] && [ ! -L {quote(database)} ] || exit {NOT_OURS}", *writes, flush_path(database)],
         timeout=limits.SETTLED,
         undo=_("only the copy is changed"),
-        shown=patch_shown(paths, part),
+        shown=describe_database_patch(paths, part),
     )
 
 
-def patch_shown(paths: RunPaths, part: str) -> str:
+def describe_database_patch(paths: RunPaths, part: str) -> str:
     """Return `patch_database` as a plan shows it. The bytes are known only once the log has been applied."""
-    database = quote(posixpath.join(paths.at(part), DATABASE))
+    database = quote(posixpath.join(paths.path_of(part), DATABASE))
     return _(
         "dd of={database} conv=notrunc   (sets finishedCompactRev and scheduledCompactRev in the bucket meta)",
         database=database,

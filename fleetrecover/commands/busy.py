@@ -67,18 +67,18 @@ _FUNCTIONS = (
 )
 
 
-def mark_of(hold: str) -> str:
-    """Return the path of the marker for the lock directory `hold`."""
-    return posixpath.join(posixpath.dirname(hold), "busy")
+def busy_marker_path(lock_dir: str) -> str:
+    """Return the path of the marker for the lock directory `lock_dir`."""
+    return posixpath.join(posixpath.dirname(lock_dir), "busy")
 
 
-def old_mark_of(hold: str) -> str:
+def legacy_busy_marker_path(lock_dir: str) -> str:
     """Return the path of the previous version's marker."""
-    return posixpath.join(hold, "busy")
+    return posixpath.join(lock_dir, "busy")
 
 
-def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
-    """Return lines that set the marker for this shell, or exit with `refused` if another script is running.
+def claim_busy_marker(lock_dir: str, name: str, limit: float, *, refusal_code: int) -> list[str]:
+    """Return lines that set the marker for this shell, or exit with `refusal_code` if another script is running.
 
     They leave `$busy` and its hard link `$busy.$$`, which the caller must remove at the end. If two scripts race, only
     one sets the marker, and only one removes a stale marker.
@@ -86,15 +86,15 @@ def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
     word = "".join(char if char.isalnum() or char in "._-" else "-" for char in name)[:60] or "command"
     return [
         *_FUNCTIONS,
-        f"busy={quote(mark_of(hold))}",
+        f"busy={quote(busy_marker_path(lock_dir))}",
         f'me="$$-$(born $$) ${{boot:--}} $(up) {math.ceil(limit)} {word}"',
         "other() {",
         '  name=$(printf %s "${1##* }" | tr -cd "A-Za-z0-9._-")',
         '  printf "busy: %s, at most %s s more\\n" "${name:-command}" "$(left "$1")" >&2',
-        f"  exit {refused}",
+        f"  exit {refusal_code}",
         "}",
         "old=",
-        f"{{ read -r old <{quote(old_mark_of(hold))}; }} 2>/dev/null || true",
+        f"{{ read -r old <{quote(legacy_busy_marker_path(lock_dir))}; }} 2>/dev/null || true",
         'if lives "$old"; then other "$old - $(up) 120 command"; fi',
         # Writing and then linking makes the marker appear atomically with its content, and only one link can succeed.
         'echo "$me" > "$busy.$$" || exit 1',
@@ -109,9 +109,9 @@ def claim(hold: str, name: str, limit: float, *, refused: int) -> list[str]:
     ]
 
 
-def clear_stale(keep_root: str, hold: str) -> list[str]:
+def clear_stale_marker(backup_root: str, lock_dir: str) -> list[str]:
     """Return lines that remove a stale marker, and preserve a live old-format marker before its lock is removed."""
-    mark, old = quote(posixpath.join(keep_root, "busy")), quote(old_mark_of(hold))
+    mark, old = quote(posixpath.join(backup_root, "busy")), quote(legacy_busy_marker_path(lock_dir))
     return [
         *_FUNCTIONS,
         f"busy={mark}",

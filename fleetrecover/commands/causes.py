@@ -13,7 +13,7 @@ from fleetrecover.commands import pods
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import MAX_CERTIFICATE, CertificateBytes, CertificateFiles
 from fleetrecover.commands.kubernetes import FIND_PROCESS
-from fleetrecover.commands.shell import join, node_script, quote
+from fleetrecover.commands.shell import join, load_node_script, quote
 from fleetrecover.facts import Launcher, PodSetup
 from fleetrecover.model import Command, Result
 
@@ -54,13 +54,13 @@ _STARTED = f"""{FIND_PROCESS}started() {{
 """`started NAME` prints when a process started, in epoch seconds and never too early; nothing if there is none."""
 
 
-def launcher(units: Sequence[str], *, of_kubelet: bool = False) -> Probe[Launcher | None]:
+def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Probe[Launcher | None]:
     """Read the state and the last error of the first of these systemd units that the host has; None if it has none.
 
     With `of_kubelet`, the container engine that the kubelet uses comes first: a Docker host has containerd's unit, too.
     """
     script = pods.ENGINE_UNIT if of_kubelet else "unit=\n"
-    script += node_script(
+    script += load_node_script(
         "unit-state.sh", FR_UNITS=" ".join(units), FR_SECONDS=int(limits.JUST_STARTED), FR_LINES=_LOG_LINES
     )
 
@@ -69,19 +69,19 @@ def launcher(units: Sequence[str], *, of_kubelet: bool = False) -> Probe[Launche
         unit, __, state = first.partition(" ")
         if unit not in units:
             return None
-        return Launcher(unit, state, _last_error(state, log))
+        return Launcher(unit, state, _find_last_unit_error(state, log))
 
     return Probe(Command("launcher", script, timeout=limits.PEEK + limits.JUST_STARTED), parse)
 
 
-def kubelet_error(server: str) -> Probe[str]:
+def read_rke2_kubelet_error(server: str) -> Probe[str]:
     """Read the last error of the kubelet that RKE2 starts, which logs to a file beside the directory `server`."""
     log = quote(posixpath.join(posixpath.dirname(server), "agent/logs/kubelet.log"))
     command = Command("kubelet-log", f"tail -n {_LOG_LINES} {log} | cut -c 1-1000\n", timeout=limits.PEEK)
-    return Probe(command, lambda result: _last_error("failing", result.text.splitlines()))
+    return Probe(command, lambda result: _find_last_unit_error("failing", result.text.splitlines()))
 
 
-def _last_error(state: str, log: Sequence[str]) -> str:
+def _find_last_unit_error(state: str, log: Sequence[str]) -> str:
     """Return the error with which a unit has exited, or with which a running kubelet has failed to start etcd's pod."""
     errors = [line for line in log if _ERROR.search(line)]
     if state == "failing":
@@ -101,16 +101,16 @@ def _last_error(state: str, log: Sequence[str]) -> str:
     return re.sub(r'\\+"', '"', line).strip()[:300]
 
 
-def pod_setup() -> Probe[PodSetup | None]:
+def read_pod_setup() -> Probe[PodSetup | None]:
     """Read how the host's kubelet runs an etcd; None if it runs none."""
 
     def parse(result: Result) -> PodSetup | None:
         return next((each for each in PodSetup if each == result.text.strip()), None)
 
-    return Probe(Command("pod-setup", node_script("kubernetes-etcd.sh"), timeout=limits.PEEK), parse)
+    return Probe(Command("pod-setup", load_node_script("kubernetes-etcd.sh"), timeout=limits.PEEK), parse)
 
 
-def changed_since_start(files: Sequence[str], started: float | None = None) -> Probe[bool]:
+def probe_changed_since_start(files: Sequence[str], started: float | None = None) -> Probe[bool]:
     """Read whether one of the files has changed since etcd `started` (epoch seconds), or else since its process did."""
     start = "$(started etcd)" if started is None else int(started)
     # The inode's time also shows a file that was moved or copied into place with its old modification time.
@@ -131,10 +131,10 @@ class KubeadmCertificates:
     outdated: tuple[str, ...]
 
 
-def kubeadm_certificates() -> Probe[KubeadmCertificates]:
+def read_kubeadm_certificates() -> Probe[KubeadmCertificates]:
     """Read the certificates of kubeadm's control plane, without their keys."""
     components = dict.fromkeys(filter(None, KUBEADM_FILES.values()))
-    script = _STARTED + node_script(
+    script = _STARTED + load_node_script(
         "kubeadm-certificates.sh",
         FR_FILES=" ".join(KUBEADM_FILES),
         FR_COMPONENTS=" ".join(components),

@@ -17,18 +17,18 @@ from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.environment import HELPER_LABEL, ONE_THREAD
-from fleetrecover.commands.inspect import inspected
+from fleetrecover.commands.inspect import parse_inspect_output
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join, quote, synced
+from fleetrecover.commands.shell import flush_path, join, quote
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.wrappers import EtcdProcess
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
-from fleetrecover.util.parsing import json_object
+from fleetrecover.util.parsing import parse_json_object
 
 
-def cli_version(cli: str) -> Probe[str]:
+def read_runtime_version(cli: str) -> Probe[str]:
     """Read the container runtime's version. Fails if its daemon does not respond."""
     side = "Client" if posixpath.basename(cli).startswith("podman") else "Server"
     script = f"{ONE_THREAD} {quote(cli)} version --format '{{{{.{side}.Version}}}}'\n"
@@ -36,14 +36,14 @@ def cli_version(cli: str) -> Probe[str]:
 
 
 PODMANS = 125
-LOOKED = (0, 1, PODMANS)
+INSPECT_EXIT_CODES = (0, 1, PODMANS)
 """Exit codes of a completed `inspect`. If an object is missing, Docker exits with 1 and Podman with 125."""
 
 
 _ABSENT = re.compile("no such (?:object|container|image)|not known|unable to find|invalid reference", re.IGNORECASE)
 
 
-def _listed(result: Result) -> str:
+def _extract_inspect_json(result: Result) -> str:
     """Return the list that `inspect` printed. Podman uses the same exit code for a failure, but then prints no list."""
     # Docker prints an empty list also when its daemon does not respond, which says nothing about the object.
     if result.exit_code and result.error_text and not _ABSENT.search(result.error_text):
@@ -55,7 +55,7 @@ _RANCHER = "-e /rancher: -e ' \"entrypoint.sh'"
 """Matches Rancher's single container by its image, or by its command if the tag has moved."""
 
 
-def containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
+def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
     """Inspect every container that may be an etcd or belongs to a run, whether running, stopped or renamed.
 
     A container that has processes although the runtime reports it stopped (see `UNSEEN`) gets the status `running` and
@@ -78,11 +78,11 @@ def containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
 
     def parse(result: Result) -> tuple[Mapping[str, Any], ...]:
         text, mark, runs = result.text.rpartition(f"\n{RUNS}")
-        found = inspected(text if mark else result.text, "inspect")
+        found = parse_inspect_output(text if mark else result.text, "inspect")
         running = {each[-ID:] for each in runs.split()} if mark else set()
-        return tuple(_as_it_runs(doc, running) for doc in found if not _lends_rights(doc))
+        return tuple(_correct_running_state(doc, running) for doc in found if not _is_root_helper(doc))
 
-    return Probe(Command("containers", script, timeout=limits.LISTING, ok_codes=LOOKED), parse)
+    return Probe(Command("containers", script, timeout=limits.LISTING, ok_codes=INSPECT_EXIT_CODES), parse)
 
 
 RUNS = "runs: "
@@ -90,74 +90,74 @@ ID = 64
 """Hexadecimal digits of a container's id."""
 
 
-def _as_it_runs(doc: Mapping[str, Any], running: Collection[str]) -> Mapping[str, Any]:
+def _correct_running_state(doc: Mapping[str, Any], ids_with_processes: Collection[str]) -> Mapping[str, Any]:
     state = doc.get("State") or {}
-    if doc.get("Id") not in running or state.get("Status") in ("running", "restarting", "paused"):
+    if doc.get("Id") not in ids_with_processes or state.get("Status") in ("running", "restarting", "paused"):
         return doc
     return {**doc, "State": {**state, "Status": "running", "Running": True, "Unseen": True}}
 
 
-def _lends_rights(doc: Mapping[str, Any]) -> bool:
+def _is_root_helper(doc: Mapping[str, Any]) -> bool:
     """Return whether this is a helper container that only provides root access (see `login_shell`)."""
     details = doc.get("Config")
     labels = details.get("Labels") if isinstance(details, Mapping) else None
     return isinstance(labels, Mapping) and HELPER_LABEL in labels
 
 
-def images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
+def inspect_images(cli: str, ids: Sequence[str]) -> Probe[dict[str, Mapping[str, Any]]]:
     """Inspect images by id. Missing images are left out."""
     wanted = " ".join(quote(image) for image in ids)
     script = f"{ONE_THREAD} {quote(cli)} inspect --type image {wanted}\n" if ids else "echo '[]'\n"
 
     def parse(result: Result) -> dict[str, Mapping[str, Any]]:
-        found = inspected(_listed(result), "image inspect")
+        found = parse_inspect_output(_extract_inspect_json(result), "image inspect")
         return {str(item.get("Id", "")): item for item in found}
 
-    return Probe(Command("images", script, timeout=limits.ENGINE, ok_codes=LOOKED), parse)
+    return Probe(Command("images", script, timeout=limits.ENGINE, ok_codes=INSPECT_EXIT_CODES), parse)
 
 
-def engine_info(cli: str) -> Probe[dict[str, Any] | None]:
+def read_engine_info(cli: str) -> Probe[dict[str, Any] | None]:
     """Read the runtime's `info`, which has its defaults, or None if there is none. Podman's has another shape."""
     script = f"{quote(cli)} info --format '{{{{json .}}}}' 2>/dev/null\n"
 
     def parse(result: Result) -> dict[str, Any] | None:
         try:
-            return json_object(result.text, "info")
+            return parse_json_object(result.text, "info")
         except FormatError:
             return None
 
     return Probe(Command("engine-info", script, timeout=limits.ENGINE, ok_codes=(0, 1)), parse)
 
 
-def has_image(cli: str, reference: str) -> Probe[str | None]:
+def read_image_id(cli: str, reference: str) -> Probe[str | None]:
     """Read the id of an image on the node, or None if it is missing."""
     script = f"{quote(cli)} inspect --type image {quote(reference)}\n"
 
     def parse(result: Result) -> str | None:
-        found = inspected(_listed(result), "image inspect")
+        found = parse_inspect_output(_extract_inspect_json(result), "image inspect")
         return str(found[0].get("Id", "")) or None if found else None
 
-    return Probe(Command("has-image", script, timeout=limits.ENGINE, ok_codes=LOOKED), parse)
+    return Probe(Command("has-image", script, timeout=limits.ENGINE, ok_codes=INSPECT_EXIT_CODES), parse)
 
 
-def container_state(cli: str, name: str) -> Probe[dict[str, Any] | None]:
+def inspect_container(cli: str, name: str) -> Probe[dict[str, Any] | None]:
     """Inspect one container (state, restart policy, id, labels). The result is None if it does not exist."""
     script = f"{quote(cli)} inspect --type container {quote(name)}\n"
 
     def parse(result: Result) -> dict[str, Any] | None:
-        found = inspected(_listed(result), "inspect")
+        found = parse_inspect_output(_extract_inspect_json(result), "inspect")
         return dict(found[0]) if found else None
 
-    return Probe(Command("container-state", script, timeout=limits.ENGINE, ok_codes=LOOKED), parse)
+    return Probe(Command("container-state", script, timeout=limits.ENGINE, ok_codes=INSPECT_EXIT_CODES), parse)
 
 
-def container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
+def read_container_logs(cli: str, name: str, lines: int = 15) -> Probe[str]:
     """Read the last lines of a container's log, each after its time."""
     script = f"{quote(cli)} logs --tail {lines} --timestamps {quote(name)} 2>&1\n"
-    return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=LOOKED), lambda r: r.text)
+    return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=INSPECT_EXIT_CODES), lambda r: r.text)
 
 
-def etcd_process(container_id: str) -> Probe[EtcdProcess | None]:
+def read_etcd_process(container_id: str) -> Probe[EtcdProcess | None]:
     """Read how a container's etcd was started; None if it does not run, or the login user may not read that."""
     script = f"""for p in $(pgrep -x etcd 2>/dev/null); do
   grep -qsF {quote(container_id)} "/proc/$p/cgroup" || continue
@@ -187,13 +187,13 @@ true
 _FULL_ID = re.compile("[0-9a-f]{64}")
 
 
-def ask_inside(
-    cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], by_engine: str
+def exec_via_nsenter(
+    cli: str, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str], fallback_command: str
 ) -> str:
-    """Return a script equivalent to `by_engine` (`CLI exec NAME PROGRAM …`) that takes a third of the time.
+    """Return a script equivalent to `fallback_command` (`CLI exec NAME PROGRAM …`) that takes a third of the time.
 
     It finds a process of the container and runs the program in its mount and network namespaces. It falls back to
-    `by_engine` if the process or program is missing, or if the container's environment sets the etcd user.
+    `fallback_command` if the process or program is missing, or if the container's environment sets the etcd user.
     """
     program = f"/usr/local/bin/{words[0]}"  # the location in etcd's and RKE's images
     process = f"{quote(cli)} inspect --type container --format '{{{{.State.Pid}}}}' {quote(name)} 2>/dev/null"
@@ -207,26 +207,26 @@ n=$(command -v nsenter) || n=
 if [ "${{p:-0}}" != 0 ] && [ -n "$n" ] && [ -x "/proc/$p/root{program}" ] && ! grep -qs ETCDCTL_USER "/proc/$p/environ"; then
   exec env -i {ONE_THREAD} {given} "$n" -t "$p" -m -n -r -- {program} {join(words[1:])}
 fi
-exec {by_engine}
+exec {fallback_command}
 """
 
 
 def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], data: str) -> Action:
     """Save `inspect` of the node's etcd containers and whether it has data, once, before anything is changed."""
     cli = quote(cli)
-    target, temporary = quote(paths.containers), quote(paths.containers + ".new")
+    target, temporary = quote(paths.containers_file), quote(paths.containers_file + ".new")
     ids = " ".join(quote(container) for container in container_ids)
     inspect = f"{cli} inspect --type container {ids}" if container_ids else "echo '[]'"
-    return Action.of(
+    return Action.from_lines(
         "record-containers",
         [
             "umask 077",
             f"[ ! -s {target} ] || exit 0",
             f"{inspect} > {temporary}",
-            f"if {wal_dir.data_there(paths, posixpath.join(data, 'member'))}; then rm -f {quote(paths.no_data)};"
-            f" else : > {quote(paths.no_data)}; fi",
+            f"if {wal_dir.data_exists_condition(paths, posixpath.join(data, 'member'))}; then rm -f {quote(paths.no_data_marker)};"
+            f" else : > {quote(paths.no_data_marker)}; fi",
             f"mv {temporary} {target}",
-            synced(paths.root),
+            flush_path(paths.root),
         ],
         undo=_("nothing to undo"),
     )
@@ -256,38 +256,38 @@ processes are found by the container id in their cgroup.
 """
 
 
-def _stop(cli: str, name: str, grace: int) -> str:
+def _format_stop_command(cli: str, name: str, grace: int) -> str:
     return f"{cli} stop -t {grace} {name}"
 
 
-def _stopped(cli: str, name: str, grace: int = limits.STOP_GRACE, *, unless: str = "") -> list[str]:
+def _stop_and_kill_strays(cli: str, name: str, grace: int = limits.STOP_GRACE, *, unless: str = "") -> list[str]:
     """Return lines that stop a container, even if the runtime has lost track of it. Arguments are quoted.
 
     If the command `unless` succeeds, the container has exited: `stop` is skipped, but stray processes are still killed.
     """
-    stop = f"{_stop(cli, name, grace)} >/dev/null"
+    stop = f"{_format_stop_command(cli, name, grace)} >/dev/null"
     return [UNSEEN, f"{unless} || {stop}" if unless else stop, f"unseen {cli} {name} || :"]
 
 
-def _started(cli: str, name: str, how: str = "start") -> str:
+def _format_start_command(cli: str, name: str, how: str = "start") -> str:
     """Return the command that starts or restarts a container. It needs `UNSEEN`, and its arguments are quoted."""
     return f"{{ {cli} {how} {name} >/dev/null || {{ unseen {cli} {name} && {cli} start {name} >/dev/null; }}; }}"
 
 
-def _minding(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
+def _build_container_action(name: str, lines: Sequence[str], *, timeout: float, undo: str = "") -> Action:
     """Build an action whose lines include `UNSEEN`, which is displayed as a one-line comment."""
     comment = "# unseen: kill processes of a container that its runtime reports as stopped"
     shown = "\n".join(comment if line is UNSEEN else line for line in lines)
-    return Action.of(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
+    return Action.from_lines(name, [f"export {ONE_THREAD}", *lines], timeout=timeout, undo=undo, shown=shown)
 
 
-def fence(
-    cli: str, container_id: str, name: str, kept_name: str, *, paused: bool = False, grace: int = limits.STOP_GRACE
+def fence_container(
+    cli: str, container_id: str, name: str, backup_name: str, *, paused: bool = False, grace: int = limits.STOP_GRACE
 ) -> Action:
     """Disable etcd's restart policy, stop it, and rename it. It is killed `grace` seconds after SIGTERM."""
     cli = quote(cli)
     cid = quote(container_id)
-    action = _minding(
+    action = _build_container_action(
         "fence",
         [
             f"{cli} update --restart=no {cid} >/dev/null",
@@ -297,26 +297,26 @@ def fence(
             f"said=$({cli} inspect -f '{{{{.RestartCount}}}} {{{{.State.Status}}}} {{{{.Name}}}}' {cid})",
             "set -- $said",
             f'[ "$1" = 0 ] || sleep {limits.DEAF:g} 2>/dev/null || sleep 1',
-            *_stopped(cli, cid, grace, unless='[ "$1 $2" = "0 exited" ]'),
+            *_stop_and_kill_strays(cli, cid, grace, unless='[ "$1 $2" = "0 exited" ]'),
             # docker has a slash before the name, podman none
-            f'[ "${{3#/}}" = {quote(kept_name)} ] || {cli} rename {cid} {quote(kept_name)}',
+            f'[ "${{3#/}}" = {quote(backup_name)} ] || {cli} rename {cid} {quote(backup_name)}',
         ],
         timeout=limits.CONTAINER,
         undo=_(
             "{cli} rename {kept_name} {name}, restore its restart policy, and start it if it was running",
             cli=cli,
-            kept_name=kept_name,
+            kept_name=backup_name,
             name=name,
         ),
     )
-    return action.outlined(
+    return action.with_outline(
         f"{cli} update --restart=no {quote(name)}",
-        _stop(cli, quote(name), grace),
-        f"{cli} rename {quote(name)} {quote(kept_name)}",
+        _format_stop_command(cli, quote(name), grace),
+        f"{cli} rename {quote(name)} {quote(backup_name)}",
     )
 
 
-def refuse_running(cli: str, data: str, wal: str = "") -> list[str]:
+def refuse_data_in_use(cli: str, data: str, wal: str = "") -> list[str]:
     """Return lines that exit with STILL_RUNNING if a running container may write below `data` or `wal`.
 
     That is a container with a bind mount on, below or above the directory, following symbolic links. A mount above it
@@ -357,14 +357,14 @@ def refuse_running(cli: str, data: str, wal: str = "") -> list[str]:
     ]
 
 
-def unless_there(cli: str, name: str, making: Action) -> Action:
+def skip_if_container_exists(cli: str, name: str, create_action: Action) -> Action:
     """Wrap an action so that it creates its container only if the name is free."""
     there = f"if {quote(cli)} inspect --type container {quote(name)} >/dev/null 2>&1; then exit 0; fi\n"
-    script = making.command.script.replace("set -eu\n", f"set -eu\n{there}", 1)
-    return replace(making, command=replace(making.command, script=script))
+    script = create_action.command.script.replace("set -eu\n", f"set -eu\n{there}", 1)
+    return replace(create_action, command=replace(create_action.command, script=script))
 
 
-def make_container(name: str, argv: Sequence[str], env_file: Sequence[str], shown: Sequence[str]) -> Action:
+def create_container_from_argv(name: str, argv: Sequence[str], env_file: Sequence[str], shown: Sequence[str]) -> Action:
     """Create a container from a complete `docker run` or `create` argv whose `--env-file` is /dev/stdin.
 
     The environment is piped from the shell's builtin `printf`, so it is never on a command line or in a file. `shown`
@@ -391,7 +391,7 @@ def load_image(cli: str, reference: str, image_id: str) -> Action:
     tag = [
         f"{cli} inspect --type image {quote(reference)} >/dev/null 2>&1 || {cli} tag {quote(image_id)} {quote(reference)}"
     ]
-    return Action.of(
+    return Action.from_lines(
         "image-load",
         [
             f"{cli} load >/dev/null",
@@ -408,36 +408,38 @@ def remove_container(cli: str, name: str, run_label: str, run: str, *, grace: in
     cli = quote(cli)
     label = "{{index .Config.Labels " + json.dumps(run_label) + "}}"
     template = quote(f"{{{{.Id}}}} {{{{.HostConfig.RestartPolicy.Name}}}} {label}")  # podman has no word for no policy
-    action = _minding(
+    action = _build_container_action(
         "remove-container",
         [
             f"said=$({cli} inspect --type container -f {template} {quote(name)} 2>/dev/null) || exit 0",
             "its=${said%% *} said=${said#* }",
             f'[ "${{said#* }}" = {quote(run)} ] || exit {NAME_TAKEN}',
             f'case ${{said%% *}} in no|"") ;; *) {cli} update --restart=no "$its" >/dev/null ;; esac',
-            *_stopped(cli, '"$its"', grace),
+            *_stop_and_kill_strays(cli, '"$its"', grace),
             f'{cli} rm "$its" >/dev/null',
         ],
         timeout=limits.CONTAINER,
         undo=_("the run created this container and can create it again"),
     )
-    return action.outlined(_stop(cli, quote(name), grace), f"{cli} rm {quote(name)}")
+    return action.with_outline(_format_stop_command(cli, quote(name), grace), f"{cli} rm {quote(name)}")
 
 
 def restart_container(cli: str, name: str) -> Action:
     """Restart a container gracefully, unchanged."""
     how = f"restart -t {limits.STOP_GRACE}"
-    action = _minding("restart", [UNSEEN, _started(quote(cli), quote(name), how)], timeout=limits.CONTAINER)
-    return action.outlined(f"{quote(cli)} {how} {quote(name)}")
+    action = _build_container_action(
+        "restart", [UNSEEN, _format_start_command(quote(cli), quote(name), how)], timeout=limits.CONTAINER
+    )
+    return action.with_outline(f"{quote(cli)} {how} {quote(name)}")
 
 
 def stop_container(cli: str, name: str) -> Action:
     """Stop a container gracefully, so that etcd flushes its commit index."""
     cli = quote(cli)
-    return _minding("stop", _stopped(cli, quote(name)), timeout=limits.CONTAINER)
+    return _build_container_action("stop", _stop_and_kill_strays(cli, quote(name)), timeout=limits.CONTAINER)
 
 
-def _named(cli: str, cid: str, name: str) -> list[str]:
+def _rename_unless_taken(cli: str, cid: str, name: str) -> list[str]:
     """Return lines that rename a container unless the name is taken. `cli` and `cid` are quoted.
 
     Afterwards, $3 says whether it is paused and $4 whether it is waiting to restart.
@@ -453,81 +455,83 @@ def _named(cli: str, cid: str, name: str) -> list[str]:
     ]
 
 
-def start_original(cli: str, container_id: str, name: str, restart_policy: str) -> Action:
+def start_original_container(cli: str, container_id: str, name: str, restart_policy: str) -> Action:
     """Start a node's original container with its name, restart policy and command. Unpause it if it is paused."""
     cli = quote(cli)
     cid = quote(container_id)
-    action = _minding(
+    action = _build_container_action(
         "start",
         [
-            *_named(cli, cid, name),
+            *_rename_unless_taken(cli, cid, name),
             f"{cli} update --restart={quote(restart_policy)} {cid} >/dev/null",
             f'[ "$3" != true ] || {cli} unpause {cid} >/dev/null',
             # A crash-looping container backs off for up to a minute, and `start` does not end that wait.
             UNSEEN,
-            f'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_started(cli, cid)}; fi',
+            f'if [ "$4" = true ]; then {cli} restart -t 30 {cid} >/dev/null; else {_format_start_command(cli, cid)}; fi',
         ],
         timeout=limits.START_REBUILT,
         undo=_("stop and rename the container again"),
     )
-    return action.outlined(
+    return action.with_outline(
         f"{cli} rename {cid} {quote(name)}",
         f"{cli} update --restart={quote(restart_policy)} {quote(name)}",
         f"{cli} start {quote(name)}",
     )
 
 
-def give_name_back(cli: str, container_id: str, was: str, name: str) -> Action:
+def restore_container_name(cli: str, container_id: str, current_name: str, name: str) -> Action:
     """Give a container, which may be running, its original name unless the name is taken."""
     cid, cli = quote(container_id), quote(cli)
-    action = Action.of(
+    action = Action.from_lines(
         "give-name-back",
         [
-            *_named(cli, cid, name),
+            *_rename_unless_taken(cli, cid, name),
         ],
-        undo=f"{cli} rename {quote(name)} {quote(was)}",
+        undo=f"{cli} rename {quote(name)} {quote(current_name)}",
     )
-    return action.outlined(f"{cli} rename {quote(was)} {quote(name)}")
+    return action.with_outline(f"{cli} rename {quote(current_name)} {quote(name)}")
 
 
-def start_existing(cli: str, name: str) -> Action:
+def start_container(cli: str, name: str) -> Action:
     """Start a stopped container. Do nothing if it is running."""
     cli = quote(cli)
-    return _minding("start", [UNSEEN, _started(cli, quote(name))], timeout=limits.CONTAINER)
+    return _build_container_action("start", [UNSEEN, _format_start_command(cli, quote(name))], timeout=limits.CONTAINER)
 
 
 def set_restart_policy(cli: str, name: str, restart_policy: str) -> Action:
     """Give a container its restart policy."""
     cli = quote(cli)
-    return Action.of("restart-policy", [f"{cli} update --restart={quote(restart_policy)} {quote(name)} >/dev/null"])
+    return Action.from_lines(
+        "restart-policy", [f"{cli} update --restart={quote(restart_policy)} {quote(name)} >/dev/null"]
+    )
 
 
-def put_container_back(cli: str, container_id: str, name: str, restart_policy: str, *, start: bool) -> Action:
+def restore_container(cli: str, container_id: str, name: str, restart_policy: str, *, start: bool) -> Action:
     """Give a container the name and restart policy that it had, and start it if it ran."""
     cli = quote(cli)
     cid = quote(container_id)
-    return _minding(
+    return _build_container_action(
         "put-container-back",
         [
-            *_named(cli, cid, name),
+            *_rename_unless_taken(cli, cid, name),
             f"{cli} update --restart={quote(restart_policy)} {cid} >/dev/null",
-            *([UNSEEN, _started(cli, cid)] if start else []),
+            *([UNSEEN, _format_start_command(cli, cid)] if start else []),
         ],
         timeout=limits.CONTAINER,
     )
 
 
-def remove_kept_container(cli: str, container_id: str, kept_name: str) -> Action:
+def remove_backup_container(cli: str, container_id: str, backup_name: str) -> Action:
     """Remove a backup container if it still has its backup name and is not running."""
     cli = quote(cli)
     cid = quote(container_id)
     template = quote("{{.Name}} {{.State.Running}}")
-    return Action.of(
+    return Action.from_lines(
         "remove-kept-container",
         [
             f"{cli} inspect --type container {cid} >/dev/null 2>&1 || exit 0",
             f"said=$({cli} inspect --type container -f {template} {cid})",
-            f'[ "${{said#/}}" = {quote(f"{kept_name} false")} ] || exit {STILL_RUNNING}',
+            f'[ "${{said#/}}" = {quote(f"{backup_name} false")} ] || exit {STILL_RUNNING}',
             f"{cli} rm {cid} >/dev/null",
         ],
         undo=_("cannot be undone"),

@@ -12,7 +12,7 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.kubernetes import ApiServer, readiness_from_curl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import flush_tree, node_script, quote, synced
+from fleetrecover.commands.shell import flush_path, flush_tree, load_node_script, quote
 from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
@@ -30,25 +30,25 @@ KEPT = "server-files"
 JOIN = "zz-fleetrecover-join.yaml"
 """The drop-in that tells a server whom to join. It is read last, and removed once the server is a voter."""
 
-ETCDCTL_BY_CURL = node_script("etcdctl-by-curl.sh")
+ETCDCTL_BY_CURL = load_node_script("etcdctl-by-curl.sh")
 """Script lines that stand in for `env "$@"`, a call of etcdctl, on a server that has none."""
 
 
-def install(home: str, minor: str) -> Command:
+def install_etcd_binaries(directory: str, minor_version: str) -> Command:
     """Unpack the workstation's binaries from standard input, unless they cannot run here or are not of that minor version."""
-    work = quote(f"{home}/.fleetrecover-new") + ".$$"
+    work = quote(f"{directory}/.fleetrecover-new") + ".$$"
     script = f"""set -eu; umask 022
 mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
 tar -xf - -C {work}
 found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
-case $found in {quote(minor)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor)} >&2; exit 1 ;; esac
+case $found in {quote(minor_version)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor_version)} >&2; exit 1 ;; esac
 {flush_tree(work)}
-for f in {work}/*; do [ -e {quote(home)}/"${{f##*/}}" ] || mv "$f" {quote(home)}/; done
+for f in {work}/*; do [ -e {quote(directory)}/"${{f##*/}}" ] || mv "$f" {quote(directory)}/; done
 """
-    return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {home}")
+    return Command("program-install", script, timeout=limits.IMAGE, shown=f"tar -x -C {directory}")
 
 
-def configuration(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
+def read_server_config(path: str) -> Probe[tuple[tuple[str, bytes], ...]]:
     """Read the configuration file and its drop-ins as (path, content), in the order in which the server reads them.
 
     They hold tokens, so `reading.DATA` lists this probe and its output is never quoted.
@@ -84,7 +84,7 @@ class ServerFiles:
     authority: str
 
 
-def server_files(server: str) -> Probe[ServerFiles]:
+def probe_server_files(server: str) -> Probe[ServerFiles]:
     """Check which files exist in the directory `server`. No secret is read."""
     script = f"""s={quote(server)}
 [ ! -s "$s/{ETCD}/config" ] || echo config
@@ -99,7 +99,7 @@ def server_files(server: str) -> Probe[ServerFiles]:
     return Probe(Command("server-files", script, timeout=limits.PEEK), parse)
 
 
-def readiness(unit: str, server: str, port: int) -> Probe[ApiServer]:
+def probe_server_readiness(unit: str, server: str, port: int) -> Probe[ApiServer]:
     """Read whether the service has finished starting and, unless `port` is 0, whether its API server is ready."""
     script = f"""state=$(systemctl is-active -- {quote(unit)})
 if [ "$state" != active ] || [ {port} = 0 ] || ! command -v curl >/dev/null 2>&1; then echo "$state"; exit 0; fi
@@ -123,12 +123,12 @@ echo " $?"
     return Probe(Command("server-ready", script, timeout=limits.PEEK + limits.API_REQUEST), parse)
 
 
-def send_token(server: str) -> Command:
-    """Write the cluster's token to standard output, for `begin_join` on another server."""
+def stream_server_token(server: str) -> Command:
+    """Write the cluster's token to standard output, for `write_join_config` on another server."""
     return Command("server-token", f"head -c {MOST_BYTES} {quote(server)}/token\n", timeout=limits.PEEK)
 
 
-def begin_join(config: str, url: str, unit: str = "") -> Action:
+def write_join_config(config: str, url: str, unit: str = "") -> Action:
     """Make a server without data join `url`, with the token from standard input. It would otherwise found a new cluster."""
     path = quote(f"{config}.d/{JOIN}")
     lines = [
@@ -137,77 +137,79 @@ def begin_join(config: str, url: str, unit: str = "") -> Action:
         f"mkdir -p {quote(config)}.d",
         f"""printf "server: %s\\ntoken: '%s'\\n" {quote(url)} "$token" >{path}.new""",
         f"mv -f {path}.new {path}",
-        synced(f"{config}.d"),
+        flush_path(f"{config}.d"),
     ]
     shown = f"write {path}: server: {url}, and the cluster's token"
     if unit:
-        lines.append(node_script("override-server-flag.sh", unit=unit, url=url, override=_override(unit)))
-        shown += f"\nif ExecStart has --server, write {_override(unit)}: the same with --server {url}"
-    return Action.of("begin-join", lines, undo=_("the file is removed once the server has joined"), shown=shown)
+        lines.append(
+            load_node_script("override-server-flag.sh", unit=unit, url=url, override=_join_override_path(unit))
+        )
+        shown += f"\nif ExecStart has --server, write {_join_override_path(unit)}: the same with --server {url}"
+    return Action.from_lines("begin-join", lines, undo=_("the file is removed once the server has joined"), shown=shown)
 
 
-def end_join(config: str, unit: str = "") -> Action:
-    """Remove what `begin_join` wrote. A server that has data needs neither setting."""
+def remove_join_config(config: str, unit: str = "") -> Action:
+    """Remove what `write_join_config` wrote. A server that has data needs neither setting."""
     lines = []
     if unit:
-        override = quote(_override(unit))
+        override = quote(_join_override_path(unit))
         lines.append(f"if [ -e {override} ]; then rm {override}; systemctl daemon-reload; fi")
     # last, because a resumed run recognizes an unfinished join by this file
     lines.append(f"rm -f {quote(f'{config}.d/{JOIN}')}")
-    action = Action.of("end-join", lines)
-    return action.outlined(lines[-1])
+    action = Action.from_lines("end-join", lines)
+    return action.with_outline(lines[-1])
 
 
-def _override(unit: str) -> str:
+def _join_override_path(unit: str) -> str:
     """Return the path of the drop-in that overrides a unit's `--server` during a join."""
     return f"{SETTINGS}/{unit}.d/zz-fleetrecover-join.conf"
 
 
-def keep_bootstrap(paths: RunPaths, data: str, server: str) -> Action:
+def back_up_bootstrap_files(paths: RunPaths, data: str, server: str) -> Action:
     """Move another cluster's certificates, credentials and token into the run's directory, before new data is put in place.
 
     They are copied and compared first, since `server/db` may be a separate filesystem.
     """
-    kept = quote(paths.at(KEPT))
-    return Action.of(
+    kept = quote(paths.path_of(KEPT))
+    return Action.from_lines(
         "keep-server-files",
         [
             # with data in place, the files are those that the server has restored from it
             f"[ ! -e {quote(posixpath.join(data, 'member'))} ] || exit 0",
             f"cd {quote(server)}",
             f"if [ ! -d {kept} ]; then",
-            *_copy(kept),
+            *_copy_bootstrap_files(kept),
             "fi",
             f"rm -rf -- {BOOTSTRAP}",
-            synced(server),
+            flush_path(server),
         ],
-        undo=_("server/tls, cred and token are copied back from {path}", path=paths.at(KEPT)),
+        undo=_("server/tls, cred and token are copied back from {path}", path=paths.path_of(KEPT)),
         shown=f"mv {quote(server)}/{{tls,cred,token}} {kept}/   (they are another cluster's)",
     )
 
 
-def restore_bootstrap(quiet: Quiet, paths: RunPaths, data: str, server: str) -> Action:
-    """Undo `keep_bootstrap`, if it was done. The files that the server has written since are kept in the run's directory."""
-    kept = quote(paths.at(KEPT))
-    return Action.of(
+def restore_bootstrap_files(in_use_guard: Quiet, paths: RunPaths, data: str, server: str) -> Action:
+    """Undo `back_up_bootstrap_files`, if it was done. The files that the server has written since are kept in the run's directory."""
+    kept = quote(paths.path_of(KEPT))
+    return Action.from_lines(
         "restore-server-files",
         [
             f"[ -d {kept} ] || exit 0",
-            *quiet(data, paths.wal),
+            *in_use_guard(data, paths.wal),
             f"mkdir -p {quote(server)}; cd {quote(server)}",
             f'away={kept}-withdrawn; while [ -e "$away" ]; do away=$away-; done',
-            *_copy('"$away"'),
+            *_copy_bootstrap_files('"$away"'),
             f"rm -rf -- {BOOTSTRAP}",
             f'for f in {BOOTSTRAP}; do [ ! -e {kept}/"$f" ] || cp -a {kept}/"$f" .; done',
-            synced(server),
+            flush_path(server),
             f'mv {kept} "$away/restored"',
-            synced(paths.root),
+            flush_path(paths.root),
         ],
         shown=f"cp -a {kept}/* {quote(server)}/   (if the run has moved them)",
     )
 
 
-def _copy(target: str) -> list[str]:
+def _copy_bootstrap_files(target: str) -> list[str]:
     """Return lines that atomically copy the bootstrap files of the current directory into a new directory."""
     return [
         f"  rm -rf -- {target}.new; mkdir {target}.new",

@@ -14,7 +14,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.shell import printf, quote
-from fleetrecover.etcd.messages import ANY_TERM, timeout_now
+from fleetrecover.etcd.messages import ANY_TERM, encode_timeout_now
 from fleetrecover.language import _
 
 TRIES = 60
@@ -45,9 +45,9 @@ class ElectionCandidate:
     size: int = 0
 
 
-def request(candidate: ElectionCandidate) -> bytes:
+def build_timeout_now_request(candidate: ElectionCandidate) -> bytes:
     """Return the HTTP request for the member's peer port (etcd's server/etcdserver/api/rafthttp/http.go)."""
-    body = timeout_now(candidate.member_id, candidate.sender, candidate.term)
+    body = encode_timeout_now(candidate.member_id, candidate.sender, candidate.term)
     lines = [
         "POST /raft HTTP/1.1",
         f"Host: {urlsplit(candidate.url).netloc}",
@@ -62,7 +62,7 @@ def request(candidate: ElectionCandidate) -> bytes:
     return "\r\n".join([*lines, "", ""]).encode() + body
 
 
-def call(candidate: ElectionCandidate) -> Action:
+def trigger_election(candidate: ElectionCandidate) -> Action:
     """Wait until the member is connected to enough peers, then make it campaign."""
     ports = "|".join(f"{port:04X}" for port in sorted(candidate.ports))
     # One line per socket: local address in column 2, remote in column 3, then 01 for established or 0A for listening.
@@ -82,7 +82,7 @@ def call(candidate: ElectionCandidate) -> Action:
         f'  tries=$((tries + 1)); [ "$tries" -lt {tries} ] || {{ echo "{late}"; exit 0; }}',
         "  sleep 0.05 2>/dev/null || sleep 1",
         "done",
-        f"said=$({{ {printf(request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
+        f"said=$({{ {printf(build_timeout_now_request(candidate))}; sleep 0.1 2>/dev/null || sleep 1; }} | {sent}) ||",
         '  { echo "it takes no message"; exit 0; }',
         # On a busy host the response comes too late, but etcd has still read the message.
         f'case $said in "" | "HTTP/1.1 204 "*) echo {CALLED} ;; *) printf "%s\\n" "$said" | head -n 1 ;; esac',
@@ -91,5 +91,7 @@ def call(candidate: ElectionCandidate) -> Action:
     if candidate.term != ANY_TERM:
         shown += f", in term {candidate.term}"
     timeout = limits.CALLED * tries / TRIES
-    action = Action.of("call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data"))
-    return action.outlined()
+    action = Action.from_lines(
+        "call-election", lines, timeout=timeout, shown=shown, undo=_("an election changes no data")
+    )
+    return action.with_outline()

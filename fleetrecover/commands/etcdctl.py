@@ -17,7 +17,7 @@ from typing import Protocol
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.shell import function, join, node_script, printf, quote
+from fleetrecover.commands.shell import define_shell_function, join, load_node_script, printf, quote
 from fleetrecover.etcd import etcdctl as answers
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.language import _
@@ -90,17 +90,17 @@ NEXT_PAGE = r"""  next=$(printf '%s\n' "$last" | base64 -d | od -An -v -to1 | tr
 """Script lines that set `from` and `limit` for the page that follows the base64-encoded key `last`."""
 
 
-def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = "") -> Command:
+def with_retries_on_node(command: Command, *, transient_errors: Sequence[str] = (), final_error: str = "") -> Command:
     """Return a command that retries on the node for limits.INSIST seconds, which saves a round trip per attempt.
 
-    With `passing`, only those errors are retried. The error `unless` ends the retries. The command prints the last
+    With `transient_errors`, only those errors are retried. The error `final_error` ends the retries. The command prints the last
     attempt's stderr, and its stdout if it succeeded.
     """
-    ends = [f"*{quote(unless)}*) break ;;"] if unless else []
-    if passing:
-        if UNHEALTHY in passing:
+    ends = [f"*{quote(final_error)}*) break ;;"] if final_error else []
+    if transient_errors:
+        if UNHEALTHY in transient_errors:
             ends += [f"*{quote(UNHEALTHY)}*) sleep {limits.POLL_STRICT:g} 2>/dev/null || sleep 1 ;;"]
-        ends += [f"{'|'.join(f'*{quote(text)}*' for text in passing)}) ;;", "*) break ;;"]
+        ends += [f"{'|'.join(f'*{quote(text)}*' for text in transient_errors)}) ;;", "*) break ;;"]
     script = "\n".join(
         [
             f"end=$(($(date +%s) + {limits.INSIST}))",
@@ -118,10 +118,10 @@ def insisting(command: Command, *, passing: Sequence[str] = (), unless: str = ""
             "",
         ]
     )
-    return replace(command, script=script, timeout=command.timeout + limits.INSIST, shown=command.display)
+    return replace(command, script=script, timeout=command.timeout + limits.INSIST, shown=command.display_text)
 
 
-def _let_in(endpoint: str) -> str:
+def _test_port_accepts_clients(endpoint: str) -> str:
     """Return a command that fails if a local port has pending connections and has accepted none (proc(5)).
 
     Pending connections are in the listening socket's queue, and an accepted connection has an inode. A port in another
@@ -175,7 +175,7 @@ class Etcdctl:
         return not self.anonymous and getattr(self.via, "has_login", False)
 
     @property
-    def _grace(self) -> float:
+    def _extra_timeout(self) -> float:
         """The seconds that etcdctl may take beyond its command timeout."""
         return limits.ETCDCTL_MORE + (limits.ETCD_LOGIN if self.logs_in else 0)
 
@@ -189,14 +189,16 @@ class Etcdctl:
             *zip(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), files, strict=True),
         ]
 
-    def words(self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True) -> tuple[str, ...]:
+    def build_exec_argv(
+        self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
+    ) -> tuple[str, ...]:
         """Return the whole argv."""
         # The login is inherited by name. An ETCDCTL_PASSWORD of the container's own would override its password.
         login = [("ETCDCTL_USER", None), ("ETCDCTL_PASSWORD", "")] if self.logs_in else []
         run = partial(self.via.exec, stdin=True) if self.stdin else self.via.exec  # earlier executors lack `stdin`
-        return run(self.container, [*self.environment, *login], self._argv(words, timeout, json=json))
+        return run(self.container, [*self.environment, *login], self._build_etcdctl_argv(words, timeout, json=json))
 
-    def _argv(self, words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
+    def _build_etcdctl_argv(self, words: Sequence[str], timeout: float, *, json: bool) -> tuple[str, ...]:
         """Return etcdctl's argv with its timeouts."""
         output = ("-w", "json") if json else ()
         dial = limits.ETCD_LOGIN if self.logs_in else min(limits.DIAL, timeout)  # etcdctl logs in as part of dialling
@@ -205,33 +207,33 @@ class Etcdctl:
             dial, timeout = round(dial * stretch, 1), round(timeout * stretch, 1)
         return ("etcdctl", f"--dial-timeout={dial}s", f"--command-timeout={timeout}s", *words, *output)
 
-    def line(
-        self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, under: Sequence[str] = ()
+    def format_command_line(
+        self, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True, wrapper: Sequence[str] = ()
     ) -> str:
-        """Return the shell command, with the login in its environment. `under` is a program that runs it, such as timeout."""
+        """Return the shell command, with the login in its environment. `wrapper` is a program that runs it, such as timeout."""
         login = f'ETCDCTL_USER="${LOGIN}" ' if self.logs_in else ""
-        return login + join([*under, *self.words(words, timeout=timeout, json=json)])
+        return login + join([*wrapper, *self.build_exec_argv(words, timeout=timeout, json=json)])
 
-    def question(
+    def build_query(
         self, name: str, words: Sequence[str], *, timeout: float = limits.ETCDCTL, json: bool = True
     ) -> Command:
         """Return a read-only command. The node kills it a few seconds after etcdctl's own timeout."""
-        shown = self.line(words, timeout=timeout, json=json) + "\n"
+        shown = self.format_command_line(words, timeout=timeout, json=json) + "\n"
         # The faster way of asking passes variables on a command line, where a password must not be.
         script = (
             shown
             if self.logs_in
-            else self.via.ask(self.container, self.environment, self._argv(words, timeout, json=json))
+            else self.via.ask(self.container, self.environment, self._build_etcdctl_argv(words, timeout, json=json))
         )
-        return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._grace, shown=shown)
+        return Command(name, script.rstrip("\n") + "\n", timeout=timeout + self._extra_timeout, shown=shown)
 
-    def change(self, name: str, words: Sequence[str], *, json: bool = True) -> Command:
+    def build_change_command(self, name: str, words: Sequence[str], *, json: bool = True) -> Command:
         """Return a command that changes the membership, and is retried while etcd refuses it with a transient error."""
-        script = self.line(words, timeout=limits.MEMBER_CHANGE, json=json) + "\n"
-        change = Command(name, script, timeout=limits.MEMBER_CHANGE + self._grace)
-        return insisting(change, passing=REFUSED)
+        script = self.format_command_line(words, timeout=limits.MEMBER_CHANGE, json=json) + "\n"
+        change = Command(name, script, timeout=limits.MEMBER_CHANGE + self._extra_timeout)
+        return with_retries_on_node(change, transient_errors=REFUSED)
 
-    def status(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[answers.EndpointStatus]:
+    def query_status(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[answers.EndpointStatus]:
         """Read the member's `endpoint status`, which needs no quorum. With `insist`, retry until it names a leader.
 
         A member that has started without quorum listens, but accepts no client until it is published. It gets
@@ -239,21 +241,23 @@ class Etcdctl:
         the probe waits in that case too. The exit code is 0 only with a leader, so that queries which need one can
         follow in the same batch.
         """
-        asked = self._status_question(timeout)
+        asked = self._build_status_query(timeout)
         first = f"said=$({asked.script.strip()}) || exit 1\n"
         if not insist:
-            soon = self._status_question(limits.LET_IN)
-            first = f"said=$({soon.script.strip()}) || {{\n  {_let_in(self.endpoint)} || exit {NOT_ACCEPTING}\n  {first}}}\n"
+            soon = self._build_status_query(limits.LET_IN)
+            first = f"said=$({soon.script.strip()}) || {{\n  {_test_port_accepts_clients(self.endpoint)} || exit {NOT_ACCEPTING}\n  {first}}}\n"
         script = (
             f"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
         )
-        command = replace(asked, script=script, shown=asked.display, ok_codes=(0, LEADERLESS))
-        return Probe(insisting(command) if insist else command, lambda r: answers.parse_endpoint_status(r.text)[0])
+        command = replace(asked, script=script, shown=asked.display_text, ok_codes=(0, LEADERLESS))
+        return Probe(
+            with_retries_on_node(command) if insist else command, lambda r: answers.parse_endpoint_status(r.text)[0]
+        )
 
-    def _status_question(self, timeout: float) -> Command:
+    def _build_status_query(self, timeout: float) -> Command:
         """Ask without logging in, which would need quorum. Log in only if etcd demands it, as recent versions do."""
         plain, as_user = (
-            ctl.question("endpoint-status", ["endpoint", "status"], timeout=timeout)
+            ctl.build_query("endpoint-status", ["endpoint", "status"], timeout=timeout)
             for ctl in (replace(self, anonymous=True), self)
         )
         if not self.logs_in:
@@ -266,10 +270,10 @@ class Etcdctl:
         )
         return replace(plain, script=script, timeout=as_user.timeout)
 
-    def health(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[bool]:
+    def query_health(self, timeout: float = limits.STATUS, *, insist: bool = False) -> Probe[bool]:
         """Whether a linearizable read succeeds: this member has quorum."""
-        asked = self.question("endpoint-health", ["endpoint", "health"], timeout=timeout, json=False)
-        read = self.question("endpoint-health", ["get", "health", "--keys-only"], timeout=timeout, json=False)
+        asked = self.build_query("endpoint-health", ["endpoint", "health"], timeout=timeout, json=False)
+        read = self.build_query("endpoint-health", ["get", "health", "--keys-only"], timeout=timeout, json=False)
         script = (  # the second is the read that the first does
             f"said=$({{ {asked.script.strip()}\n}} 2>&1)\ncode=$?\ncase $said in *{quote(SHADOWED)}*)\n"
             f"  said=$({{ {read.script.strip()}\n}} 2>&1)\n  code=$?\n"
@@ -277,19 +281,19 @@ class Etcdctl:
             'printf \'%s\\n\' "$said" >&2\nexit "$code"\n'
         )
         # exit 1 is "unhealthy": an answer, not a failure
-        asked = replace(asked, script=script, shown=asked.display, ok_codes=(0, 1))
-        return Probe(insisting(asked, unless=ALARMED) if insist else asked, _says_healthy)
+        asked = replace(asked, script=script, shown=asked.display_text, ok_codes=(0, 1))
+        return Probe(with_retries_on_node(asked, final_error=ALARMED) if insist else asked, _reports_healthy)
 
-    def members(self) -> Probe[tuple[Member, ...]]:
+    def list_members(self) -> Probe[tuple[Member, ...]]:
         """Read the member list, which is linearizable from 3.5 on."""
         return Probe(
-            self.question("member-list", ["member", "list"]), lambda r: answers.parse_member_list(r.text).members
+            self.build_query("member-list", ["member", "list"]), lambda r: answers.parse_member_list(r.text).members
         )
 
-    def alarms(self) -> Probe[tuple[str, ...]]:
+    def list_alarms(self) -> Probe[tuple[str, ...]]:
         """Read the active alarms, as `NOSPACE 8e9e05c52164694d`."""
         return Probe(
-            self.question("alarm-list", ["alarm", "list"]),
+            self.build_query("alarm-list", ["alarm", "list"]),
             lambda r: tuple(f"{alarm.kind} {hex_id(alarm.member_id)}" for alarm in answers.parse_alarm_list(r.text)),
         )
 
@@ -298,7 +302,7 @@ class Etcdctl:
 
         If etcdctl or etcd has no `endpoint hashkv` (3.2), fall back to `hash_keys`.
         """
-        asked = self.question("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH)
+        asked = self.build_query("hashkv", ["endpoint", "hashkv", f"--rev={revision}"], timeout=limits.HASH)
         script = (  # where it fails, its standard output (3.2's usage text) is kept with its errors
             f"{{ said=$({{ out=$(\n{asked.script}); code=$?\n"
             """  if [ "$code" = 0 ]; then printf '%s\\n' "$out" >&9; else printf '%s\\n' "$out"; fi\n"""
@@ -307,7 +311,7 @@ class Etcdctl:
             """  *) printf '%s\\n' "$said" >&2; exit "$code" ;;\nesac\n"""
         )
         fallback = self.hash_keys(revision)
-        command = replace(fallback.command, script=script + fallback.command.script, shown=asked.display)
+        command = replace(fallback.command, script=script + fallback.command.script, shown=asked.display_text)
         return replace(fallback, command=command)
 
     def hash_keys(self, revision: int, page: int = KEYS_PER_PAGE) -> Probe[answers.HashKV]:
@@ -315,24 +319,26 @@ class Etcdctl:
 
         It covers names, values, revisions and leases, but not the history, so it cannot be compared with etcd's own hash.
         """
-        get = self.line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
-        script = function("get", f'{get} "$@"') + function("next_page", NEXT_PAGE)
-        script += node_script("hash-keys.sh", rev=revision, limit=page, FR_OF_KEYS=answers.OF_KEYS)
+        get = self.format_command_line(["get", "--from-key", "--consistency=s"], timeout=limits.HASH)
+        script = define_shell_function("get", f'{get} "$@"') + define_shell_function("next_page", NEXT_PAGE)
+        script += load_node_script("hash-keys.sh", rev=revision, limit=page, FR_OF_KEYS=answers.OF_KEYS)
         shown = f"{get} --rev={revision} --limit={page} KEY | sha256sum  # for each page\n"
         command = Command("hashkv", script, timeout=limits.HASH_KEYS, shown=shown)
         return Probe(command, lambda r: answers.parse_endpoint_hashkv(r.text)[0])
 
-    def key_count(self) -> Probe[int]:
+    def count_keys(self) -> Probe[int]:
         """Count the keys with a linearizable read. etcd counts all of them regardless of the limit."""
         words = ["get", "", "--prefix", "--limit=1", "--keys-only"]
-        return Probe(self.question("key-count", words, timeout=limits.COUNT), lambda r: answers.parse_count(r.text))
+        return Probe(
+            self.build_query("key-count", words, timeout=limits.COUNT), lambda r: answers.parse_key_count(r.text)
+        )
 
-    def revision(self) -> Probe[int]:
+    def query_revision(self) -> Probe[int]:
         """The cluster's revision, by a linearizable read."""
-        asked = self.question("revision", ["get", "health", "--keys-only"])
+        asked = self.build_query("revision", ["get", "health", "--keys-only"])
         return Probe(asked, lambda r: answers.parse_get(r.text).header.revision)
 
-    def keys_from(self, start: bytes, revision: int) -> Probe[tuple[int, list[tuple[bytes, int]]]]:
+    def list_keys_from(self, start: bytes, revision: int) -> Probe[tuple[int, list[tuple[bytes, int]]]]:
         """The member's revision, and up to KEY_PAGE keys at `revision` (0: the current one), each with its mod_revision.
 
         It needs no quorum and reads no values. An argument cannot hold a NUL, so the page may begin before `start`.
@@ -342,65 +348,70 @@ class Etcdctl:
             page = answers.parse_get(result.text)
             return page.header.revision, list(zip(map(b64decode, page.keys), page.mod_revisions, strict=True))
 
-        return Probe(self._page("key-page", ["--keys-only"], start, revision, KEY_PAGE), parse)
+        return Probe(self._build_page_query("key-page", ["--keys-only"], start, revision, KEY_PAGE), parse)
 
-    def values_from(self, start: bytes, revision: int, limit: int) -> Probe[answers.KeyValues]:
-        """Like `keys_from`, but up to `limit` keys with their values."""
-        return Probe(self._page("value-page", [], start, revision, limit), lambda r: answers.parse_get(r.text))
+    def read_values_from(self, start: bytes, revision: int, limit: int) -> Probe[answers.KeyValues]:
+        """Like `list_keys_from`, but up to `limit` keys with their values."""
+        return Probe(
+            self._build_page_query("value-page", [], start, revision, limit), lambda r: answers.parse_get(r.text)
+        )
 
-    def _page(self, name: str, flags: Sequence[str], start: bytes, revision: int, limit: int) -> Command:
+    def _build_page_query(self, name: str, flags: Sequence[str], start: bytes, revision: int, limit: int) -> Command:
         words = ["get", "--from-key", *flags, "--consistency=s", f"--limit={limit}", f"--rev={revision}"]
-        get, first = self.line(words, timeout=limits.COUNT), printf(start.partition(b"\0")[0])
-        return Command(name, f'{get} -- "$({first})"\n', timeout=limits.COUNT + self._grace, shown=f"{get} KEY\n")
+        get, first = self.format_command_line(words, timeout=limits.COUNT), printf(start.partition(b"\0")[0])
+        return Command(
+            name, f'{get} -- "$({first})"\n', timeout=limits.COUNT + self._extra_timeout, shown=f"{get} KEY\n"
+        )
 
-    def add(self, name: str, peer_urls: Sequence[str], *, learner: bool) -> Action:
+    def add_member(self, name: str, peer_urls: Sequence[str], *, learner: bool) -> Action:
         """Add a member, as a learner where etcd knows them (3.4 and later)."""
         words = ["member", "add", name, f"--peer-urls={','.join(peer_urls)}", *(["--learner"] if learner else [])]
         return Action(
-            self.change("member-add", words),
+            self.build_change_command("member-add", words),
             undo=_("member remove, while it has not started"),
         )
 
-    def remove(self, member_id: int) -> Action:
+    def remove_member(self, member_id: int) -> Action:
         """Remove a member."""
         return Action(
-            self.change("member-remove", ["member", "remove", hex_id(member_id)], json=False),
+            self.build_change_command("member-remove", ["member", "remove", hex_id(member_id)], json=False),
             undo=_("add it again, as a new member"),
         )
 
-    def update(self, member_id: int, peer_urls: Sequence[str]) -> Action:
+    def update_peer_urls(self, member_id: int, peer_urls: Sequence[str]) -> Action:
         """Change a member's peer URLs. etcd refuses a URL that another member has."""
         words = ["member", "update", hex_id(member_id), f"--peer-urls={','.join(peer_urls)}"]
         return Action(
-            self.change("member-update", words, json=False),
+            self.build_change_command("member-update", words, json=False),
             undo=_("member update with the previous URLs"),
         )
 
-    def disarm(self) -> Action:
+    def disarm_alarms(self) -> Action:
         """Disarm every alarm."""
         return Action(
-            self.change("alarm-disarm", ["alarm", "disarm"], json=False), undo=_("etcd raises it again by itself")
+            self.build_change_command("alarm-disarm", ["alarm", "disarm"], json=False),
+            undo=_("etcd raises it again by itself"),
         )
 
-    def promote(self, member_id: int) -> Action:
+    def promote_learner(self, member_id: int) -> Action:
         """Make a learner a voter; etcd refuses until it has caught up."""
         return Action(
-            self.change("member-promote", ["member", "promote", hex_id(member_id)], json=False),
+            self.build_change_command("member-promote", ["member", "promote", hex_id(member_id)], json=False),
             undo="member remove",
         )
 
 
-def settings(endpoint: str, tls: Sequence[str]) -> list[str]:
+def format_etcdctl_variables(endpoint: str, tls: Sequence[str]) -> list[str]:
     """Return the KEY=VALUE shell words that an operator needs to point etcdctl at an etcd.
 
-    >>> settings("http://127.0.0.1:2379", ())
+    >>> format_etcdctl_variables("http://127.0.0.1:2379", ())
     ['ETCDCTL_API=3', 'ETCDCTL_ENDPOINTS=http://127.0.0.1:2379']
     """
     files = zip(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), tls, strict=False)
     return [f"{key}={quote(value)}" for key, value in (("ETCDCTL_API", "3"), ("ETCDCTL_ENDPOINTS", endpoint), *files)]
 
 
-def _says_healthy(result: Result) -> bool:
+def _reports_healthy(result: Result) -> bool:
     """Tell from `endpoint health`: exit 0 and the word, on stdout (3.3, 3.4) or stderr (3.5).
 
     'https://10.0.0.1:2379 is healthy: successfully committed proposal: took = 2.1ms'

@@ -12,20 +12,20 @@ from ipaddress import IPv6Address
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.probes import WalFile, files_of_member
+from fleetrecover.commands.probes import WalFile, list_member_files_script
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import LastWrite, PeerPort
 from fleetrecover.model import Command, Result
-from fleetrecover.util.parsing import moment, whole
+from fleetrecover.util.parsing import clamp_timestamp, parse_bounded_int
 
 MAX_CERTIFICATE = 65536
 
 
-def signs(member: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
-    """Read the modification times of the files in a `member` directory. `wal` is its separate WAL directory, if any."""
+def read_last_write_times(member_dir: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
+    """Read the modification times of the files in a `member_dir` directory. `wal` is its separate WAL directory, if any."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
-        f"cd {quote(member)} 2>/dev/null || exit 0\n"
+        f"cd {quote(member_dir)} 2>/dev/null || exit 0\n"
         f"for f in {segments} snap/*.snap snap/db; do\n"
         '  if [ -f "$f" ]; then stat -c "%Y ${f##*/}" "$f"; fi\n'
         "done\n"
@@ -34,25 +34,27 @@ def signs(member: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
     def parse(result: Result) -> tuple[LastWrite, ...]:
         rows = (line.partition(" ") for line in result.text.splitlines())
         return tuple(
-            LastWrite(name, int(moment(float(when)))) for when, found, name in rows if found and when.isdecimal()
+            LastWrite(name, int(clamp_timestamp(float(when))))
+            for when, found, name in rows
+            if found and when.isdecimal()
         )
 
     return Probe(Command("signs", script, timeout=limits.PEEK), parse)
 
 
-def kept_files(member: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | None]:
-    """List the files of a backed-up `member` directory, or None if it does not exist.
+def list_backup_files(member_dir: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | None]:
+    """List the files of a backed-up `member_dir` directory, or None if it does not exist.
 
     `wal_link` is the link to its separate WAL directory, if any.
     """
     link = quote(wal_link)
     script = (
-        f"[ -d {quote(member)} ] || [ -d {link}/ ] || {{ echo absent; exit 0; }}\n"
-        f"if [ -d {quote(member)} ]; then cd {quote(member)} || exit 1; else cd {link}/ || exit 1; fi\n"
+        f"[ -d {quote(member_dir)} ] || [ -d {link}/ ] || {{ echo absent; exit 0; }}\n"
+        f"if [ -d {quote(member_dir)} ]; then cd {quote(member_dir)} || exit 1; else cd {link}/ || exit 1; fi\n"
         f"if [ -n {link} ] && [ -L {link} ]; then\n"
-        f"{files_of_member(wal_link)}"
+        f"{list_member_files_script(wal_link)}"
         "else\n"
-        f"{files_of_member('')}"
+        f"{list_member_files_script('')}"
         "fi\n"
     )
 
@@ -60,21 +62,21 @@ def kept_files(member: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | N
         rows = [line.partition(" ") for line in result.text.splitlines()]
         if rows and rows[0] == ("absent", "", ""):
             return None
-        return tuple(WalFile(path, whole(size)) for size, found, path in rows if found and size.isdigit())
+        return tuple(WalFile(path, parse_bounded_int(size)) for size, found, path in rows if found and size.isdigit())
 
     return Probe(Command("kept-files", script, timeout=limits.PEEK), parse)
 
 
-def made(member: str, wal: str = "") -> Probe[float | None]:
+def read_wal_creation_time(member_dir: str, wal: str = "") -> Probe[float | None]:
     """Read the creation time of the WAL directory, in epoch seconds by the node's clock, or None if unknown.
 
     A move preserves it, a copy does not.
     """
-    script = f"stat -c %W {quote(wal or member + '/wal')} 2>/dev/null\n"
+    script = f"stat -c %W {quote(wal or member_dir + '/wal')} 2>/dev/null\n"
 
     def parse(result: Result) -> float | None:
         output = result.text.strip()
-        return moment(float(output)) if output.isdigit() and output != "0" else None
+        return clamp_timestamp(float(output)) if output.isdigit() and output != "0" else None
 
     return Probe(Command("made", script, timeout=limits.PEEK, ok_codes=(0, 1)), parse)
 
@@ -132,7 +134,7 @@ _KEY = (
 """The digest of empty input means that the key could not be read."""
 
 
-def certificates(wanted: Sequence[CertificateFiles]) -> Probe[tuple[CertificateBytes, ...]]:
+def read_certificate_files(wanted: Sequence[CertificateFiles]) -> Probe[tuple[CertificateBytes, ...]]:
     """Read the certificates, a digest of each key's public half, and the state of each file."""
     lines = [_STATE] if wanted else []
     for files in wanted:
@@ -152,21 +154,21 @@ def certificates(wanted: Sequence[CertificateFiles]) -> Probe[tuple[CertificateB
             part = values[6 * number : 6 * number + 6]
             if len(part) == 6:
                 cert, key, ca = (state if state in FILE_STATES else "" for state in part[3:])
-                content = _plain(part[0]), _plain(part[1]), part[2] or None
+                content = _decode_base64_or_empty(part[0]), _decode_base64_or_empty(part[1]), part[2] or None
                 found.append(CertificateBytes(files, *content, states=(cert, key, ca)))
         return tuple(found)
 
     return Probe(Command("certificates", "".join(lines) or "true\n", timeout=limits.PEEK), parse)
 
 
-def _plain(text: str) -> bytes:
+def _decode_base64_or_empty(text: str) -> bytes:
     try:
         return base64.b64decode(text, validate=True)
     except binascii.Error:
         return b""
 
 
-def ports(
+def probe_tcp_ports(
     targets: Sequence[tuple[str, str, int]], *, seconds: float = limits.PORT, no_route: str = "refused"
 ) -> Probe[tuple[PeerPort, ...]]:
     """Test TCP connections from the node to each (name, address, port): open, refused, silent or unknown.
@@ -206,7 +208,7 @@ def ports(
     return Probe(Command("peer-ports", "".join(lines), timeout=limits.PORTS + seconds), parse)
 
 
-def local_addresses() -> Probe[frozenset[str]]:
+def read_local_addresses() -> Probe[frozenset[str]]:
     """Read the host's IPv4 addresses. There are none if they cannot be read, or if a program may bind others too."""
     script = (
         '[ "$(cat /proc/sys/net/ipv4/ip_nonlocal_bind 2>/dev/null)" != 1 ] || exit 0\n'
@@ -225,7 +227,7 @@ class HostAddresses:
     certified: frozenset[str]
 
 
-def host_addresses() -> Probe[HostAddresses]:
+def read_host_addresses() -> Probe[HostAddresses]:
     """Read which addresses a host's etcd may have had. What cannot be read is left out, so absence proves nothing."""
     script = (
         "awk '/32 host LOCAL/ { print \"ipv4\", address } /[|]--/ { address = $2 }' /proc/net/fib_trie\n"
@@ -245,7 +247,7 @@ def host_addresses() -> Probe[HostAddresses]:
     return Probe(Command("host-addresses", script, timeout=limits.PEEK), parse)
 
 
-def other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ...]]:
+def find_other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ...]]:
     """Find etcd databases in and beside the data directory `data`, and in `mounts`.
 
     Those of runs are skipped. So are those that an etcd has locked: a database in use was not left behind.
@@ -265,6 +267,6 @@ def other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFile, ..
 
     def parse(result: Result) -> tuple[WalFile, ...]:
         rows = (line.partition(" ") for line in dict.fromkeys(result.text.splitlines()))
-        return tuple(WalFile(path, whole(size)) for size, found, path in rows if found and size.isdecimal())
+        return tuple(WalFile(path, parse_bounded_int(size)) for size, found, path in rows if found and size.isdecimal())
 
     return Probe(Command("other-databases", script, timeout=limits.PEEK), parse)

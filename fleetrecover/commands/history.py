@@ -15,7 +15,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.documents import parse_json
-from fleetrecover.util.parsing import whole
+from fleetrecover.util.parsing import parse_bounded_int
 
 _OPERATIONS = 100
 """Keys in one transaction. etcd allows 128 by default."""
@@ -44,7 +44,7 @@ class TxnResult:
     keys: dict[bytes, StoredKey]
 
 
-def batches(sizes: Iterable[tuple[bytes, int]]) -> Iterator[list[bytes]]:
+def split_into_txn_batches(sizes: Iterable[tuple[bytes, int]]) -> Iterator[list[bytes]]:
     """Cut keys, each given with the size of its value, into groups that fit in one transaction."""
     batch: list[bytes] = []
     total = 0
@@ -57,35 +57,43 @@ def batches(sizes: Iterable[tuple[bytes, int]]) -> Iterator[list[bytes]]:
     yield from [batch] if batch else []
 
 
-def reads(keys: Sequence[bytes], *, values: bool = False, prefix: bool = False, revision: int = 0) -> bytes:
+def build_read_txn(keys: Sequence[bytes], *, values: bool = False, prefix: bool = False, revision: int = 0) -> bytes:
     """Return the input of a transaction that only reads."""
     flags = (b"" if values else b"--keys-only ") + (b"--prefix " if prefix else b"")
     if revision:
         flags += b"--rev=%d " % revision
-    return b"\n" + b"".join(b"get %s-- %s\n" % (flags, _quoted(key)) for key in keys) + b"\n\n"
+    return b"\n" + b"".join(b"get %s-- %s\n" % (flags, _quote_go_string(key)) for key in keys) + b"\n\n"
 
 
-def creates(pairs: Sequence[tuple[bytes, bytes]]) -> bytes:
+def build_create_txn(pairs: Sequence[tuple[bytes, bytes]]) -> bytes:
     """Return the input of a transaction that creates all these keys, or none if any of them exists."""
-    absent = b"".join(b'create(%s) = "0"\n' % _quoted(key) for key, __ in pairs)
+    absent = b"".join(b'create(%s) = "0"\n' % _quote_go_string(key) for key, __ in pairs)
     return (
-        absent + b"\n" + b"".join(b"put -- %s %s\n" % (_quoted(key), _quoted(value)) for key, value in pairs) + b"\n\n"
+        absent
+        + b"\n"
+        + b"".join(b"put -- %s %s\n" % (_quote_go_string(key), _quote_go_string(value)) for key, value in pairs)
+        + b"\n\n"
     )
 
 
-def replaces(key: bytes, value: bytes, revision: int) -> bytes:
+def build_replace_txn(key: bytes, value: bytes, revision: int) -> bytes:
     """Return the input of a transaction that overwrites a key only if it was last written at that revision."""
-    return b'mod(%s) = "%d"\n\nput -- %s %s\n\n\n' % (_quoted(key), revision, _quoted(key), _quoted(value))
+    return b'mod(%s) = "%d"\n\nput -- %s %s\n\n\n' % (
+        _quote_go_string(key),
+        revision,
+        _quote_go_string(key),
+        _quote_go_string(value),
+    )
 
 
-def _quoted(data: bytes) -> bytes:
+def _quote_go_string(data: bytes) -> bytes:
     """Quote bytes as a Go string, which is what etcdctl parses."""
     return b'"%s"' % _ESCAPED.sub(lambda found: b"\\x" + found[0].hex(" ").encode().replace(b" ", b"\\x"), data)
 
 
-def transaction(ctl: Etcdctl, name: str) -> Command:
+def build_txn_command(ctl: Etcdctl, name: str) -> Command:
     """Return the command that runs the transaction on its standard input."""
-    line = replace(ctl, stdin=True).line(["txn"], timeout=limits.COUNT)
+    line = replace(ctl, stdin=True).format_command_line(["txn"], timeout=limits.COUNT)
     # etcdctl quotes a line that it cannot parse, and its debug log may too. Only etcd's own errors get through.
     script = (
         f"{{ said=$({line} 2>&1 >&3); }} 3>&1 && exit 0\n"
@@ -95,40 +103,40 @@ def transaction(ctl: Etcdctl, name: str) -> Command:
 
 
 def create_keys(ctl: Etcdctl) -> Action:
-    """Return the action that runs the input from `creates`."""
-    return Action(transaction(ctl, "create-keys"), undo=_("delete the objects again"))
+    """Return the action that runs the input from `build_create_txn`."""
+    return Action(build_txn_command(ctl, "create-keys"), undo=_("delete the objects again"))
 
 
-def parse_transaction(result: Result) -> TxnResult:
+def parse_txn_response(result: Result) -> TxnResult:
     """Parse etcdctl's JSON. The names around each `kvs` differ between versions."""
     document = parse_json(result.text)
 
-    def rows(part: Any) -> Iterator[Any]:
+    def find_kvs(part: Any) -> Iterator[Any]:
         if isinstance(part, dict):
-            yield from part.get("kvs") or (row for each in part.values() for row in rows(each))
+            yield from part.get("kvs") or (row for each in part.values() for row in find_kvs(each))
 
     keys = {}
     for response in document.get("responses") or ():
-        for row in rows(response):
+        for row in find_kvs(response):
             numbers = (int(row.get(name, 0)) for name in ("version", "mod_revision", "create_revision", "lease"))
             keys[b64decode(row["key"])] = StoredKey(b64decode(row.get("value", "")), *numbers)
     return TxnResult(bool(document.get("succeeded")), keys)
 
 
-def file_times(path: str) -> Probe[tuple[int, int]]:
+def read_file_times(path: str) -> Probe[tuple[int, int]]:
     """Read when a file was created and last written, in Unix seconds. A time that is not recorded is 0."""
     script = "".join(
         f"stat -c {each} {quote(path)} 2>/dev/null | grep -xE '[0-9]+' || echo 0\n" for each in ("%W", "%Y")
     )
 
     def parse(result: Result) -> tuple[int, int]:
-        created, written = map(whole, result.text.split())
+        created, written = map(parse_bounded_int, result.text.split())
         return created, written
 
     return Probe(Command("file-times", script, timeout=limits.PEEK), parse)
 
 
-def root_pages(path: str) -> Probe[dict[int, bytes]]:
+def read_meta_and_root_pages(path: str) -> Probe[dict[int, bytes]]:
     """Read a database's meta pages and the root page that each names, at once. The result maps offsets to bytes."""
     # A meta page has the page size at byte 24, and the id of the root page at byte 32.
     script = f"""f={quote(path)}
@@ -144,6 +152,6 @@ echo "@0:$metas"
 
     def parse(result: Result) -> dict[int, bytes]:
         parts = (part.split(":") for part in result.text.split("@")[1:])
-        return {whole(offset): b64decode(data) for offset, data in parts}
+        return {parse_bounded_int(offset): b64decode(data) for offset, data in parts}
 
     return Probe(Command("root-pages", script, timeout=limits.PEEK, most=bounds.MIB), parse)

@@ -10,7 +10,7 @@ from fleetrecover.language import _
 from fleetrecover.util.parsing import load_json
 
 
-def inspected(text: str, source: str) -> tuple[Mapping[str, Any], ...]:
+def parse_inspect_output(text: str, source: str) -> tuple[Mapping[str, Any], ...]:
     """Parse `inspect` documents of containers or images and check their field types. Raises FormatError."""
     value = load_json(text, source)
     if not isinstance(value, list) or not all(isinstance(each, dict) for each in value):
@@ -38,7 +38,7 @@ def _check_shape(document: Mapping[str, Any], source: str) -> None:
         raise FormatError(_("Labels is not what `inspect` gives"), source=source)
 
 
-def restart_policy(inspect: Mapping[str, Any]) -> str:
+def restart_policy_from_inspect(inspect: Mapping[str, Any]) -> str:
     """The restart policy of an inspect document, as `docker update --restart` takes it."""
     policy = (inspect.get("HostConfig") or {}).get("RestartPolicy") or {}
     name, count = str(policy.get("Name") or "no"), int(policy.get("MaximumRetryCount") or 0)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.shell import flush_file, function, join, node_script, quote
+from fleetrecover.commands.shell import define_shell_function, flush_file, join, load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -60,9 +60,9 @@ class ApiServer:
     start: str = ""
 
 
-def api_server() -> Probe[ApiServer]:
+def query_api_server() -> Probe[ApiServer]:
     """Query the API server of this host: its etcd endpoints, its readiness and the versions of its lists."""
-    script = _manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause') + node_script(
+    script = _controller_manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause') + load_node_script(
         "api-server.sh",
         FR_MANIFEST=MANIFEST,
         FR_RKE=KUBECONFIGS[0],
@@ -72,17 +72,17 @@ def api_server() -> Probe[ApiServer]:
     )
     timeout = limits.PEEK + (2 + len(LISTS)) * limits.API_REQUEST
     shown = "curl https://API_SERVER/readyz, and the versions in its cached lists, with the controller manager's credentials"
-    return Probe(Command("api-server", script, timeout=timeout, shown=shown, most=bounds.API_SERVER), _parse)
+    return Probe(Command("api-server", script, timeout=timeout, shown=shown, most=bounds.API_SERVER), _parse_api_server)
 
 
-def _parse(result: Result) -> ApiServer:
+def _parse_api_server(result: Result) -> ApiServer:
     pairs = [line.partition("=")[::2] for line in result.text.splitlines()]
     values = dict(pairs)
     versions = [int(value) for key, value in pairs if key == "version" and re.fullmatch(r"[0-9]{1,19}", value)]
     servers = tuple(url for url in values.get("etcd-servers", "").split(",") if url)
     return ApiServer(
         servers,
-        *_readiness(values),
+        *_parse_readiness(values),
         max(versions, default=None),
         values.get("installer", ""),
         values.get("paused-by", ""),
@@ -90,7 +90,7 @@ def _parse(result: Result) -> ApiServer:
     )
 
 
-def _readiness(values: dict[str, str]) -> tuple[bool | None, str]:
+def _parse_readiness(values: dict[str, str]) -> tuple[bool | None, str]:
     if values.get("running") == "no":
         return False, _("it is not running")
     if "unknown" in values:
@@ -117,9 +117,9 @@ class EncryptionKeys:
     names: frozenset[str] | None
 
 
-def encryption_keys(cli: str) -> Probe[EncryptionKeys | None]:
+def read_encryption_key_names(cli: str) -> Probe[EncryptionKeys | None]:
     """Read the names of the API server's encryption keys, whether it runs or not. None if the host has no API server."""
-    script = FIND_PROCESS + node_script("encryption-keys.sh", cli=cli, FR_MANIFEST=MANIFEST)
+    script = FIND_PROCESS + load_node_script("encryption-keys.sh", cli=cli, FR_MANIFEST=MANIFEST)
 
     def parse(result: Result) -> EncryptionKeys | None:
         pairs = [line.partition("=")[::2] for line in result.text.splitlines()]
@@ -139,16 +139,16 @@ class ControllerManager:
     paused: bool
 
 
-def _manager_script(*lines: str) -> str:
-    functions = node_script(
+def _controller_manager_script(*lines: str) -> str:
+    functions = load_node_script(
         "controller-manager.sh", FR_NAME=MANAGER, FR_MARK=_PAUSE_MARK, FR_SECONDS=int(limits.CONTROLLERS)
     )
-    return FIND_PROCESS + function("flush", flush_file('"$1"')) + functions + "\n".join((*lines, ""))
+    return FIND_PROCESS + define_shell_function("flush", flush_file('"$1"')) + functions + "\n".join((*lines, ""))
 
 
-def controller_manager() -> Probe[ControllerManager]:
+def read_controller_manager_state() -> Probe[ControllerManager]:
     """Read the state of this host's controller manager."""
-    script = _manager_script(
+    script = _controller_manager_script(
         "is_stopped || echo running",
         '[ -z "$(supervisor)" ] || [ ! -w "${FR_MARK%/*}" ] || echo pausable',
         '[ ! -s "$FR_MARK" ] || echo paused',
@@ -162,35 +162,35 @@ def controller_manager() -> Probe[ControllerManager]:
     return Probe(Command("controller-manager", script, timeout=limits.LISTING, shown=shown), parse)
 
 
-def pause_controllers(command: str, *, token: str = "", hold: str = "") -> Action:
+def pause_controllers(command: str, *, token: str = "", lock_dir: str = "") -> Action:
     """Stop the controller manager, and record that `command` ends the pause.
 
-    A timer on the host starts it again once the run with `token` has sent neither a renewal nor a heartbeat to its lock `hold`.
+    A timer on the host starts it again once the run with `token` has sent neither a renewal nor a heartbeat to its lock `lock_dir`.
     """
-    timer = _manager_script(f"run_timer {quote(token)} {quote(hold)} {limits.PAUSE_SILENCE} </dev/null")
-    script = _manager_script(
+    timer = _controller_manager_script(f"run_timer {quote(token)} {quote(lock_dir)} {limits.PAUSE_SILENCE} </dev/null")
+    script = _controller_manager_script(
         "cancel_timers",
-        f"mkdir {_timer(token)}",
+        f"mkdir {_pause_timer_path(token)}",
         # It runs before the pause begins, and in its own session, so that it outlives this connection.
         f"printf '%s' {quote(timer)} | $(command -v setsid) sh >/dev/null 2>&1 3<&- 4>&- &",
-        f"pause {quote(command)} {quote(_manager_script('after_boot'))}",
+        f"pause {quote(command)} {quote(_controller_manager_script('after_boot'))}",
     )
-    return Action.of("pause-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
+    return Action.from_lines("pause-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"stop {MANAGER}")
 
 
-def _timer(token: str) -> str:
+def _pause_timer_path(token: str) -> str:
     return quote(f"{_PAUSE_MARK}.timer.{token}")
 
 
 def renew_pause(token: str) -> Action:
     """Restart the timer of a run's pause. It prints `paused` unless that timer has run out, or a reboot has ended it."""
-    line = f"if is_stopped && {{ echo $$ >>{_timer(token)}/renewed; }} 2>/dev/null; then echo paused; fi"
-    return Action.of(
-        "renew-pause", [_manager_script(line)], timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}"
+    line = f"if is_stopped && {{ echo $$ >>{_pause_timer_path(token)}/renewed; }} 2>/dev/null; then echo paused; fi"
+    return Action.from_lines(
+        "renew-pause", [_controller_manager_script(line)], timeout=limits.PEEK, shown=f"extend the pause of {MANAGER}"
     )
 
 
 def resume_controllers() -> Action:
     """Start the controller manager if it was paused. Until it runs, the host's timer stays."""
-    script = _manager_script('await is_not_ending start || rm -rf "$ending"', "resume", "cancel_timers")
-    return Action.of("resume-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"start {MANAGER}")
+    script = _controller_manager_script('await is_not_ending start || rm -rf "$ending"', "resume", "cancel_timers")
+    return Action.from_lines("resume-controllers", [script], timeout=2 * limits.CONTROLLERS, shown=f"start {MANAGER}")

@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.environment import HELPER_LABEL, LOGIN, NO_ENGINE, THROUGH
-from fleetrecover.commands.shell import node_script, quote
+from fleetrecover.commands.shell import load_node_script, quote
 from fleetrecover.errors import FormatError
 from fleetrecover.language import N_, _
 from fleetrecover.language.message import Message
@@ -48,14 +48,14 @@ class LoginShell:
     patience: float = 0.0
 
     @property
-    def sudo(self) -> bool:
+    def uses_sudo(self) -> bool:
         """Whether the shell runs under sudo."""
         return self.by == SUDO.by
 
     @property
-    def engine(self) -> str:
+    def engine_cli(self) -> str:
         """The CLI of the container runtime that provides the shell, or empty."""
-        return "" if self.sudo else self.by
+        return "" if self.uses_sudo else self.by
 
 
 PLAIN = LoginShell(("sh",))
@@ -76,7 +76,7 @@ SUDO_WITH_PASSWORD = LoginShell(
 """Prints SUDO_PID, then SUDO_PROMPT to standard error for each password that it reads, and SUDO_READY once the shell runs."""
 
 
-def sudo_asks() -> Probe[bool]:
+def probe_sudo_needs_password() -> Probe[bool]:
     """Check whether sudo only lacks a password. Kept for released programs: PAM may count it as a failed login."""
     command = Command("sudo-asks", "sudo -n sh -c :\n", timeout=limits.PEEK, ok_codes=(0, 1))
     # The second wording is that of sudo-rs.
@@ -114,24 +114,24 @@ _INNER = (
 )
 
 
-def through_engine(cli: str, offer: RootAccess) -> LoginShell:
+def root_shell_via_engine(cli: str, offer: RootAccess) -> LoginShell:
     """Return a root shell in a container of the runtime `cli`, using the offered image and nsenter."""
     words = ("sh", "-c", quote(_OUTER), "sh", *map(quote, (cli, offer.nsenter, offer.image, _INNER)))
     return LoginShell(words, cli, limits.ENGINE_SHELL)
 
 
-def not_enough(cli: str, why: str) -> str:
+def describe_engine_root_failure(cli: str, reason: str) -> str:
     """Return the message for a helper container that did not provide root."""
-    return _("being in the group of `{cli}` is not enough there: {reason}", cli=cli, reason=why)
+    return _("being in the group of `{cli}` is not enough there: {reason}", cli=cli, reason=reason)
 
 
-def without_root(why: str) -> LoginShell:
+def unprivileged_shell(reason: str) -> LoginShell:
     """Return the login user's shell, with the reason why the runtime cannot provide root in its environment."""
-    word = " ".join(re.sub(r"[^A-Za-z0-9.,:;/()=_-]+", " ", why).split())[:300]
+    word = " ".join(re.sub(r"[^A-Za-z0-9.,:;/()=_-]+", " ", reason).split())[:300]
     return LoginShell(("env", quote(f"{NO_ENGINE}={word}"), "sh"))
 
 
-def is_root() -> Probe[bool]:
+def probe_root_access() -> Probe[bool]:
     """Check for real root access by reading the mount namespace of the host's PID 1."""
     script = '[ "$(id -u)" = 0 ] && readlink /proc/1/ns/mnt >/dev/null && echo root=1\n'
     command = Command("is-root", script, timeout=limits.PEEK, ok_codes=(0, 1))
@@ -146,12 +146,12 @@ _PROBLEMS = {
 }
 
 
-def engine_offer(cli: str) -> Probe[RootAccess]:
+def probe_root_via_engine(cli: str) -> Probe[RootAccess]:
     """Check whether the login is root, or else what is available for becoming root through the container runtime.
 
     Also removes helper containers older than an hour that never started because their client was killed.
     """
-    script = node_script("engine-offer.sh", cli=cli, FR_LABEL=HELPER_LABEL)
+    script = load_node_script("engine-offer.sh", cli=cli, FR_LABEL=HELPER_LABEL)
 
     def parse(result: Result) -> RootAccess:
         values = dict(line.split("=", 1) for line in result.text.splitlines() if "=" in line)

@@ -13,7 +13,7 @@ from enum import StrEnum
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.shell import command_words, function, node_script, quote
+from fleetrecover.commands.shell import define_shell_function, find_command_names, load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -40,46 +40,46 @@ class Program:
     substitute: str = ""
 
 
-def _prints(line: str, answer: str = "a") -> str:
+def _build_output_test(line: str, answer: str = "a") -> str:
     return f'[ "$({line})" = {answer} ]'
 
 
-def _required(purpose: str, **tests: str) -> tuple[Program, ...]:
+def _define_required_programs(purpose: str, **tests: str) -> tuple[Program, ...]:
     return tuple(Program(name, Need.REQUIRED, purpose, test) for name, test in tests.items())
 
 
 PROGRAMS: tuple[Program, ...] = (
-    *_required(
+    *_define_required_programs(
         _("reading the host and its files"),
-        awk=_prints("echo a | awk '{ print }'"),
-        basename=_prints("basename /a"),
-        cat=_prints("echo a | cat"),
-        cut=_prints("echo ab | cut -c 1"),
+        awk=_build_output_test("echo a | awk '{ print }'"),
+        basename=_build_output_test("basename /a"),
+        cat=_build_output_test("echo a | cat"),
+        cut=_build_output_test("echo ab | cut -c 1"),
         date='[ "$(date +%s)" -ge 0 ]',
         df='[ -n "$(df -k /)" ]',
-        dirname=_prints("dirname a/b"),
+        dirname=_build_output_test("dirname a/b"),
         du='[ -n "$(du -sk /dev/null)" ]',
         env="env true",
-        find=_prints("find /dev/null", "/dev/null"),
+        find=_build_output_test("find /dev/null", "/dev/null"),
         grep="echo a | grep -q a",
-        head=_prints("echo ab | head -c 1"),
+        head=_build_output_test("echo ab | head -c 1"),
         id='[ "$(id -u)" -ge 0 ]',
-        ls=_prints("ls -d /", "/"),
+        ls=_build_output_test("ls -d /", "/"),
         od='[ "$(printf a | od -An -tu1)" -eq 97 ]',
-        readlink=_prints("readlink -f /", "/"),
-        sed=_prints("echo b | sed s/b/a/"),
+        readlink=_build_output_test("readlink -f /", "/"),
+        sed=_build_output_test("echo b | sed s/b/a/"),
         sha256sum='[ -n "$(sha256sum </dev/null)" ]',
         sh="",
         sleep="sleep 0",
-        sort=_prints("echo a | sort"),
+        sort=_build_output_test("echo a | sort"),
         stat='[ "$(stat -c %s /)" -ge 0 ]',
-        tail=_prints("echo ba | tail -c +2"),
-        tr=_prints("echo b | tr b a"),
+        tail=_build_output_test("echo ba | tail -c +2"),
+        tr=_build_output_test("echo b | tr b a"),
         uname='[ -n "$(uname -m)" ]',
         wc='[ "$(printf a | wc -c)" -eq 1 ]',
     ),
     # These have no harmless test. They run under `set -e`, so a failure is reported in their own words.
-    *_required(
+    *_define_required_programs(
         _("backing up and installing data"),
         chmod="",
         chown="",
@@ -98,7 +98,7 @@ PROGRAMS: tuple[Program, ...] = (
     ),
     Program("diff", Need.REQUIRED, _("verifying a copy of the data"), "diff /dev/null /dev/null"),
     Program("tar", Need.REQUIRED, _("copying etcd's programs, and reading the API server's configuration")),
-    Program("base64", Need.OPTIONAL, _("sending files"), _prints("echo YQ== | base64 -d"), "base64.sh"),
+    Program("base64", Need.OPTIONAL, _("sending files"), _build_output_test("echo YQ== | base64 -d"), "base64.sh"),
     Program("pgrep", Need.OPTIONAL, _("finding etcd's process"), "pgrep -x sh || pgrep -f .", "pgrep.sh"),
     Program("timeout", Need.OPTIONAL, _("limiting a snapshot and a port test"), "timeout -k 1 5 true", "timeout.sh"),
     Program(
@@ -134,38 +134,40 @@ PROGRAMS: tuple[Program, ...] = (
 _CHECKED = {program.name: program for program in PROGRAMS if program.need is not Need.RUNTIME}
 
 
-def programs_in(script: str) -> tuple[Program, ...]:
+def find_programs_in_script(script: str) -> tuple[Program, ...]:
     """Return the required and optional programs that a script runs or asks for."""
-    return tuple(_CHECKED[name] for name in sorted(command_words(script)) if name in _CHECKED)
+    return tuple(_CHECKED[name] for name in sorted(find_command_names(script)) if name in _CHECKED)
 
 
-def required(names: tuple[str, ...]) -> tuple[str, ...]:
+def filter_required_programs(names: tuple[str, ...]) -> tuple[str, ...]:
     """Return those of the programs that are required."""
     return tuple(name for name in names if name in _CHECKED and _CHECKED[name].need is Need.REQUIRED)
 
 
-def _cases(lines: dict[str, str]) -> str:
+def _format_case_statement(lines: dict[str, str]) -> str:
     return "case $1 in\n" + "".join(f"  {name}) {line} ;;\n" for name, line in lines.items()) + "esac"
 
 
-WORKS = function(
+WORKS = define_shell_function(
     "_works",
     'command -v "$1" >/dev/null || return 1\n'
-    + _cases({program.name: program.test for program in PROGRAMS if program.test})
+    + _format_case_statement({program.name: program.test for program in PROGRAMS if program.test})
     + " </dev/null >/dev/null 2>&1",
 )
 """The shell function `_works NAME`, which succeeds if the program exists and passes its test."""
 
-SUBSTITUTE = function(
+SUBSTITUTE = define_shell_function(
     "_substitute",
-    _cases({each.name: f"printf %s {quote(node_script(each.substitute))}" for each in PROGRAMS if each.substitute}),
+    _format_case_statement(
+        {each.name: f"printf %s {quote(load_node_script(each.substitute))}" for each in PROGRAMS if each.substitute}
+    ),
 )
 """The shell function `_substitute NAME`, which prints the definition of the program's substitute, if it has one."""
 
 
-def missing_programs() -> Probe[tuple[str, ...]]:
+def find_missing_programs() -> Probe[tuple[str, ...]]:
     """Find the required and optional programs that the node lacks, or that fail their test."""
-    # `command_words` does not look into `eval`, so no missing program keeps this from running.
+    # `find_command_names` does not look into `eval`, so no missing program keeps this from running.
     loop = f'for name in {" ".join(_CHECKED)}; do _works "$name" || echo "$name"; done\n'
     script = f"unset -f command {' '.join(_CHECKED)}\neval {quote(WORKS)}\n{loop}"
 

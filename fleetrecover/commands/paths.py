@@ -12,10 +12,10 @@ LAST_CLEANED_RUN = "/run/fleetrecover-cleaned"
 DEFAULT_DATA = "/var/lib/etcd"
 
 
-def spare_root(data: str) -> str:
+def runs_root_for_absent_disk(data: str) -> str:
     """Return where runs are recorded while the disk of this data directory is absent. No data is ever moved there.
 
-    >>> spare_root("/data/etcd/")
+    >>> runs_root_for_absent_disk("/data/etcd/")
     '/var/lib/data-etcd.absent.fleetrecover'
     """
     return f"/var/lib/{data.strip('/').replace('/', '-')}.absent.fleetrecover"
@@ -48,11 +48,11 @@ class RunPaths:
     wal: str = ""
 
     @classmethod
-    def of(cls, data: DataDir | None, run: str) -> RunPaths:
+    def from_data_dir(cls, data: DataDir | None, run: str) -> RunPaths:
         """Return the paths of `run` on the node with that data directory."""
         if data is None:
             return cls(DEFAULT_DATA + ".fleetrecover", run)
-        return cls(data.keep_root, run, data.wal)
+        return cls(data.backup_root, run, data.wal)
 
     @property
     def backup_root(self) -> str:
@@ -60,61 +60,61 @@ class RunPaths:
         return self.keep_root
 
     @property
-    def wal_keep_root(self) -> str:
+    def wal_backup_root(self) -> str:
         """The backup directory for WALs, if etcd has a separate WAL directory."""
         return f"{self.wal}.fleetrecover"
 
-    def wal_at(self, part: str) -> str:
+    def wal_backup_path(self, part: str) -> str:
         """Return the path of the separate WAL of a moved part."""
-        return posixpath.join(self.wal_keep_root, self.run, part)
+        return posixpath.join(self.wal_backup_root, self.run, part)
 
     def wal_link(self, part: str) -> str:
         """Return the path of the link to that part's WAL. It dangles if the part has no WAL."""
-        return self.at(f"wal-of-{part}")
+        return self.path_of(f"wal-of-{part}")
 
     @property
     def root(self) -> str:
         """The run's directory."""
-        return posixpath.join(self.keep_root, self.run)
+        return posixpath.join(self.backup_root, self.run)
 
-    def at(self, name: str) -> str:
+    def path_of(self, name: str) -> str:
         """Return the path of an entry in the run's directory."""
         return posixpath.join(self.root, name)
 
     @property
-    def pin(self) -> str:
+    def manifest_file(self) -> str:
         """The run's manifest, `run.json`, which records the chosen survivor."""
-        return self.at("run.json")
+        return self.path_of("run.json")
 
     @property
-    def containers(self) -> str:
+    def containers_file(self) -> str:
         """The saved `inspect` output of the node's etcd containers from before the run."""
-        return self.at("containers.json")
+        return self.path_of("containers.json")
 
     @property
-    def proof(self) -> str:
+    def proof_file(self) -> str:
         """The state that the reset copy reported in its isolated container."""
-        return self.at("proof.json")
+        return self.path_of("proof.json")
 
     @property
-    def hold(self) -> str:
+    def lock_dir(self) -> str:
         """The node's lock directory, shared by all runs."""
-        return posixpath.join(self.keep_root, "hold")
+        return posixpath.join(self.backup_root, "hold")
 
     @property
-    def token(self) -> str:
+    def lock_token_file(self) -> str:
         """The file with the token of the run that has the lock."""
-        return posixpath.join(self.hold, "token")
+        return posixpath.join(self.lock_dir, "token")
 
     @property
-    def no_data(self) -> str:
+    def no_data_marker(self) -> str:
         """A marker that the node had no data when the run began."""
-        return self.at("no-data")
+        return self.path_of("no-data")
 
-    def kept_name(self, container: str) -> str:
+    def backup_container_name(self, container: str) -> str:
         """Return the name that this run gives to a backup container."""
         return f"{container}{KEPT_INFIX}{self.run}"
 
-    def quarantine_name(self, container: str) -> str:
+    def isolated_container_name(self, container: str) -> str:
         """Return the name of this run's isolated container."""
         return f"{container}-quarantine-{self.run}"

@@ -35,13 +35,13 @@ class PeerRoute:
     origin: str = field(default="", kw_only=True)
 
 
-def _tls(files: CertificateFiles) -> str:
+def _format_openssl_tls_flags(files: CertificateFiles) -> str:
     # Like etcd, -partial_chain trusts any certificate in the CA file, even an intermediate one.
     trust = f"-CAfile {quote(files.ca)} -partial_chain -verify_return_error"
     return f"-quiet -cert {quote(files.cert)} -key {quote(files.key)} {trust}"
 
 
-def has_openssl() -> Probe[bool]:
+def probe_openssl() -> Probe[bool]:
     """Check whether the node has an openssl with the options that are used here (1.0.2 and later)."""
     # The help of 1.0.2 omits -naccept.
     script = (
@@ -50,13 +50,13 @@ def has_openssl() -> Probe[bool]:
     return Probe(Command("has-openssl", script, timeout=limits.PEEK), lambda result: bool(result.stdout))
 
 
-def receive(paths: RunPaths, part: str, size: int, route: PeerRoute) -> Action:
-    """Accept one connection and store its `size` bytes as `seed.receive` does. Give up when no more bytes arrive."""
-    bundle = seed.bundle(paths, part)
+def receive_from_peer(paths: RunPaths, part: str, size: int, route: PeerRoute) -> Action:
+    """Accept one connection and store its `size` bytes as `seed.receive_bundle` does. Give up when no more bytes arrive."""
+    bundle = seed.bundle_path(paths, part)
     file, idle, errors = (quote(bundle + suffix) for suffix in ("", ".stdin", ".errors"))
     # On RKE, each kubelet has a certificate from the same CA, but none that names an etcd host.
-    only_sender = f" {_name_check(route.origin)}" if route.origin else ""
-    listen = f'openssl s_server {_tls(route.receiver)} -Verify 9{only_sender} -naccept 1 -accept "$at"{route.port}'
+    only_sender = f" {_format_verify_host_flag(route.origin)}" if route.origin else ""
+    listen = f'openssl s_server {_format_openssl_tls_flags(route.receiver)} -Verify 9{only_sender} -naccept 1 -accept "$at"{route.port}'
     is_local = f"grep -qsx -e {quote(f'.*-- {route.host}')} /proc/net/fib_trie"
     lines = [
         # It listens on the peer address alone, unless that is behind NAT, or OpenSSL 1.0.2 takes only a port.
@@ -73,22 +73,22 @@ def receive(paths: RunPaths, part: str, size: int, route: PeerRoute) -> Action:
         f"size=$(stat -c %s {file}) said=$(grep -i error {errors} | tail -n 1); rm -f {idle} {errors}",
         f'[ "$size" = {size} ] || {{ echo "received $size of {size} bytes${{said:+: $said}}" >&2; exit {DIFFERS}; }}',
     ]
-    action = Action.of(
+    action = Action.from_lines(
         "peer-receive",
         lines,
-        timeout=limits.for_bytes(size),
+        timeout=limits.disk_io_timeout(size),
         undo=_("only the copy is changed"),
         shown=f"{listen} > {file}".replace('"$at"', f"{route.host}:"),
         ends_alone=True,
     )
-    return action.writing(bundle, size)
+    return action.with_progress_path(bundle, size)
 
 
-def send(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[str]:
+def send_to_peer(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[str]:
     """Send ranges of the data at `source` once the receiver listens. The value is openssl's last error, if any."""
     address = quote(f"[{route.host}]:{route.port}" if ":" in route.host else f"{route.host}:{route.port}")
-    connect = f"openssl s_client {_tls(route.sender)} {_name_check(route.host)} -connect {address}"
-    content = seed.send(source, ranges)
+    connect = f"openssl s_client {_format_openssl_tls_flags(route.sender)} {_format_verify_host_flag(route.host)} -connect {address}"
+    content = seed.send_ranges(source, ranges)
     script = "\n".join(
         [
             "tries=0",
@@ -100,11 +100,11 @@ def send(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[s
             "",
         ]
     )
-    command = Command("peer-send", script, timeout=content.timeout, shown=f"{{ {content.display}\n}} | {connect}")
+    command = Command("peer-send", script, timeout=content.timeout, shown=f"{{ {content.display_text}\n}} | {connect}")
     return Probe(command, lambda result: result.text.strip()[:200])
 
 
-def _name_check(host: str) -> str:
+def _format_verify_host_flag(host: str) -> str:
     try:
         return f"-verify_ip {ipaddress.ip_address(host)}"
     except ValueError:

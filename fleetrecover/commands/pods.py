@@ -38,7 +38,7 @@ from fleetrecover.commands._pod_scripts import (
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join, node_script, printf, quote, synced
+from fleetrecover.commands.shell import flush_path, join, load_node_script, printf, quote
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
@@ -61,10 +61,10 @@ _SLOW_START = 90
 """Seconds to wait for a kubelet that starts a pod only after several requests to the API server have timed out."""
 _START_POD = limits.START_REBUILT + _SLOW_START
 
-_LOOK = rf"""{DIRECTORIES}{ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
+_READ_FUNCTIONS = rf"""{DIRECTORIES}{ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
 manifest_id() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
 """
-_CHANGE = _LOOK + node_script(
+_CHANGE = _READ_FUNCTIONS + load_node_script(
     "pod-changes.sh", FR_KUBELET=KUBELET, FR_GRACE=limits.STOP_GRACE, FR_TAKE_OVER=_TAKE_OVER, FR_SLOW_START=_SLOW_START
 )
 
@@ -75,33 +75,33 @@ _THERE = f"{MANIFESTS}/{{}}"
 _ASIDE = f"{MANIFESTS}.fleetrecover/{{}}"
 
 
-def _lines(functions: str) -> list[str]:
+def _split_script_lines(functions: str) -> list[str]:
     return functions.strip().split("\n")
 
 
-def file_of(name: str) -> str:
+def manifest_file_name(name: str) -> str:
     """Return the file name of the manifest called `name`.
 
-    >>> file_of("etcd"), file_of("etcd.yml"), file_of("etcd.yaml.bak")
+    >>> manifest_file_name("etcd"), manifest_file_name("etcd.yml"), manifest_file_name("etcd.yaml.bak")
     ('etcd.yaml', 'etcd.yml', 'etcd.yaml.bak')
     """
     whole = name.endswith((".yml", ".json", ".manifest")) or ".yaml." in name
     return name if whole else f"{name}.yaml"
 
 
-def name_of(file: str) -> str:
+def manifest_name_of_file(file: str) -> str:
     """Return the name of the manifest in `file`."""
     return file.removesuffix(".yaml")
 
 
-def _action(
+def _build_pod_action(
     name: str, lines: Sequence[str], *, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
 ) -> Action:
     """Build an action from the shell functions and `lines`. Only `lines` are displayed."""
     # `engine_responds` comes first, because an unresponsive runtime would look like one without containers.
-    return Action.of(
+    return Action.from_lines(
         name,
-        [*_lines(_CHANGE), "engine_responds", *lines],
+        [*_split_script_lines(_CHANGE), "engine_responds", *lines],
         timeout=timeout,
         undo=undo,
         shown=shown or "\n".join(lines),
@@ -111,7 +111,7 @@ def _action(
 # --- reads ---
 
 
-def version() -> Probe[str]:
+def read_pod_runtime_version() -> Probe[str]:
     """Read the runtime and its version. Fails if it does not respond, or if RKE2 or k3s manages etcd."""
     script = f"""for distribution in rke2 k3s; do
   if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution has its own etcd here" >&2; exit 1; fi
@@ -131,49 +131,51 @@ fi
     return Probe(Command("cli-version", script, timeout=limits.PEEK), lambda r: r.text.strip())
 
 
-def listing(name: str | None = None) -> Probe[tuple[Mapping[str, Any], ...]]:
+def list_manifests(name: str | None = None) -> Probe[tuple[Mapping[str, Any], ...]]:
     """List every active or fenced manifest that may be etcd's, or only the one called `name`, with its text and state.
 
-    A row has `file`, `placed` (in the kubelet's directory), `id`, `changed` (epoch seconds) and `running` (a temporary
+    A row has `file`, `list_active_static_pods` (in the kubelet's directory), `id`, `changed` (epoch seconds) and `running` (a temporary
     container of that name is running). It also has the node's `engine`, `pods` (the kubelet's etcd is running) and
     `kubelet` (the kubelet is running).
     """
-    script = _LOOK.lstrip() + node_script(
-        "pod-listing.sh", FR_ONLY=file_of(name) if name is not None else "", FR_MOST=MOST
+    script = _READ_FUNCTIONS.lstrip() + load_node_script(
+        "pod-listing.sh", FR_ONLY=manifest_file_name(name) if name is not None else "", FR_MOST=MOST
     )
-    return Probe(Command("manifests" if name is None else "manifest", script, timeout=limits.LISTING), _rows)
+    return Probe(
+        Command("manifests" if name is None else "manifest", script, timeout=limits.LISTING), _parse_manifest_listing
+    )
 
 
-def _rows(result: Result) -> tuple[Mapping[str, Any], ...]:
+def _parse_manifest_listing(result: Result) -> tuple[Mapping[str, Any], ...]:
     first, *rest = result.text.splitlines()
     engine, kubelet, pods = first.split()
     found = []
     for line in rest:
-        _, placed, running, identity, changed, text, file = line.split(" ", 6)
+        _, placed, running, manifest_id, changed, text, file = line.split(" ", 6)
         row = {
             "file": file,
             "placed": placed == "1",
             "running": running == "1",
-            "id": identity,
+            "id": manifest_id,
             "changed": int(changed),
         }
         found.append({**row, "text": text, "engine": engine, "kubelet": kubelet == "1", "pods": pods != "0"})
     return tuple(found)
 
 
-def _log_functions(lines: int) -> str:
-    return node_script("pod-log.sh", FR_LINES=lines, FR_REMOVED=REMOVED)
+def _log_shell_functions(lines: int) -> str:
+    return load_node_script("pod-log.sh", FR_LINES=lines, FR_REMOVED=REMOVED)
 
 
-def log_from_files(lines: int) -> str:
+def read_pod_log_files(lines: int) -> str:
     """Return a script that prints the log of etcd's pod without asking a container runtime."""
-    return f"manifests={MANIFESTS}\n{MEMBER}\n{_log_functions(lines)}log_from_files\n"
+    return f"manifests={MANIFESTS}\n{MEMBER}\n{_log_shell_functions(lines)}log_from_files\n"
 
 
-def logs(name: str, lines: int) -> Probe[str]:
+def read_pod_logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of a temporary container, or else of each recent container of the kubelet's etcd."""
     log = f'"$fenced_dir"/{quote(name + ".log")}'
-    script = f"""{DIRECTORIES.lstrip()}{ENGINE}{_log_functions(lines)}log={log}
+    script = f"""{DIRECTORIES.lstrip()}{ENGINE}{_log_shell_functions(lines)}log={log}
 if [ "$engine" != {DOCKER} ]; then
   if [ -e "$log" ]; then tail -n {lines} "$log"; else log_from_files; fi
 elif [ -e "$log" ]; then
@@ -185,7 +187,7 @@ fi
     return Probe(Command("container-logs", script, timeout=limits.PEEK, ok_codes=(0, 1)), lambda r: r.text)
 
 
-def has_image(reference: str) -> Probe[str | None]:
+def read_image_digest(reference: str) -> Probe[str | None]:
     """Read an image's digest (with CRI-O or Docker, its id), or None if it is missing."""
     script = f"""{DETECT}
 if [ "$engine" = {DOCKER} ]; then
@@ -200,12 +202,12 @@ fi
     return Probe(asked, lambda r: r.text.strip() or None)
 
 
-_EXEC = f"{DIRECTORIES.lstrip()}{MEMBER}\n{DETECT}\n{QUERIES}" + node_script(
+_EXEC = f"{DIRECTORIES.lstrip()}{MEMBER}\n{DETECT}\n{QUERIES}" + load_node_script(
     "pod-exec.sh", FR_OWN=OWN, FR_PREFIX=DOCKER_PREFIX, FR_THEIRS=THEIRS
 )
 
 
-def inside(name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
+def build_pod_exec_argv(name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> tuple[str, ...]:
     """Return the argv that runs a program with a container's files and network.
 
     `name` is a temporary container, an active manifest, or OWN. nsenter is used because neither `ctr tasks exec` nor
@@ -217,7 +219,7 @@ def inside(name: str, environment: Sequence[tuple[str, str]], words: Sequence[st
 # --- changes ---
 
 
-def quiet(data: str) -> list[str]:
+def refuse_etcd_using_data(data: str) -> list[str]:
     """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the data directory `data`.
 
     They read /proc instead of asking a runtime, and compare the directory as the process sees it.
@@ -234,14 +236,14 @@ def quiet(data: str) -> list[str]:
     ]
 
 
-def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
+def record_manifests(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     """Save the manifests and the state that undo needs, in the shape of `inspect`."""
-    target, new = quote(paths.containers), quote(paths.containers + ".new")
+    target, new = quote(paths.containers_file), quote(paths.containers_file + ".new")
     one = (
         '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}},"Manifest":"%s"}'
     )
-    known, no_data = "|".join(map(quote, ids)) or "-", quote(paths.no_data)
-    return _action(
+    known, no_data = "|".join(map(quote, ids)) or "-", quote(paths.no_data_marker)
+    return _build_pod_action(
         "record-containers",
         [
             f"[ ! -s {target} ] || exit 0",
@@ -265,27 +267,27 @@ def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
             "  done",
             '  echo "]"',
             f"}} >{new}",
-            f"if {wal_dir.data_there(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",
+            f"if {wal_dir.data_exists_condition(paths, f'{data}/member')}; then rm -f {no_data}; else : >{no_data}; fi",
             f"mv {new} {target}",
-            synced(paths.root),
+            flush_path(paths.root),
         ],
         undo=_("nothing to undo"),
     )
 
 
-def _killing(grace: int) -> list[str]:
+def _shorten_stop_grace(grace: int) -> list[str]:
     """Return the line that shortens the waits for the kubelet's own stop, and for ours after it."""
     return [f"FR_GRACE={grace} FR_TAKE_OVER={grace}"] if grace < limits.STOP_GRACE else []
 
 
-def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GRACE) -> Action:
+def fence_pod(manifest_id: str, name: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Move the manifest out of the kubelet's directory, and check that no etcd container or listener remains."""
-    kept = quote(file_of(keep_as))
-    return _action(
+    kept = quote(manifest_file_name(backup_name))
+    return _build_pod_action(
         "fence",
         [
-            *_killing(grace),
-            f"find_manifest {quote(identity)}",
+            *_shorten_stop_grace(grace),
+            f"find_manifest {quote(manifest_id)}",
             f'target="$fenced_dir"/{kept}',
             'mkdir -p "$fenced_dir"',
             'if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi',
@@ -298,45 +300,45 @@ def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GR
             "done",
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
-        undo=_("the manifest {file} is moved back", file=file_of(name)),
-        shown=f"mv {_THERE.format(file_of(name))} {_ASIDE.format(file_of(keep_as))}   (and on Docker, or if etcd runs on: "
+        undo=_("the manifest {file} is moved back", file=manifest_file_name(name)),
+        shown=f"mv {_THERE.format(manifest_file_name(name))} {_ASIDE.format(manifest_file_name(backup_name))}   (and on Docker, or if etcd runs on: "
         "systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)",
     )
 
 
-def place(identity: str, name: str, *, start: bool) -> Action:
+def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
     """Move a manifest into the kubelet's directory and wait for its pod. Without `start`, stop the kubelet first.
 
     An etcd that was found stopped can only stay stopped that way, because a running kubelet starts every manifest.
     """
-    return _action(
+    return _build_pod_action(
         "start" if start else "put-container-back",
         [
             *([] if start else ["if kubelet_runs; then systemctl stop kubelet; fi"]),
-            f"find_manifest {quote(identity)}",
-            f'target="$manifests"/{quote(file_of(name))}',
+            f"find_manifest {quote(manifest_id)}",
+            f'target="$manifests"/{quote(manifest_file_name(name))}',
             _MOVE_TO_TARGET,
             "start_pod" if start else 'kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
         ],
         timeout=_START_POD,
         undo=_("move the manifest out of the kubelet's directory again"),
-        shown=f"mv {_ASIDE.format(file_of(name) + '…')} {_THERE.format(file_of(name))}; "
+        shown=f"mv {_ASIDE.format(manifest_file_name(name) + '…')} {_THERE.format(manifest_file_name(name))}; "
         f"systemctl {'start' if start else 'stop'} kubelet",
     )
 
 
-def set_aside(identity: str, name: str) -> Action:
+def deactivate_manifest(manifest_id: str, name: str) -> Action:
     """Store a manifest that must not start under its own name, outside the kubelet's directory."""
-    return fence(identity, name, name)
+    return fence_pod(manifest_id, name, name)
 
 
 def write_manifest(name: str, text: str, shown: str) -> Action:
     """Install a new manifest atomically, and wait for the kubelet to start it."""
-    return _action(
+    return _build_pod_action(
         f"run {name}",
         [
             'mkdir -p "$fenced_dir" "$manifests"',
-            f'target="$manifests"/{quote(file_of(name))}',
+            f'target="$manifests"/{quote(manifest_file_name(name))}',
             f'[ ! -e "$target" ] || exit {NAME_TAKEN}',
             f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
             'mv "$fenced_dir/new" "$target"',
@@ -349,9 +351,9 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
     )
 
 
-def run(
+def run_temporary_container(
     name: str,
-    text: str,
+    manifest_text: str,
     image: str,
     ctr: Sequence[str],
     podman: Sequence[str],
@@ -366,7 +368,7 @@ def run(
     """
     absent = f'{quote(f"the image {image} is not on this node any more:")} "$puller" {quote(f"pull {quote(image)}")}'
     given = f"printf '%s\\n' {join(env)} | " if env else ""
-    return _action(
+    return _build_pod_action(
         f"run {name}",
         [
             # CRI-O deletes all images after a power failure.
@@ -375,8 +377,8 @@ def run(
             'mkdir -p "$fenced_dir"',
             f'log="$fenced_dir"/{quote(name + ".log")}',
             ': >"$log"',
-            f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
-            f'mv "$fenced_dir/new" "$fenced_dir"/{quote(file_of(name))}',
+            f'{{ {printf(manifest_text.encode())}; }} >"$fenced_dir/new"',
+            f'mv "$fenced_dir/new" "$fenced_dir"/{quote(manifest_file_name(name))}',
             f'{given}if [ "$engine" = {DOCKER} ]; then',
             f"  docker run --security-opt label=disable {join(docker)} >/dev/null",
             f'elif [ "$engine" = {CRIO} ]; then',
@@ -388,7 +390,7 @@ def run(
             f'  ctr_k8s run --detach --log-uri "file://$log" {join(ctr)} >/dev/null',
             # A leftover manifest would look like a container that ran and exited.
             f"fi || {{ code=$?; remove_temporary {quote(name)}",
-            f'  rm -f "$fenced_dir"/{quote(file_of(name))} "$log"; exit "$code"; }}',
+            f'  rm -f "$fenced_dir"/{quote(manifest_file_name(name))} "$log"; exit "$code"; }}',
         ],
         timeout=limits.RUN,
         undo=_("the container is removed"),
@@ -396,7 +398,7 @@ def run(
     )
 
 
-def run_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = None) -> str:
+def run_image_program_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = None) -> str:
     """Return a command that runs a program of the image to its end, without a network. `mount` is (source, target).
 
     The container that writes to a mount has a fixed name, so that one from an interrupted attempt is stopped first.
@@ -414,25 +416,30 @@ def run_once(image: str, words: Sequence[str], mount: tuple[str, str] | None = N
     )
 
 
-def placed(names: Sequence[str]) -> Probe[tuple[str, ...]]:
+def list_active_static_pods(names: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Read which of these static pods the kubelet keeps running."""
-    script = f"{DIRECTORIES.strip()}\n{_placed(names)}\n"
+    script = f"{DIRECTORIES.strip()}\n{_active_static_pods_script(names)}\n"
     return Probe(Command("neighbours", script, timeout=limits.PEEK), lambda result: tuple(result.text.splitlines()))
 
 
-def _placed(names: Sequence[str]) -> str:
-    tests = (f'[ ! -f "$manifests"/{quote(file_of(name))} ] || echo {quote(name)}; ' for name in names)
+def _active_static_pods_script(names: Sequence[str]) -> str:
+    tests = (f'[ ! -f "$manifests"/{quote(manifest_file_name(name))} ] || echo {quote(name)}; ' for name in names)
     return f"if systemctl is-active --quiet kubelet 2>/dev/null; then {''.join(tests)}:; fi"
 
 
-def note_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
+def record_running_dependents(paths: RunPaths, names: Sequence[str]) -> Action:
     """Record which of these static pods `restart_dependents` has to restart.
 
     They keep running meanwhile: no interruption can then leave a control plane's manifest out of its directory.
     """
-    target = quote(paths.at("stopped"))
-    lines = [*_lines(DIRECTORIES), "umask 077", f"{_placed(names)} >>{target}", synced(paths.root)]
-    return Action.of(
+    target = quote(paths.path_of("stopped"))
+    lines = [
+        *_split_script_lines(DIRECTORIES),
+        "umask 077",
+        f"{_active_static_pods_script(names)} >>{target}",
+        flush_path(paths.root),
+    ]
+    return Action.from_lines(
         "stop-neighbours", lines, shown=_("record which of these static pods run; they are restarted later")
     )
 
@@ -442,20 +449,20 @@ def restart_dependents(names: Sequence[str]) -> Action:
 
     A new kubelet starts them at once, where the old one waits up to 5 minutes for a pod that crashed during the outage.
     """
-    return _action(
+    return _build_pod_action(
         "start-neighbours",
-        [f"set -- {join(names)}", *_lines(node_script("pod-restart-dependents.sh"))],
+        [f"set -- {join(names)}", *_split_script_lines(load_node_script("pod-restart-dependents.sh"))],
         timeout=limits.START_REBUILT,
         shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}); systemctl restart kubelet",
     )
 
 
-def start(name: str) -> Action:
+def start_pod(name: str) -> Action:
     """Start a stopped container."""
-    return _action(
+    return _build_pod_action(
         "start",
         [
-            f'if [ -e "$manifests"/{quote(file_of(name))} ]; then start_pod; exit 0; fi',
+            f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then start_pod; exit 0; fi',
             f"if running_containers | cut -d' ' -f1 | grep -qxF {quote(name)}; then exit 0; fi",
             f"start_temporary {quote(name)}",
         ],
@@ -463,12 +470,12 @@ def start(name: str) -> Action:
     )
 
 
-def restart(name: str) -> Action:
+def restart_pod(name: str) -> Action:
     """Stop a container gracefully and start it again. The kubelet restarts its own."""
-    return _action(
+    return _build_pod_action(
         "restart",
         [
-            f'if [ -e "$manifests"/{quote(file_of(name))} ]; then',
+            f'if [ -e "$manifests"/{quote(manifest_file_name(name))} ]; then',
             '  kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done',
             "  start_pod",
             "else",
@@ -480,19 +487,19 @@ def restart(name: str) -> Action:
     )
 
 
-def stop(name: str) -> Action:
+def stop_temporary_container(name: str) -> Action:
     """Stop a temporary container. The kubelet's etcd has to be fenced instead."""
-    lines = [f'[ ! -e "$manifests"/{quote(file_of(name))} ]', f"stop_container {quote(name)}"]
-    return _action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
+    lines = [f'[ ! -e "$manifests"/{quote(manifest_file_name(name))} ]', f"stop_container {quote(name)}"]
+    return _build_pod_action("stop", lines, shown=f"kill ITS-PROCESS   (of the container {name})")
 
 
-def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
+def remove_run_pod(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove an active or fenced manifest and its container, if it has that run's label."""
-    file = quote(file_of(name))
-    return _action(
+    file = quote(manifest_file_name(name))
+    return _build_pod_action(
         "remove-container",
         [
-            *_killing(grace),
+            *_shorten_stop_grace(grace),
             f'for manifest in "$manifests"/{file} "$fenced_dir"/{file}; do',
             '  [ -e "$manifest" ] || continue',
             f'  grep -qF {quote(f"{RUN_LABEL}: {run}")} "$manifest" || exit {NAME_TAKEN}',
@@ -509,22 +516,22 @@ def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     )
 
 
-def remove_kept(identity: str, name: str) -> Action:
+def remove_backup_manifest(manifest_id: str, name: str) -> Action:
     """Remove a backup manifest if it still has its backup name outside the kubelet's directory."""
-    return _action(
+    return _build_pod_action(
         "remove-kept-container",
         [
-            f"find_manifest {quote(identity)} 2>/dev/null || exit 0",
-            f'[ "$manifest" = "$fenced_dir"/{quote(file_of(name))} ] || exit {STILL_RUNNING}',
+            f"find_manifest {quote(manifest_id)} 2>/dev/null || exit 0",
+            f'[ "$manifest" = "$fenced_dir"/{quote(manifest_file_name(name))} ] || exit {STILL_RUNNING}',
             'rm -f "$manifest"',
         ],
         undo=_("cannot be undone"),
     )
 
 
-def remove_trials(keep_root: str, prefix: str) -> Action:
+def remove_trials(backup_root: str, prefix: str) -> Action:
     """Remove every trial's container and copy."""
-    return _action(
+    return _build_pod_action(
         "trial-remove",
         [
             'for manifest in "$fenced_dir"/*.yaml; do',
@@ -532,17 +539,17 @@ def remove_trials(keep_root: str, prefix: str) -> Action:
             '    file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"',
             "  fi",
             "done",
-            f"rm -rf -- {quote(keep_root)}/{prefix}*",
+            f"rm -rf -- {quote(backup_root)}/{prefix}*",
         ],
         timeout=limits.REMOVE,
         undo=_("only temporary copies are removed"),
     )
 
 
-def let_start(name: str) -> Action:
+def transfer_to_kubelet(name: str) -> Action:
     """Hand a temporary container over to the kubelet, which restarts it from the same manifest."""
-    file = quote(file_of(name))
-    return _action(
+    file = quote(manifest_file_name(name))
+    return _build_pod_action(
         "restart-policy",
         [
             f'if [ ! -e "$manifests"/{file} ]; then',
@@ -575,7 +582,7 @@ esac
 
 def load_image(reference: str) -> Action:
     """Load an image from standard input, and check that it exists as `reference`."""
-    return Action.of(
+    return Action.from_lines(
         "image-load",
         [
             DETECT,

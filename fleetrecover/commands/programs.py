@@ -14,14 +14,14 @@ from fleetrecover.model import Command
 NAMES = PROGRAMS
 
 
-def _parts(reference: str) -> tuple[str, str]:
+def _split_path_and_version(reference: str) -> tuple[str, str]:
     program, found, version = reference.rpartition(":v")
     return (program, version) if found else (reference, "")
 
 
-def has(reference: str) -> Probe[str | None]:
+def probe_etcd_binary(reference: str) -> Probe[str | None]:
     """Check for the program in that version. The result is the reference, or None."""
-    program, version = _parts(reference)
+    program, version = _split_path_and_version(reference)
     printed_version = f"$(env -i {quote(program)} --version 2>/dev/null | sed -n 's/^etcd Version: //p')"
     same = f'[ "{printed_version}" = {quote(version)} ]' if version else f"[ -x {quote(program)} ]"
     script = f"if [ -x {quote(program)} ] && {same}; then echo {quote(reference)}; fi\n"
@@ -31,20 +31,20 @@ def has(reference: str) -> Probe[str | None]:
     )
 
 
-def save(reference: str) -> Command:
+def export_etcd_binaries(reference: str) -> Command:
     """Write a tar of etcd and its installed tools to standard output."""
-    home = quote(posixpath.dirname(_parts(reference)[0]))
+    home = quote(posixpath.dirname(_split_path_and_version(reference)[0]))
     listed = f"for f in {' '.join(NAMES)}; do if [ -f $f ]; then echo $f; fi; done"
     script = f"cd {home} && {listed} | tar -chf - -T -\n"
     return Command("program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(NAMES)}")
 
 
-def load(reference: str) -> Action:
+def import_etcd_binaries(reference: str) -> Action:
     """Unpack the binaries from standard input. Fail instead of overwriting an installed etcd of another version."""
-    program, __ = _parts(reference)
+    program, __ = _split_path_and_version(reference)
     home = posixpath.dirname(program)
     work = quote(f"{home}/.fleetrecover-new")
-    return Action.of(
+    return Action.from_lines(
         "program-load",
         [
             f'if [ -e {quote(program)} ]; then echo "{program} is there in another version" >&2; exit 1; fi',

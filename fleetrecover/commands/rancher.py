@@ -39,7 +39,7 @@ _RKE_FLAGS = (
 """Rancher 2.0 and 2.1 set etcd up as RKE does, with certificates inside the container (rancher/rancher#13330)."""
 
 
-def etcd_on(volume: str, environment: Mapping[str, str]) -> Probe[EtcdProcess]:
+def read_rancher_etcd_process(volume: str, environment: Mapping[str, str]) -> Probe[EtcdProcess]:
     """Read how Rancher starts the etcd whose files are in `volume`, the host path of HOME. It need not be running."""
     # The link of an upgraded install is absolute, and so means another place on the host.
     script = f"""v={quote(volume)}
@@ -68,7 +68,7 @@ fi
     return Probe(Command("rancher-etcd", script, timeout=limits.PEEK), parse)
 
 
-def has_member_data() -> Probe[bool]:
+def probe_default_member_data() -> Probe[bool]:
     """Check whether the host may have a member's data in the default directory. It may if that cannot be entered."""
     script = f"if [ -d {DEFAULT_DATA}/member ] || {{ [ -d {DEFAULT_DATA} ] && [ ! -x {DEFAULT_DATA} ]; }}; then echo yes; fi\n"
     return Probe(Command("other-etcd-data", script, timeout=limits.PEEK), lambda result: bool(result.text.strip()))

@@ -10,13 +10,13 @@ from typing import Any
 
 from fleetrecover import limits
 from fleetrecover.commands import ownership, pods, wal_dir
-from fleetrecover.commands.base import Action, Probe, snapshot_action
+from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.codes import NO_SPACE, OCCUPIED
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import flush_tree, join, quote, synced, write_file
-from fleetrecover.commands.space import unless_free
+from fleetrecover.commands.shell import flush_path, flush_tree, join, quote, write_file
+from fleetrecover.commands.space import check_free_kib
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd.config import variable
+from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
@@ -36,9 +36,9 @@ ON_HOST = ""
 """Used in place of `cli` if the binaries are on the host. `image` then names etcd (`/usr/bin/etcd:v3.5.30`)."""
 
 
-def _tool_run(cli: str, image: str, *words: str, mount: tuple[str, str] | None = None) -> str:
+def _format_tool_command(cli: str, image: str, *words: str, mount: tuple[str, str] | None = None) -> str:
     if cli == pods.CLI:
-        return pods.run_once(image, words, mount)
+        return pods.run_image_program_once(image, words, mount)
     if cli == ON_HOST:
         beside = posixpath.dirname(image)
         return join(("env", "ETCDCTL_API=3", f"PATH={beside}:/usr/local/bin:/usr/bin:/bin", *words))
@@ -48,20 +48,18 @@ def _tool_run(cli: str, image: str, *words: str, mount: tuple[str, str] | None =
     return join((cli, *fixed, *options, *entry))
 
 
-def restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
+def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
     """Detect an image's restore tool and etcd version, in temporary containers without a network.
 
     `etcdutl` exists from 3.5 on and is the only choice from 3.6. `--bump-revision` exists from 3.4.27 and 3.5.10.
     """
     lines = [
-        f"if text=$({_tool_run(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
+        f"if text=$({_format_tool_command(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
         ' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
         f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
         for tool in ("etcdutl", "etcdctl")
     ]
-    version = (
-        f"{_tool_run(cli, image, 'etcd', '--version')} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
-    )
+    version = f"{_format_tool_command(cli, image, 'etcd', '--version')} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
     script = "\n".join([version, *lines, 'echo "$text" >&2; exit 1', ""])
 
     def parse(result: Result) -> RestoreTool:
@@ -82,7 +80,7 @@ class RestoredIdentity:
     cluster: tuple[tuple[str, tuple[str, ...]], ...]
     token: str
 
-    def options(self) -> tuple[str, ...]:
+    def restore_flags(self) -> tuple[str, ...]:
         """Return the flags for `snapshot restore`."""
         listed = ",".join(f"{name}={url}" for name, urls in self.cluster for url in urls)
         return (
@@ -93,7 +91,7 @@ class RestoredIdentity:
         )
 
 
-def restore_into(
+def restore_snapshot_into(
     cli: str,
     image: str,
     tool: RestoreTool,
@@ -110,7 +108,7 @@ def restore_into(
     The running etcd is not touched. Leftovers of an interrupted attempt are removed first, and `part` appears only
     after a successful restore.
     """
-    snapshot, target, work = paths.at("snapshot.db"), paths.at(part), paths.at(part + ".partial")
+    snapshot, target, work = paths.path_of("snapshot.db"), paths.path_of(part), paths.path_of(part + ".partial")
     seen = "/run-of-ours" if cli != ON_HOST else paths.root
     words = (
         tool.name,
@@ -118,28 +116,28 @@ def restore_into(
         "restore",
         f"{seen}/snapshot.db",
         f"--data-dir={seen}/{part}.partial",
-        *identity.options(),
+        *identity.restore_flags(),
         *((f"--bump-revision={bump}", "--mark-compacted") if bump else ()),
     )
     need_kib = size // 1024 + 70 * 1024
-    return snapshot_action(
+    return action_with_default_umask(
         f"restore-{part}",
         [
             f"[ ! -d {quote(posixpath.join(target, 'member'))} ] || exit 0",
             f"rm -rf -- {quote(work)} {quote(target)}",
-            *unless_free(
+            *check_free_kib(
                 quote(paths.root), str(need_kib), f'echo "{need_kib} KiB needed, $free KiB free" >&2; exit {NO_SPACE}'
             ),
             f"[ -s {quote(snapshot)} ]",
-            _tool_run(cli, image, *words, mount=(paths.root, seen)) + " >/dev/null",
+            _format_tool_command(cli, image, *words, mount=(paths.root, seen)) + " >/dev/null",
             f"[ -s {quote(posixpath.join(work, 'member', 'snap', 'db'))} ]",
-            *(ownership.give_data(work, owner) if owner else []),
+            *(ownership.chown_data_dir(work, owner) if owner else []),
             f"chmod 700 {quote(work)}",
-            synced(work),
+            flush_path(work),
             f"mv {quote(work)} {quote(target)}",
-            synced(paths.root),
+            flush_path(paths.root),
         ],
-        timeout=2 * limits.for_bytes(size, limits.RUN),
+        timeout=2 * limits.disk_io_timeout(size, limits.RUN),
         undo=_("rm -rf {target} (made from the snapshot)", target=target),
     )
 
@@ -148,7 +146,7 @@ TRIAL_MOUNT = "/trial"
 """Where the trial's container sees its data."""
 
 
-def trial_flags(data: str, environment: Sequence[str] = ()) -> tuple[str, ...]:
+def trial_etcd_flags(data: str, environment: Sequence[str] = ()) -> tuple[str, ...]:
     """Return the flags of an etcd that serves restored data on its loopback.
 
     A flag that `environment` sets is left out, because etcd refuses to have both.
@@ -165,10 +163,10 @@ def trial_flags(data: str, environment: Sequence[str] = ()) -> tuple[str, ...]:
         "--election-timeout=200",
     )
     given = {entry.partition("=")[0] for entry in environment}
-    return tuple(flag for flag in flags if variable(flag[2:].partition("=")[0]) not in given)
+    return tuple(flag for flag in flags if flag_to_env_variable(flag[2:].partition("=")[0]) not in given)
 
 
-def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environment: Sequence[str]) -> Action:
+def boot_restored_trial(cli: str, image: str, paths: RunPaths, container: str, environment: Sequence[str]) -> Action:
     """Boot the restored trial data in a container without network and without restart policy."""
     labels = {RUN_LABEL: paths.run, ROLE_LABEL: Role.QUARANTINE.value}
     words = [
@@ -183,34 +181,34 @@ def boot_proof(cli: str, image: str, paths: RunPaths, container: str, environmen
         *(f"--label={key}={value}" for key, value in labels.items()),
         *(f"--env={entry}" for entry in environment),
         "-v",
-        f"{paths.at('trial')}:{TRIAL_MOUNT}",
+        f"{paths.path_of('trial')}:{TRIAL_MOUNT}",
         "--entrypoint",
         "etcd",
         image,
-        *trial_flags(TRIAL_MOUNT, environment),
+        *trial_etcd_flags(TRIAL_MOUNT, environment),
     ]
-    return snapshot_action(
+    return action_with_default_umask(
         "boot-trial", [f"{join(words)} >/dev/null"], timeout=limits.CONTAINER, undo=_("the container is removed")
     )
 
 
-def remove_part(paths: RunPaths, *parts: str) -> Action:
+def remove_run_subdirs(paths: RunPaths, *parts: str) -> Action:
     """Remove data that was restored from the snapshot only for testing."""
-    return snapshot_action(
+    return action_with_default_umask(
         "remove-part",
-        [f"rm -rf -- {quote(paths.at(part))}" for part in parts],
+        [f"rm -rf -- {quote(paths.path_of(part))}" for part in parts],
         timeout=limits.REMOVE,
         undo=_("restore it from the snapshot again"),
     )
 
 
-def write_note(paths: RunPaths, name: str, value: Mapping[str, object]) -> Action:
+def write_run_json_file(paths: RunPaths, name: str, value: Mapping[str, object]) -> Action:
     """Write a small JSON file of the run beside `run.json`."""
     content = json.dumps(value, sort_keys=True, indent=1).encode() + b"\n"
-    return snapshot_action(
+    return action_with_default_umask(
         f"write-{name}",
-        [write_file(paths.at(name), content, 0o600)],
-        shown=_("write {path}", path=paths.at(name)),
+        [write_file(paths.path_of(name), content, 0o600)],
+        shown=_("write {path}", path=paths.path_of(name)),
         undo="a record",
     )
 
@@ -228,25 +226,28 @@ class RestoreState:
     trial: Mapping[str, Any] | None = None
 
     @property
-    def restored(self) -> bool:
+    def is_staged(self) -> bool:
         """Whether the snapshot has been restored here, and is not in place yet."""
         return "restored" in self.parts
 
     @property
-    def adopted(self) -> bool:
+    def is_installed(self) -> bool:
         """Whether the restored data is in place."""
         return "adopted" in self.parts
 
 
-def restore_state(paths: RunPaths) -> Probe[RestoreState]:
+def read_restore_progress(paths: RunPaths) -> Probe[RestoreState]:
     """Read the progress of a restore on a node."""
-    tests = "".join(f"[ ! -e {quote(paths.at(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted"))
-    tests += "".join(
-        f"[ ! -d {quote(paths.at(part))}/member ] || echo part={part}\n" for part in ("restored", "trial", "original")
+    tests = "".join(
+        f"[ ! -e {quote(paths.path_of(part))} ] || echo part={part}\n" for part in ("snapshot.db", "adopted")
     )
-    tests += f"[ ! -e {quote(paths.at('original'))}/{wal_dir.NO_MEMBER} ] || echo part=original\n"
-    note, stopped = quote(paths.at("restore.json")), quote(paths.at("stopped"))
-    trial = quote(paths.at("trial.json"))
+    tests += "".join(
+        f"[ ! -d {quote(paths.path_of(part))}/member ] || echo part={part}\n"
+        for part in ("restored", "trial", "original")
+    )
+    tests += f"[ ! -e {quote(paths.path_of('original'))}/{wal_dir.NO_MEMBER} ] || echo part=original\n"
+    note, stopped = quote(paths.path_of("restore.json")), quote(paths.path_of("stopped"))
+    trial = quote(paths.path_of("trial.json"))
     script = (
         f"{tests}[ ! -f {note} ] || {{ printf 'note='; tr -d '\\n' < {note}; echo; }}\n"
         f"[ ! -f {trial} ] || {{ printf 'trial='; tr -d '\\n' < {trial}; echo; }}\n"
@@ -263,42 +264,42 @@ def restore_state(paths: RunPaths) -> Probe[RestoreState]:
             elif key == "stopped":
                 stopped.append(value)
             elif key in ("note", "trial"):
-                found[key] = _object(value)
+                found[key] = _parse_restore_json(value)
         return RestoreState(found.get("note"), frozenset(parts), tuple(stopped), found.get("trial"))
 
     return Probe(Command("restore-state", script, timeout=limits.PEEK), parse)
 
 
-def _object(text: str) -> Mapping[str, Any]:
+def _parse_restore_json(text: str) -> Mapping[str, Any]:
     value = load_json(text, "restore.json")
     if not isinstance(value, dict):
         raise FormatError(_("not a JSON object"), source="restore.json")
     return value
 
 
-def adopt_restored(paths: RunPaths, data: str, label: str = "") -> Action:
+def install_restored_data(paths: RunPaths, data: str, label: str = "") -> Action:
     """Move the restored data into etcd's data directory. The previous data must already be backed up.
 
     A move keeps the SELinux label of the run's directory, which etcd may not write, so the data is labelled first. A missing
     data directory gets `label`, or else the policy's default.
     """
     labelled = f"chcon {quote(label)}" if label else "restorecon"
-    source, member = posixpath.join(paths.at("restored"), "member"), posixpath.join(data, "member")
-    return snapshot_action(
+    source, member = posixpath.join(paths.path_of("restored"), "member"), posixpath.join(data, "member")
+    return action_with_default_umask(
         "adopt-restored",
         [
-            f"[ ! -e {quote(paths.at('adopted'))} ] || exit 0",
+            f"[ ! -e {quote(paths.path_of('adopted'))} ] || exit 0",
             f"if [ -e {quote(member)} ]; then [ ! -e {quote(source)} ] || exit {OCCUPIED}; else",
             f"  [ -d {quote(data)} ] || {{ mkdir -p {quote(data)}; {labelled} {quote(data)} 2>/dev/null || true; }}",
-            f"  {ownership.admit(source, data)}",
-            f'  like={quote(paths.at("original/member"))}; [ -e "$like" ] || like={quote(data)}',
+            f"  {ownership.chown_data_dir_like_member(source, data)}",
+            f'  like={quote(paths.path_of("original/member"))}; [ -e "$like" ] || like={quote(data)}',
             f'  chcon -R --reference="$like" {quote(source)} 2>/dev/null || true',
-            *(f"  {line}" for line in wal_dir.put(paths, "restored")),
+            *(f"  {line}" for line in wal_dir.install_wal_of_copy(paths, "restored")),
             f"  mv {quote(source)} {quote(member)}",
             "fi",
-            f"rmdir {quote(paths.at('restored'))} 2>/dev/null || true",
-            f": > {quote(paths.at('adopted'))}",
-            synced(data),
+            f"rmdir {quote(paths.path_of('restored'))} 2>/dev/null || true",
+            f": > {quote(paths.path_of('adopted'))}",
+            flush_path(data),
         ],
         undo=_("mv {member} away, then the original back", member=quote(member)),
     )
@@ -316,16 +317,16 @@ class Dependent:
     restarts: int
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether it is running, paused or about to restart."""
         return self.state in ("running", "restarting", "paused")
 
-    def stayed_since(self, before: Dependent | None) -> bool:
+    def has_stayed_up_since(self, before: Dependent | None) -> bool:
         """Return whether it is running and has not restarted since the probe `before`."""
         return self.state == "running" and (before is None or before.started == self.started)
 
 
-def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+def inspect_dependents(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     """Inspect the named containers that exist, in the order of `names`."""
     template = (
         "{{.Name}} {{.Id}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}} {{.State.StartedAt}} {{.RestartCount}}"
@@ -347,12 +348,12 @@ def neighbours(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     return Probe(Command("neighbours", script or "true\n", timeout=limits.LISTING), parse)
 
 
-def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
+def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
     """Stop the containers that depend on etcd, in order, recording each running one before it is stopped.
 
     `CLI stop` keeps the restart policy, so the container starts again after a reboot, as it should.
     """
-    target = quote(paths.at("stopped"))
+    target = quote(paths.path_of("stopped"))
     stop = f"{quote(cli)} stop -t 15"
     lines = ["umask 077", f"touch {target}"]
     for name in names:
@@ -363,27 +364,27 @@ def stop_neighbours(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:
             f"  {stop} {quote(name)} >/dev/null",
             "fi",
         ]
-    action = snapshot_action(
+    action = action_with_default_umask(
         "stop-neighbours",
         lines,
-        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=f"{cli} start {' '.join(names)}",
     )
-    return action.outlined(*(f"{stop} {quote(name)}" for name in names))
+    return action.with_outline(*(f"{stop} {quote(name)}" for name in names))
 
 
-def start_neighbours(cli: str, names: Sequence[str]) -> Action:
+def start_dependent_containers(cli: str, names: Sequence[str]) -> Action:
     """Start the named containers in order."""
     lines = [f"{quote(cli)} start {quote(name)} >/dev/null" for name in names]
-    return snapshot_action(
+    return action_with_default_umask(
         "start-neighbours",
         lines or [":"],
-        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=_("they are stopped again"),
     )
 
 
-def operating_system() -> Probe[str]:
+def read_operating_system() -> Probe[str]:
     """Read the host's operating system as Docker reports it; empty if it is unknown."""
     script = "sed -n 's/^PRETTY_NAME=//p' /etc/os-release 2>/dev/null || true\n"
     return Probe(Command("operating-system", script, timeout=limits.PEEK), lambda result: result.text.strip())

@@ -13,7 +13,7 @@ from fleetrecover.commands import seed
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import copied, join, node_script, printf, quote, synced
+from fleetrecover.commands.shell import copy_preferring_reflink, flush_path, join, load_node_script, printf, quote
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE, MetaPage
 from fleetrecover.etcd.pair import DataPair
@@ -24,17 +24,19 @@ PART, SCRATCH = "salvaged", "partial"
 _UNDO = _("only the copy is changed")
 
 
-def intact_rows(path: str, meta: MetaPage, floor: int, wanted: Set[bytes]) -> Probe[list[tuple[bytes, bytes]] | None]:
-    """Walk a database on its host by the rules of `integrity.walk`, and return the rows for `integrity.intact_tree`.
+def verify_tree_and_read_rows(
+    path: str, meta: MetaPage, floor: int, wanted: Set[bytes]
+) -> Probe[list[tuple[bytes, bytes]] | None]:
+    """Walk a database on its host by the rules of `integrity.verify_page_tree`, and return the rows for `integrity.build_intact_tree`.
 
     The result is None if a rule is broken, a revision above `floor` is missing, or the host has no 64-bit perl. So this can only
-    pass a database: `integrity.walk` judges every other one. tests/flows/test_salvage.py compares the two on random damage.
+    pass a database: `integrity.verify_page_tree` judges every other one. tests/flows/test_salvage.py compares the two on random damage.
     """
     numbers = (meta.page_size, meta.root, meta.high_water, floor, MAX_DEPTH, MAX_NODE, bounds.ANSWER - bounds.MIB)
     keys = "".join(f"{key.hex()}\n" for key in sorted(wanted))
-    words = join(["perl", "-e", node_script("tree-check.pl"), "--", path, *map(str, numbers)])
+    words = join(["perl", "-e", load_node_script("tree-check.pl"), "--", path, *map(str, numbers)])
     walk = f"LC_ALL=C {words} 2>/dev/null || true\n"
-    timeout = limits.for_bytes(2 * meta.high_water * meta.page_size, limits.PAGES)
+    timeout = limits.disk_io_timeout(2 * meta.high_water * meta.page_size, limits.PAGES)
 
     def parse(result: Result) -> list[tuple[bytes, bytes]] | None:
         *rows, verdict = result.text.splitlines() or [""]
@@ -46,37 +48,39 @@ def intact_rows(path: str, meta: MetaPage, floor: int, wanted: Set[bytes]) -> Pr
     return Probe(Command("tree-check", script, timeout=timeout, shown=f"check every page of {path} with perl"), parse)
 
 
-def file_part(path: str, offset: int, size: int) -> Probe[bytes]:
+def read_file_part(path: str, offset: int, size: int) -> Probe[bytes]:
     """Read `size` bytes of a file from `offset` on."""
     script = f"[ -r {quote(path)} ] || exit 1\ntail -c +{offset + 1} {quote(path)} 2>/dev/null | head -c {size}\n"
     return Probe(Command("file-part", script, timeout=limits.SEGMENT, most=size + bounds.MIB), lambda r: r.stdout)
 
 
-def begin(paths: RunPaths, need: int) -> Action:
+def create_salvage_dirs(paths: RunPaths, need: int) -> Action:
     """Remove what an earlier attempt left, and make the empty directories. `need` is in bytes."""
-    return seed.begin(paths, SCRATCH, (SCRATCH, PART), need=need)
+    return seed.create_staging_dirs(paths, SCRATCH, (SCRATCH, PART), need=need)
 
 
-def _database(paths: RunPaths) -> str:
-    return quote(posixpath.join(paths.at(SCRATCH), seed.DATABASE))
+def _scratch_database_path(paths: RunPaths) -> str:
+    return quote(posixpath.join(paths.path_of(SCRATCH), seed.DATABASE))
 
 
-def copy_base(paths: RunPaths, source: str, size: int) -> Action:
+def copy_base_database(paths: RunPaths, source: str, size: int) -> Action:
     """Copy the base from a path on the same host."""
-    line = copied(quote(source), _database(paths))
-    return Action.of("salvage-copy", [line], timeout=limits.for_bytes(size, limits.RUN), undo=_UNDO, ends_alone=True)
+    line = copy_preferring_reflink(quote(source), _scratch_database_path(paths))
+    return Action.from_lines(
+        "salvage-copy", [line], timeout=limits.disk_io_timeout(size, limits.RUN), undo=_UNDO, ends_alone=True
+    )
 
 
-def receive_base(paths: RunPaths, size: int) -> Action:
+def receive_base_database(paths: RunPaths, size: int) -> Action:
     """Write the base from standard input."""
-    timeout = limits.RUN + limits.for_line(size)
-    return Action.of("salvage-receive", [f"cat > {_database(paths)}"], timeout=timeout, undo=_UNDO)
+    timeout = limits.RUN + limits.download_timeout(size)
+    return Action.from_lines("salvage-receive", [f"cat > {_scratch_database_path(paths)}"], timeout=timeout, undo=_UNDO)
 
 
-def assemble(paths: RunPaths, pair: DataPair, size: int) -> Action:
+def assemble_salvaged_data(paths: RunPaths, pair: DataPair, size: int) -> Action:
     """Verify and patch the base, add the WAL and the `.snap` from `original/`, and rename the result. `size` is in bytes."""
-    base, database = pair.base, _database(paths)
-    original, root = paths.at("original"), paths.at(SCRATCH)
+    base, database = pair.base, _scratch_database_path(paths)
+    original, root = paths.path_of("original"), paths.path_of(SCRATCH)
     lines = [f": >> {database}", f"truncate -s {base.size} {database}"]
     if base.size:
         differs = f'echo "the database is not the one that was checked" >&2; exit {DIFFERS}'
@@ -88,15 +92,15 @@ def assemble(paths: RunPaths, pair: DataPair, size: int) -> Action:
         (quote(posixpath.join(original, seed.WAL, name)), quote(posixpath.join(root, seed.WAL, name)))
         for name in pair.segments
     ]
-    lines += [copied(source, target) for source, target in whole]
+    lines += [copy_preferring_reflink(source, target) for source, target in whole]
     lines.append(f"{{ head -c {pair.end} {last} && {printf(bytes.fromhex(pair.appended))}; }} > {cut}")
     lines.append(f'size=$(stat -c %s {last}); [ "$(stat -c %s {cut})" -ge "$size" ] || truncate -s "$size" {cut}')
     if pair.snap:
         source, target = (quote(posixpath.join(each, seed.SNAP, pair.snap)) for each in (original, root))
         made = f"{{ {printf(bytes.fromhex(pair.made_snap))}; }} > {target}"
-        lines.append(made if pair.made_snap else copied(source, target))
-    lines += [synced(root), f"mv {quote(root)} {quote(paths.at(PART))}"]
+        lines.append(made if pair.made_snap else copy_preferring_reflink(source, target))
+    lines += [flush_path(root), f"mv {quote(root)} {quote(paths.path_of(PART))}"]
     shown = f"write {root}/member: the database, SHA-256 {base.sha256[:12] or 'none'}; {', '.join(pair.segments)}, "
     shown += f"the last up to byte {pair.end}; {pair.snap or 'no .snap'}\n{lines[-1]}"
-    timeout = limits.for_bytes(2 * size, limits.SETTLED)
-    return Action.of("salvage-assemble", lines, timeout=timeout, undo=_UNDO, shown=shown, ends_alone=True)
+    timeout = limits.disk_io_timeout(2 * size, limits.SETTLED)
+    return Action.from_lines("salvage-assemble", lines, timeout=timeout, undo=_UNDO, shown=shown, ends_alone=True)

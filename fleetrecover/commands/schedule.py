@@ -9,15 +9,15 @@ from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands import pods
-from fleetrecover.commands.base import Action, Probe, snapshot_action
+from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.etcdctl import LOGIN, Etcdctl
 from fleetrecover.commands.restore import ON_HOST
-from fleetrecover.commands.shell import flush_file, function, join, node_script, quote, write_file
+from fleetrecover.commands.shell import define_shell_function, flush_file, join, load_node_script, quote, write_file
 from fleetrecover.commands.space import FREE_KIB
 from fleetrecover.errors import FormatError
 from fleetrecover.language import _
 from fleetrecover.model import Command
-from fleetrecover.util.parsing import whole
+from fleetrecover.util.parsing import parse_bounded_int
 
 UNIT = "fleetrecover-snapshot"
 _BORN = '$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)'
@@ -44,27 +44,27 @@ class SchedulePaths:
         return posixpath.join(self.home, "snapshot.sh")
 
     @property
-    def state(self) -> str:
+    def state_file(self) -> str:
         """The result of the last attempt, as `key=value` lines."""
         return posixpath.join(self.home, "state")
 
     @property
-    def members(self) -> str:
+    def members_file(self) -> str:
         """The members' definitions, which the script copies next to each snapshot."""
         return posixpath.join(self.home, "members.json")
 
     @property
-    def login(self) -> str:
+    def login_file(self) -> str:
         """etcd's user and password for the script, if it needs them."""
         return posixpath.join(self.home, "login")
 
     @property
-    def pid(self) -> str:
+    def pid_file(self) -> str:
         """The number and start time of the loop's process, where there is neither systemd nor cron."""
         return posixpath.join(self.home, "loop.pid")
 
 
-def scheduler(cli: str) -> Probe[str]:
+def detect_scheduler(cli: str) -> Probe[str]:
     """Detect the node's scheduler: `systemd`, `cron`, or else `loop`."""
     script = (
         "if [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1; then\n"
@@ -103,8 +103,8 @@ class Schedule:
     keep_for: int = 0
 
 
-def schedule_script(
-    cli: str, ctl: Etcdctl, container: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
+def build_schedule_script(
+    cli: str, ctl: Etcdctl, container: str, inside: str, on_host: str, paths: SchedulePaths, schedule: Schedule
 ) -> str:
     """The script that runs on the node. `inside` and `on_host` name the same file in etcd's data directory."""
     files = ctl.tls or ("", "", "")
@@ -116,23 +116,25 @@ def schedule_script(
     if cli == ON_HOST:
         client_command, image = join(["env", *filled, "etcdctl"]), "true"
     elif cli == pods.CLI:
-        client_command = join(pods.inside(pods.OWN, [], [*filled, "etcdctl"]))
-        manifest = quote(f"{pods.MANIFESTS}/{pods.file_of(container)}")
+        client_command = join(pods.build_pod_exec_argv(pods.OWN, [], [*filled, "etcdctl"]))
+        manifest = quote(f"{pods.MANIFESTS}/{pods.manifest_file_name(container)}")
         image = f"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}"
     else:
         image = '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"'
         client_command = f'"$cli" exec {given} "$container" etcdctl'
     if ctl.logs_in:
         client_command = f'ETCDCTL_USER=$(cat "$home/login") {client_command} --dial-timeout={limits.ETCD_LOGIN:g}s'
-    functions = function("ctl", f'{client_command} "$@"') + function("etcd_image", image) + FREE_KIB
-    functions += function("flush", flush_file('"$1"'))
-    return f"#!/bin/sh\n# Written by fleetrecover; changes are lost.\n{functions}" + node_script(
+    functions = (
+        define_shell_function("ctl", f'{client_command} "$@"') + define_shell_function("etcd_image", image) + FREE_KIB
+    )
+    functions += define_shell_function("flush", flush_file('"$1"'))
+    return f"#!/bin/sh\n# Written by fleetrecover; changes are lost.\n{functions}" + load_node_script(
         "schedule.sh",
         cli=cli,
         container=container,
-        every=wanted.every,
-        keep=wanted.keep,
-        max_age=wanted.keep_for,
+        every=schedule.every,
+        keep=schedule.keep,
+        max_age=schedule.keep_for,
         dir=paths.snapshots,
         home=paths.home,
         inside=inside,
@@ -140,11 +142,11 @@ def schedule_script(
         prefix=PREFIX,
         sidecar=_MEMBERS,
         step=BUMP_STEP,
-        tick=max(1, min(60, wanted.every)),
+        tick=max(1, min(60, schedule.every)),
     )
 
 
-def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
+def build_timer_unit_files(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
     """Return the unit files by path. `tick` is the interval in seconds; the timer fires at least once a minute."""
     script = '"' + re.sub(r'([\\"])', r"\\\1", paths.script).replace("%", "%%").replace("$", "$$") + '"'
     plain = re.fullmatch(r"[A-Za-z0-9/._-]+", paths.script)
@@ -160,57 +162,63 @@ def systemd_units(paths: SchedulePaths, tick: int) -> Mapping[str, str]:
 
 
 def install_schedule(
-    paths: SchedulePaths, script: str, means: str, tick: int, members: bytes = b"", login: bool = False
+    paths: SchedulePaths, script: str, scheduler_name: str, tick: int, members: bytes = b"", login: bool = False
 ) -> Action:
-    """Install the script, and have the scheduler `means` run it at least once a minute. It saves only when a snapshot is due."""
+    """Install the script, and have the scheduler `scheduler_name` run it at least once a minute. It saves only when a snapshot is due."""
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",
         write_file(paths.script, script.encode(), 0o700),
-        *([write_file(paths.members, members, 0o600)] if members else []),
-        f"rm -f {quote(paths.login)}",
-        *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login)})"""] if login else []),
+        *([write_file(paths.members_file, members, 0o600)] if members else []),
+        f"rm -f {quote(paths.login_file)}",
+        *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login_file)})"""] if login else []),
         # Scheduling again accepts the cluster's current revision, so forget the highest one that was saved.
-        f"[ ! -f {quote(paths.state)} ] || sed -i '/^most=/d;/^unbumped=/d' {quote(paths.state)}",
-        *_remove_means(paths),
+        f"[ ! -f {quote(paths.state_file)} ] || sed -i '/^most=/d;/^unbumped=/d' {quote(paths.state_file)}",
+        *_remove_scheduler_entries(paths),
     ]
-    if means == SYSTEMD:
+    if scheduler_name == SYSTEMD:
         lines += [
-            *(write_file(path, text.encode(), 0o644) for path, text in systemd_units(paths, tick).items()),
+            *(write_file(path, text.encode(), 0o644) for path, text in build_timer_unit_files(paths, tick).items()),
             "systemctl daemon-reload",
             f"systemctl enable --now {UNIT}.timer >/dev/null",
             f"systemctl is-active {UNIT}.timer >/dev/null",
         ]
-    elif means == CRON:
+    elif scheduler_name == CRON:
         script_word = quote(paths.script).replace("%", r"\%")  # cron takes a bare one for the end of the line
         line = f"# Written by fleetrecover\n* * * * * root /bin/sh {script_word} due >/dev/null 2>&1\n"
         lines.append(write_file(f"/etc/cron.d/{UNIT}", line.encode(), 0o644))
     else:
         lines += [
             f"setsid sh {quote(paths.script)} loop </dev/null >/dev/null 2>&1 &",
-            f'pid=$!; echo "$pid-$(sed -e "s/.*) //" /proc/$pid/stat | cut -d" " -f20)" > {quote(paths.pid)}',
+            f'pid=$!; echo "$pid-$(sed -e "s/.*) //" /proc/$pid/stat | cut -d" " -f20)" > {quote(paths.pid_file)}',
         ]
-    return snapshot_action(
-        "install-schedule", lines, shown=f"write {paths.script} and have {means} run it", undo="snapshot unschedule"
+    return action_with_default_umask(
+        "install-schedule",
+        lines,
+        shown=f"write {paths.script} and have {scheduler_name} run it",
+        undo="snapshot unschedule",
     )
 
 
-def _remove_means(paths: SchedulePaths) -> list[str]:
+def _remove_scheduler_entries(paths: SchedulePaths) -> list[str]:
     """Return lines that remove the previous timer, cron entry or loop. The script and the snapshots stay."""
     return [
         f"if [ -e /etc/systemd/system/{UNIT}.timer ]; then systemctl disable --now {UNIT}.timer >/dev/null 2>&1 || true;",
         f"  rm -f /etc/systemd/system/{UNIT}.timer /etc/systemd/system/{UNIT}.service; systemctl daemon-reload || true; fi",
         f"rm -f /etc/cron.d/{UNIT}",
-        f'other=$(cat {quote(paths.pid)} 2>/dev/null) || other=""',
+        f'other=$(cat {quote(paths.pid_file)} 2>/dev/null) || other=""',
         f'if {_LOOP_LIVES}; then kill "${{other%%-*}}"; fi',
-        f"rm -f {quote(paths.pid)}",
+        f"rm -f {quote(paths.pid_file)}",
     ]
 
 
 def remove_schedule(paths: SchedulePaths) -> Action:
     """Remove the schedule. The snapshots stay."""
-    lines = [*_remove_means(paths), f"rm -f {quote(paths.script)} {quote(paths.members)} {quote(paths.login)}"]
-    return snapshot_action(
+    lines = [
+        *_remove_scheduler_entries(paths),
+        f"rm -f {quote(paths.script)} {quote(paths.members_file)} {quote(paths.login_file)}",
+    ]
+    return action_with_default_umask(
         "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"
     )
 
@@ -239,7 +247,7 @@ class ScheduleStatus:
     most: int = 0
 
 
-def schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
+def read_schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
     """Read a node's schedule and its last result."""
     script = (
         f"date +clock=%s\ns={quote(paths.script)}\n"
@@ -249,22 +257,22 @@ def schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
         'every=\\1\\nkeep=\\2\\nfor=\\3/p\' "$s"; }\n'
         f"[ -e /etc/systemd/system/{UNIT}.timer ] && systemctl is-active {UNIT}.timer >/dev/null 2>&1 && echo means=systemd\n"
         f"[ -e /etc/cron.d/{UNIT} ] && echo means=cron\n"
-        f"other=$(cat {quote(paths.pid)} 2>/dev/null)\n"
+        f"other=$(cat {quote(paths.pid_file)} 2>/dev/null)\n"
         f"{_LOOP_LIVES} && echo means=loop\n"
-        f"cat {quote(paths.state)} 2>/dev/null; true\n"
+        f"cat {quote(paths.state_file)} 2>/dev/null; true\n"
     )
-    return Probe(Command("schedule-status", script, timeout=limits.PEEK), lambda r: _status(r.text))
+    return Probe(Command("schedule-status", script, timeout=limits.PEEK), lambda r: _parse_schedule_status(r.text))
 
 
-def _status(text: str) -> ScheduleStatus:
+def _parse_schedule_status(text: str) -> ScheduleStatus:
     found: dict[str, str] = {}
     for line in text.splitlines():
         key, __, value = line.partition("=")
         found.setdefault(key, value)
 
-    def number(key: str) -> int:
+    def parse_count(key: str) -> int:
         try:
-            return whole(found.get(key) or "0")
+            return parse_bounded_int(found.get(key) or "0")
         except ValueError as error:
             raise FormatError(
                 _("{key}={found!r} is not a number", key=key, found=found[key]), source="schedule"
@@ -273,16 +281,16 @@ def _status(text: str) -> ScheduleStatus:
     return ScheduleStatus(
         installed="installed" in found,
         means=found.get("means", ""),
-        every=number("every"),
-        keep=number("keep"),
-        keep_for=number("for"),
-        last=number("last") or None,
+        every=parse_count("every"),
+        keep=parse_count("keep"),
+        keep_for=parse_count("for"),
+        last=parse_count("last") or None,
         outcome=found.get("outcome", ""),
         message=found.get("message", ""),
-        good=number("good") or None,
+        good=parse_count("good") or None,
         name=found.get("name", ""),
-        failures=number("failures"),
-        clock=number("clock"),
-        revision=number("revision"),
-        most=number("most"),
+        failures=parse_count("failures"),
+        clock=parse_count("clock"),
+        revision=parse_count("revision"),
+        most=parse_count("most"),
     )

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.shell import node_script
+from fleetrecover.commands.shell import load_node_script
 from fleetrecover.commands.supervisors import PLACES
 from fleetrecover.model import Command, Result
 
@@ -40,20 +40,20 @@ class EtcdTraces:
     as_root: bool
 
 
-def traces() -> Probe[EtcdTraces]:
+def find_etcd_processes_and_units() -> Probe[EtcdTraces]:
     """Find each process with an open WAL, and each unit that starts etcd, k3s or RKE2."""
-    script = node_script("etcd-search.sh", FR_PLACES=PLACES, FR_MOST=_MOST)
-    return Probe(Command("etcd-search", script, timeout=limits.LISTING), _parse)
+    script = load_node_script("etcd-search.sh", FR_PLACES=PLACES, FR_MOST=_MOST)
+    return Probe(Command("etcd-search", script, timeout=limits.LISTING), _parse_etcd_traces)
 
 
-def _parse(result: Result) -> EtcdTraces:
+def _parse_etcd_traces(result: Result) -> EtcdTraces:
     lines = result.text.splitlines()
     units = [line.removeprefix("unit ") for line in lines if line.startswith("unit ")]
-    processes = [_holder(part) for part in result.text.split("\nprocess ")[1:]]
+    processes = [_parse_wal_holder(part) for part in result.text.split("\nprocess ")[1:]]
     return EtcdTraces(processes=tuple(processes[:_MOST]), units=tuple(units[:_MOST]), as_root="uid 0" in lines)
 
 
-def _holder(text: str) -> WalHolder:
+def _parse_wal_holder(text: str) -> WalHolder:
     pid, *lines = text.splitlines()
     fields = dict(line.partition(" ")[::2] for line in lines)
     return WalHolder(

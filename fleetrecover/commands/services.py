@@ -28,7 +28,7 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import Dependent
-from fleetrecover.commands.shell import flush_tree, function, join, node_script, quote, synced
+from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
 from fleetrecover.etcd.output import NEXT_LOG
 from fleetrecover.language import _
@@ -47,7 +47,7 @@ PROPERTIES = (
     *("ExecMainStartTimestamp", "ExecMainExitTimestamp", "StateChangeTimestamp"),
 )
 
-LIBRARY = node_script(
+LIBRARY = load_node_script(
     "service-library.sh",
     records=RECORDS,
     unit_dir=SETTINGS,
@@ -58,7 +58,7 @@ LIBRARY = node_script(
 )
 """Shell functions for every script here. They avoid `systemctl show --value`, which needs systemd 230."""
 
-CHANGES = function("flush", flush_tree('"$1"')) + node_script(
+CHANGES = define_shell_function("flush", flush_tree('"$1"')) + load_node_script(
     "service-changes.sh",
     FR_OPENED=OPENED,
     FR_GRACE=limits.STOP_GRACE,
@@ -68,18 +68,20 @@ CHANGES = function("flush", flush_tree('"$1"')) + node_script(
 )
 
 
-def _action(name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str = "", shown: str = "") -> Action:
+def _build_service_action(
+    name: str, *lines: str, timeout: float = limits.CONTAINER, undo: str = "", shown: str = ""
+) -> Action:
     library = [*LIBRARY.strip().split("\n"), *CHANGES.strip().split("\n")]
-    return Action.of(name, [*library, *lines], timeout=timeout, undo=undo, shown=shown or "\n".join(lines))
+    return Action.from_lines(name, [*library, *lines], timeout=timeout, undo=undo, shown=shown or "\n".join(lines))
 
 
 # --- reads ---
 
-_FIND_ETCDCTL = node_script("service-etcdctl.sh")
-_DESCRIBE = _FIND_ETCDCTL + node_script("service-describe.sh", FR_PROPERTIES=",".join(PROPERTIES))
+_FIND_ETCDCTL = load_node_script("service-etcdctl.sh")
+_DESCRIBE = _FIND_ETCDCTL + load_node_script("service-describe.sh", FR_PROPERTIES=",".join(PROPERTIES))
 
 
-def version() -> Probe[str]:
+def read_systemd_version() -> Probe[str]:
     """Read systemd's version. Fails if systemd does not respond."""
     script = f"""{LIBRARY}
 command -v systemctl >/dev/null 2>&1 || {{ echo 'systemctl: not found' >&2; exit 1; }}
@@ -98,12 +100,17 @@ done"""
 HAVE = "command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this host' >&2; exit 127; }"
 
 
-def listing(name: str) -> Probe[tuple[str, ...]]:
+def list_etcd_services(name: str) -> Probe[tuple[str, ...]]:
     """List every service that may be an etcd or belongs to a run, each as a text of KEY=VALUE lines.
 
     `name` is the expected service. If it is an alias, its real unit has the line `alias=NAME`.
     """
-    script = LIBRARY + _DESCRIBE + function("distributions", INNER) + node_script("service-listing.sh", wanted=name)
+    script = (
+        LIBRARY
+        + _DESCRIBE
+        + define_shell_function("distributions", INNER)
+        + load_node_script("service-listing.sh", wanted=name)
+    )
 
     def parse(result: Result) -> tuple[str, ...]:
         return tuple(part for part in result.text.split("instance=")[1:] if part.strip())
@@ -111,7 +118,7 @@ def listing(name: str) -> Probe[tuple[str, ...]]:
     return Probe(Command("services", script, timeout=limits.LISTING), parse)
 
 
-def state(name: str) -> Probe[tuple[str, str, str] | None]:
+def read_service_state(name: str) -> Probe[tuple[str, str, str] | None]:
     """Read the id, status and creating run (or "") of the named instance, or None if it does not exist."""
     script = f"""{LIBRARY}
 instance=$(instance_named {quote(name)})
@@ -126,26 +133,26 @@ printf '%s\\n%s\\n%s\\n' "$instance" "$(instance_status "$instance")" "$(cat "$r
     return Probe(Command("service-state", script, timeout=limits.ENGINE), parse)
 
 
-def logs(name: str, lines: int) -> Probe[str]:
+def read_service_logs(name: str, lines: int) -> Probe[str]:
     """Read the last log lines of the named instance's unit, and on RKE2 those of etcd's pod."""
     script = f"""{LIBRARY}
 instance=$(instance_named {quote(name)})
 [ -n "$instance" ] || exit 0
 unit=${{instance%%+*}}
-{node_script("journal.sh", FR_LINES=lines, FR_NEXT_LOG=NEXT_LOG)}
+{load_node_script("journal.sh", FR_LINES=lines, FR_NEXT_LOG=NEXT_LOG)}
 [ "$instance" = "$unit" ] && is_distribution "$unit" && [ "$distribution" = rke2 ] || exit 0
 echo "$FR_NEXT_LOG"
-{pods.log_from_files(lines)}"""
+{pods.read_pod_log_files(lines)}"""
     return Probe(Command("service-logs", script, timeout=limits.PEEK), lambda r: r.text)
 
 
-INSIDE = _FIND_ETCDCTL + node_script("service-exec.sh", records=RECORDS)
+INSIDE = _FIND_ETCDCTL + load_node_script("service-exec.sh", records=RECORDS)
 """Runs `env "$@"` in the network namespace of the instance with the id or name $0. Only an isolated copy has its own."""
 IN_SERVER = f'{FIND}\n{ETCDCTL_BY_CURL}exec env "$@"\n'
 """Like INSIDE, for the etcd of a k3s or RKE2 server, whose host need not have etcdctl."""
 
 
-def quiet(data: str, wal: str) -> list[str]:
+def refuse_open_data_files(data: str, wal: str) -> list[str]:
     """Return lines that exit with STILL_RUNNING if a process has a file open below `data` or `wal`.
 
     Deleted files count too, because the process may write there again.
@@ -165,7 +172,7 @@ def quiet(data: str, wal: str) -> list[str]:
 # --- services that depend on etcd ---
 
 
-def neighbours(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
+def read_dependent_services(names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
     """Read the state of the named services that exist on the host."""
     listed = " ".join(map(quote, names))
     script = f"""{LIBRARY}
@@ -188,29 +195,29 @@ true
     return Probe(Command("neighbours", script if names else "true\n", timeout=limits.LISTING), parse)
 
 
-def stop_neighbours(paths: RunPaths, names: Sequence[str]) -> Action:
+def stop_dependent_services(paths: RunPaths, names: Sequence[str]) -> Action:
     """Stop the named services in order, recording each running one before it is stopped."""
-    target = quote(paths.at("stopped"))
-    return _action(
+    target = quote(paths.path_of("stopped"))
+    return _build_service_action(
         "stop-neighbours",
         f"touch {target}",
         f"for service in {' '.join(map(quote, names))}; do",
         '  case $(unit_property "$service.service" ActiveState) in active|reloading|activating) ;; *) continue ;; esac',
-        f'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {synced(paths.root)}; }}',
+        f'  grep -qxF "$service" {target} || {{ echo "$service" >>{target}; {flush_path(paths.root)}; }}',
         '  systemctl stop -- "$service.service"',
         "done",
-        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=f"systemctl start {' '.join(names)}",
         shown=f"systemctl stop {' '.join(names)}, those that run",
     )
 
 
-def start_neighbours(names: Sequence[str]) -> Action:
+def start_dependent_services(names: Sequence[str]) -> Action:
     """Start the named services in order."""
-    return _action(
+    return _build_service_action(
         "start-neighbours",
         *(f"systemctl start -- {quote(name)}.service" for name in names),
-        timeout=limits.NEIGHBOUR + limits.NEIGHBOUR * len(names),
+        timeout=limits.DEPENDENT + limits.DEPENDENT * len(names),
         undo=_("they are stopped again"),
     )
 
@@ -218,37 +225,37 @@ def start_neighbours(names: Sequence[str]) -> Action:
 # --- changes ---
 
 
-def record(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
+def record_services(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
     """Save the instances' state in the shape of `inspect`, and whether the node has data, once."""
-    target, there = quote(paths.containers), wal_dir.data_there(paths, f"{data}/member")
-    return _action(
+    target, there = quote(paths.containers_file), wal_dir.data_exists_condition(paths, f"{data}/member")
+    return _build_service_action(
         "record-containers",
         f"[ ! -s {target} ] || exit 0",
         f"data_dir={quote(data)}",
-        *(_DESCRIBE + node_script("service-record.sh")).strip().split("\n"),
+        *(_DESCRIBE + load_node_script("service-record.sh")).strip().split("\n"),
         f"print_instances {join(ids)} >{target}.new",
-        f"if {there}; then rm -f {quote(paths.no_data)}; else : >{quote(paths.no_data)}; fi",
+        f"if {there}; then rm -f {quote(paths.no_data_marker)}; else : >{quote(paths.no_data_marker)}; fi",
         f"mv {target}.new {target}",
-        synced(paths.root),
+        flush_path(paths.root),
         undo=_("nothing to undo"),
-        shown=f"write down what {', '.join(ids) or 'none'} was to {paths.containers}",
+        shown=f"write down what {', '.join(ids) or 'none'} was to {paths.containers_file}",
     )
 
 
-def _killing(grace: int) -> list[str]:
+def _shorten_stop_grace(grace: int) -> list[str]:
     """Return the line that makes `stop_unit` kill etcd after a short grace. The full one is the unit's own timeout."""
     return [f"kill_after={grace}"] if grace < limits.STOP_GRACE else []
 
 
-def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GRACE) -> Action:
+def fence_service(instance_id: str, name: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Block every start of an instance, and stop it."""
-    unit = identity.partition("+")[0]
+    unit = instance_id.partition("+")[0]
     kill = f"; after {grace} s: systemctl kill --signal=KILL {unit}" if grace < limits.STOP_GRACE else ""
-    return _action(
+    return _build_service_action(
         "fence",
-        *_killing(grace),
-        f"instance={quote(identity)} unit={quote(unit)}",
-        f'rename_instance "$instance" {quote(keep_as)}',
+        *_shorten_stop_grace(grace),
+        f"instance={quote(instance_id)} unit={quote(unit)}",
+        f'rename_instance "$instance" {quote(backup_name)}',
         # The unit may be running another instance by now.
         'case $(current_instance "$unit") in',
         '  "$instance"|"") block_unit "$unit"; remove_override "$unit"; reload_systemd; stop_unit "$unit" ;;',
@@ -258,24 +265,26 @@ def fence(identity: str, name: str, keep_as: str, *, grace: int = limits.STOP_GR
     )
 
 
-def start_own(identity: str, name: str, *, start: bool = True, held: bool = False, data: str = "") -> Action:
-    """Restore an instance's unit and name, and start it. With `held`, it must not start by itself, even at boot.
+def restore_and_start_service(
+    instance_id: str, name: str, *, start: bool = True, block_autostart: bool = False, data: str = ""
+) -> Action:
+    """Restore an instance's unit and name, and start it. With `block_autostart`, it must not start by itself, even at boot.
 
     A removed member leaves a tombstone in `data`. It is renamed, since k3s and RKE2 would move the data away and
     rejoin.
     """
-    unit, stone = identity.partition("+")[0], quote(f"{data}/tombstone")
+    unit, stone = instance_id.partition("+")[0], quote(f"{data}/tombstone")
     there = f'[ -e {stone} ] && [ -d {quote(f"{data}/member/wal")} ] && is_distribution "${{instance%%+*}}"'
-    return _action(
+    return _build_service_action(
         "start" if start else "put-container-back",
-        f"instance={quote(identity)}",
+        f"instance={quote(instance_id)}",
         f'rename_instance "$instance" {quote(name)}',
         *([f"if {there}; then mv {stone} {stone}.was; fi"] if data else []),
         'if [ "$(current_instance "${instance%%+*}")" != "$instance" ]; then assign_unit "$instance"; fi',
         *(['is_running "$instance" || start_unit "${instance%%+*}"'] if start else []),
         *(
             ['if [ "$(restart_policy "$instance")" != no ]; then block_unit "${instance%%+*}"; reload_systemd; fi']
-            if held
+            if block_autostart
             else []
         ),
         undo=_("stop and fence the service again"),
@@ -283,7 +292,7 @@ def start_own(identity: str, name: str, *, start: bool = True, held: bool = Fals
     )
 
 
-def by_name(verb: str, name: str) -> Action:
+def control_service(verb: str, name: str) -> Action:
     """Start, stop or restart the named instance."""
     lines = {
         "start": [
@@ -301,25 +310,27 @@ def by_name(verb: str, name: str) -> Action:
         f"instance=$(instance_named {quote(name)})",
         f'[ -n "$instance" ] || {{ echo "there is no service {name}" >&2; exit 1; }}',
     ]
-    return _action(verb, *find, "unit=${instance%%+*}", *lines[verb], shown=f"systemctl {verb} {quote(name)}")
+    return _build_service_action(
+        verb, *find, "unit=${instance%%+*}", *lines[verb], shown=f"systemctl {verb} {quote(name)}"
+    )
 
 
-def rename(identity: str, was: str, name: str) -> Action:
+def restore_service_name(instance_id: str, current_name: str, name: str) -> Action:
     """Give an instance, which may be running, its original name."""
-    shown = f"note that {identity} is {name} again, was {was}"
-    return _action(
+    shown = f"note that {instance_id} is {name} again, was {current_name}"
+    return _build_service_action(
         "give-name-back",
-        f"rename_instance {quote(identity)} {quote(name)}",
-        undo=_("it is {old_name} again", old_name=was),
+        f"rename_instance {quote(instance_id)} {quote(name)}",
+        undo=_("it is {old_name} again", old_name=current_name),
         shown=shown,
     )
 
 
-def autostart(name: str, policy: str) -> Action:
+def set_service_autostart(name: str, policy: str) -> Action:
     """Enable or disable an instance's start at boot."""
     verb = "disable" if policy in ("no", "") else "enable"
     wanted = "enabled" if verb == "disable" else "disabled"
-    return _action(
+    return _build_service_action(
         "restart-policy",
         f"instance=$(instance_named {quote(name)}); unit=${{instance%%+*}}",
         f'if [ "$instance" != "$unit" ]; then echo {quote(policy)} >"$records/$instance/policy"; fi',
@@ -330,11 +341,11 @@ def autostart(name: str, policy: str) -> Action:
     )
 
 
-def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
+def remove_run_service(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Stop and remove an instance that this run created."""
-    return _action(
+    return _build_service_action(
         "remove-container",
-        *_killing(grace),
+        *_shorten_stop_grace(grace),
         f"instance=$(instance_named {quote(name)})",
         '[ -n "$instance" ] || exit 0',
         f'[ "$(cat "$records/$instance/run" 2>/dev/null)" = {quote(run)} ] || exit {NAME_TAKEN}',
@@ -344,38 +355,38 @@ def remove(name: str, run: str, *, grace: int = limits.STOP_GRACE) -> Action:
     )
 
 
-def remove_kept(identity: str, name: str) -> Action:
+def remove_backup_service(instance_id: str, name: str) -> Action:
     """Remove a backup instance. The node's own unit file stays, and stays fenced unless another instance uses it."""
-    return _action(
+    return _build_service_action(
         "remove-kept-container",
-        f"instance={quote(identity)}",
+        f"instance={quote(instance_id)}",
         f'[ -e "$records/$instance/name" ] && [ "$(cat "$records/$instance/name")" = {quote(name)} ] || exit 0',
         f'! is_running "$instance" || exit {STILL_RUNNING}',
         "case $instance in",
         '  *+*) remove_instance "$instance" ;;',
         '  *) : >"$records/$instance/gone"; rm -f "$records/$instance/name" ;;',
         "esac",
-        shown=f"forget {name}: {identity} stays held",
+        shown=f"forget {name}: {instance_id} stays held",
     )
 
 
-def remove_trials(keep_root: str) -> Action:
+def remove_trials(backup_root: str) -> Action:
     """Remove every trial's service and copy."""
-    return _action(
+    return _build_service_action(
         "trial-remove",
         'for record in "$records"/*+*; do',
         '  case $(cat "$record/run" 2>/dev/null) in trial-*) remove_instance "${record##*/}" ;; esac',
         "done",
-        f"rm -rf -- {quote(keep_root)}/trial-*",
+        f"rm -rf -- {quote(backup_root)}/trial-*",
         timeout=limits.REMOVE,
         undo=_("only temporary copies are removed"),
     )
 
 
-def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: str) -> Action:
+def launch_service(name: str, *, files: dict[str, str], isolated: bool, unit: str, shown: str) -> Action:
     """Create and start an instance. `files` are the files of its record, in which @ID@ is replaced by its id.
 
-    With `alone` it gets its own temporary unit. `unit` is the unit text for a host that has no unit of that name. The
+    With `isolated` it gets its own temporary unit. `unit` is the unit text for a host that has no unit of that name. The
     file contents reach the node over the script's standard input.
     """
     service = f"{name}.service"
@@ -389,15 +400,15 @@ def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: s
         f'  (umask 022; printf %s {quote(unit)} >"$unit_dir"/{quote(service)})',
         "fi",
     ]
-    return _action(
+    return _build_service_action(
         f"run {name}",
         f'[ -z "$(instance_named {quote(name)})" ] || exit {NAME_TAKEN}',
         f"instance={quote(service)}+$(od -An -N4 -tx1 /dev/urandom | tr -d ' ')",
         'mkdir -p "$records/$instance"',
         *writes,
         'date -u +%Y-%m-%dT%H:%M:%S.%NZ >"$records/$instance/created"',
-        synced(RECORDS),
-        *([': >"$records/$instance/alone"', 'mkdir -p "$runtime_unit_dir"'] if alone else made),
+        flush_path(RECORDS),
+        *([': >"$records/$instance/alone"', 'mkdir -p "$runtime_unit_dir"'] if isolated else made),
         'assign_unit "$instance"',
         'start_unit "${instance%%+*}"',
         timeout=limits.RUN,
@@ -406,7 +417,7 @@ def launch(name: str, *, files: dict[str, str], alone: bool, unit: str, shown: s
     )
 
 
-def described(document: object) -> str:
-    """Decode an instance's description from a document that `record` wrote. Raises FormatError."""
+def decode_service_description(document: object) -> str:
+    """Decode an instance's description from a document that `record_services` wrote. Raises FormatError."""
     text = document.get("Service", "") if isinstance(document, dict) else ""
     return base64.b64decode(str(text)).decode("utf-8", "replace")

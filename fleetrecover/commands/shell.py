@@ -26,7 +26,7 @@ def quote(text: str) -> str:
     >>> quote("it's")
     '\\'it\\'"\\'"\\'s\\''
     """
-    _refuse(text)
+    _refuse_nul_or_surrogate(text)
     return shlex.quote(text)
 
 
@@ -39,18 +39,18 @@ def join(argv: Iterable[str]) -> str:
     return " ".join(quote(word) for word in argv)
 
 
-def node_script(file: str, **variables: object) -> str:
+def load_node_script(file: str, **variables: object) -> str:
     """Return a file of the directory `scripts`, after a line that sets the variables which it takes."""
     assignments = " ".join(f"{name}={quote(str(value))}" for name, value in variables.items())
-    return f"{assignments}\n{_text(file)}" if variables else _text(file)
+    return f"{assignments}\n{_read_script_file(file)}" if variables else _read_script_file(file)
 
 
 @cache
-def _text(file: str) -> str:
+def _read_script_file(file: str) -> str:
     return (pkgutil.get_data(__package__, f"scripts/{file}") or b"").decode()
 
 
-def function(name: str, body: str) -> str:
+def define_shell_function(name: str, body: str) -> str:
     """Return the definition of a shell function, to put before a script that calls it."""
     return f"{name}() {{\n{body.rstrip()}\n}}\n"
 
@@ -70,12 +70,12 @@ _BEFORE_A_COMMAND = re.compile(r"if|then|else|elif|while|until|do|!|\{|exec|comm
 
 
 @lru_cache(maxsize=64)
-def command_words(script: str) -> frozenset[str]:
+def find_command_names(script: str) -> frozenset[str]:
     """Return the words that stand where a script names a command: its programs, functions and builtins.
 
     The patterns of a `case` are among them. Text in single quotes and comments is not searched.
 
-    >>> sorted(command_words('''x="$(stat "$f" | cut -c 1)" tr 'a | b' # c | d'''))
+    >>> sorted(find_command_names('''x="$(stat "$f" | cut -c 1)" tr 'a | b' # c | d'''))
     ['cut', 'stat', 'tr']
     """
     found = set()
@@ -105,13 +105,13 @@ def command_words(script: str) -> frozenset[str]:
     return frozenset(found)
 
 
-def octal(data: bytes) -> str:
+def encode_octal_escapes(data: bytes) -> str:
     r"""Return `data` as the format string of `printf`, every byte as three octal digits.
 
     `printf '<octal>'` then prints exactly `data`. `\ooo` in the *format* is the one spelling that every printf knows;
     `\xHH` is not known to dash, `\0ooo` only to `%b`.
 
-    >>> octal(b"A\n%")
+    >>> encode_octal_escapes(b"A\n%")
     '\\101\\012\\045'
     """
     return "".join(f"\\{byte:03o}" for byte in data)
@@ -119,7 +119,7 @@ def octal(data: bytes) -> str:
 
 def printf(data: bytes) -> str:
     """Return a script that prints exactly `data`, which may hold any byte, NUL too."""
-    lines = [f"printf '{octal(data[at : at + _OCTAL_LINE])}'" for at in range(0, len(data), _OCTAL_LINE)]
+    lines = [f"printf '{encode_octal_escapes(data[at : at + _OCTAL_LINE])}'" for at in range(0, len(data), _OCTAL_LINE)]
     return " && ".join(lines) or "printf ''"
 
 
@@ -146,7 +146,7 @@ def write_file(path: str, data: bytes, mode: int = 0o600) -> str:
     )
 
 
-def _refuse(text: str) -> None:
+def _refuse_nul_or_surrogate(text: str) -> None:
     if not text.isascii() and re.search("[\ud800-\udfff]", text):
         raise InputError(
             _("half of a surrogate pair cannot be put on a shell's command line: {text!r}", text=text),
@@ -159,32 +159,32 @@ def _refuse(text: str) -> None:
         )
 
 
-def copied(source: str, target: str) -> str:
+def copy_preferring_reflink(source: str, target: str) -> str:
     """Return a line that copies a file or directory, with reflinks if possible. Both arguments are already quoted."""
     return f"cp -a --reflink=auto {source} {target} 2>/dev/null || {{ rm -rf -- {target}; cp -a {source} {target}; }}"
 
 
-def synced(path: str) -> str:
+def flush_path(path: str) -> str:
     """Return a script that makes `path`, and everything below it, survive a power cut."""
     return flush_tree(quote(path))
 
 
 def flush_tree(word: str) -> str:
-    """Return `synced` for a path that is a shell word.
+    """Return `flush_path` for a path that is a shell word.
 
     It flushes the path's filesystem. Before coreutils 8.24 (CentOS 7), `sync` can only flush all filesystems, and then waits
     for ever on a hung NFS volume. There, each file and directory is flushed instead, and the directory above.
     """
     listed = f"{{ dirname {word}; find -H {word} -xdev -type f -o -type d; }} 2>/dev/null"
-    each = _fsync('"$_f"')
+    each = _fsync_with_dd('"$_f"')
     return f"sync -f {word} 2>/dev/null || {listed} | while IFS= read -r _f; do {each}; done"
 
 
 def flush_file(word: str) -> str:
     """Return a script that flushes one file or directory, a shell word. Without `-d`, an old `sync` would flush everything."""
-    return f"sync -d {word} 2>/dev/null || {_fsync(word)}"
+    return f"sync -d {word} 2>/dev/null || {_fsync_with_dd(word)}"
 
 
-def _fsync(word: str) -> str:
+def _fsync_with_dd(word: str) -> str:
     # dd flushes its standard output. That is opened for reading, so it may be a directory, and nothing can be written.
     return f"dd if=/dev/null conv=fsync 2>/dev/null 1<{word} || [ ! -e {word} ] || sync"

@@ -10,17 +10,17 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 
 from fleetrecover import bounds, limits
-from fleetrecover.commands.base import Action, Probe, snapshot_action
+from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import flush_tree, function, node_script, quote, synced
-from fleetrecover.commands.space import FREE_KIB, kib_for, unless_free
+from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, load_node_script, quote
+from fleetrecover.commands.space import FREE_KIB, check_free_kib, kib_with_margin
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd.snapshot import TRAILER, has_trailer
+from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
-from fleetrecover.util.parsing import moment, whole
+from fleetrecover.util.parsing import clamp_timestamp, parse_bounded_int
 
 NOT_ON_HOST = 64
 """The etcd container's data directory is not on the host."""
@@ -64,22 +64,24 @@ class SnapshotDirectory:
     no_engine: str = ""  # why a non-root login cannot become root through the container runtime
 
 
-def listing(directory: str) -> Probe[SnapshotDirectory]:
+def list_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
     """List the snapshot directory, following symbolic links."""
     script = (
-        function("login_facts", WHO) + FREE_KIB + node_script("snapshot-listing.sh", p=directory, FR_MOST=MAX_FILES)
+        define_shell_function("login_facts", WHO)
+        + FREE_KIB
+        + load_node_script("snapshot-listing.sh", p=directory, FR_MOST=MAX_FILES)
     )
-    return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_listing(r.text))
+    return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_snapshot_listing(r.text))
 
 
-def parse_listing(text: str) -> SnapshotDirectory:
-    """Parse the output of `listing`. Raises FormatError."""
+def parse_snapshot_listing(text: str) -> SnapshotDirectory:
+    """Parse the output of `list_snapshot_dir`. Raises FormatError."""
     single: dict[str, str] = {}
     files: list[SnapshotFile] = []
     for line in text.splitlines():
         key, __, value = line.partition("=")
         if key == "file":
-            files.append(_file(single.get("real", ""), value))
+            files.append(_parse_snapshot_file(single.get("real", ""), value))
         else:
             single.setdefault(key, value)
     real = single.get("real", "")
@@ -88,7 +90,7 @@ def parse_listing(text: str) -> SnapshotDirectory:
     return SnapshotDirectory(
         real,
         "exists" in single,
-        whole(single.get("free") or "0") * 1024,
+        parse_bounded_int(single.get("free") or "0") * 1024,
         "symlink" in single,
         tuple(files),
         single.get("who", ""),
@@ -98,12 +100,12 @@ def parse_listing(text: str) -> SnapshotDirectory:
     )
 
 
-def _file(real: str, value: str) -> SnapshotFile:
+def _parse_snapshot_file(real: str, value: str) -> SnapshotFile:
     words = value.split(" ")
     try:
         name = bytes.fromhex(words[0]).decode("utf-8", "surrogateescape")
         head = bytes.fromhex(words[4]) if len(words) > 4 else b""
-        size, mtime, ok = whole(words[1]), moment(float(words[2])), words[3] == "1"
+        size, mtime, ok = parse_bounded_int(words[1]), clamp_timestamp(float(words[2])), words[3] == "1"
     except (ValueError, IndexError) as error:
         raise FormatError(_("not a file's line: {value!r}", value=value[:80]), source="snapshot listing") from error
     return SnapshotFile(posixpath.join(real, name), name, size, mtime, head, ok)
@@ -120,14 +122,14 @@ class Digest:
     trailer: str
 
     @property
-    def sound(self) -> bool:
+    def has_valid_checksum(self) -> bool:
         """Whether there is a checksum, and it matches."""
         return self.trailer == self.body
 
 
-def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
+def hash_snapshot_file(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
     """Hash a file on the node. With `checksum`, the last 32 bytes are the checksum if the size implies one."""
-    trailing = checksum and has_trailer(size)
+    trailing = checksum and has_checksum_trailer(size)
     body = f"head -c {size - TRAILER} {quote(path)} | sha" if trailing else f"sha < {quote(path)}"
     trailer = f"tail -c {TRAILER} {quote(path)} | od -An -v -tx1 | tr -d ' \\n'" if trailing else "printf ''"
     same = f'[ "$(stat -L -c %s {quote(path)})" = {size} ] || {{ echo "its size changed" >&2; exit 1; }}'
@@ -139,24 +141,24 @@ def digest(path: str, size: int, *, checksum: bool = True) -> Probe[Digest]:
             raise FormatError(_("received no hash: {error_text}", error_text=result.error_text[-200:]), source=path)
         return Digest(lines[0].strip(), lines[1].strip() if len(lines) > 1 else "")
 
-    return Probe(Command("snapshot-digest", script, timeout=limits.for_bytes(size)), parse)
+    return Probe(Command("snapshot-digest", script, timeout=limits.disk_io_timeout(size)), parse)
 
 
-def file_size(path: str) -> Probe[int]:
+def read_file_size(path: str) -> Probe[int]:
     """Read a file's size in bytes, or 0 if it does not exist."""
     script = f"stat -L -c %s {quote(path)} 2>/dev/null || echo 0\n"
-    return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: whole(r.text.strip() or "0"))
+    return Probe(Command("file-size", script, timeout=limits.PEEK), lambda r: parse_bounded_int(r.text.strip() or "0"))
 
 
-def fetch(path: str, size: int) -> Command:
+def stream_file(path: str, size: int) -> Command:
     """Stream a file to standard output."""
     shown = f"cat {quote(path)}"
     most = size + bounds.MIB  # a file that grows meanwhile is detected by its size
     script = f"stat -L -c 'sending %s' {quote(path)} >&2 2>/dev/null\n{shown}\n"
-    return Command("snapshot-fetch", script, timeout=limits.for_line(size), shown=shown, most=most)
+    return Command("snapshot-fetch", script, timeout=limits.download_timeout(size), shown=shown, most=most)
 
 
-def last_written(member: str, wal: str = "") -> Probe[float | None]:
+def read_last_write_time(member: str, wal: str = "") -> Probe[float | None]:
     """Read the latest modification time of etcd's WAL and database, in seconds since the epoch."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
@@ -172,31 +174,38 @@ def last_written(member: str, wal: str = "") -> Probe[float | None]:
 # --- saving ----------------------------------------------------------------------------------------------------------
 
 
-def save_in_data_dir(ctl: Etcdctl, inside: str, on_host: str, work: str, *, need: int) -> Action:
+def save_snapshot_via_data_dir(ctl: Etcdctl, inside: str, on_host: str, work: str, *, need: int) -> Action:
     """Have etcdctl in the container write a snapshot into etcd's own data directory, and move it to `work` on the host.
 
     RKE's container sees only its data directory and /etc/kubernetes. `inside` and `on_host` are the same file; etcd
     leaves what it does not know in its directory alone. `need` is the database's size: it is there twice for a moment.
     """
-    return _save(_save_line(ctl, inside, need), on_host, work, need=need, source=f"mv {quote(on_host)}")
+    return _build_save_action(
+        _format_save_command(ctl, inside, need), on_host, work, need=need, source=f"mv {quote(on_host)}"
+    )
 
 
-def save_by_copy(cli: str, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
+def save_snapshot_via_cp(cli: str, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
     """Save a snapshot in a container whose data directory is not on the host, and copy it to `work` with `CLI cp`."""
     copy = f"{quote(cli)} cp {quote(f'{ctl.container}:{inside}')}"
-    return _save(_save_line(ctl, inside, need), "", work, need=need, source=copy)
+    return _build_save_action(_format_save_command(ctl, inside, need), "", work, need=need, source=copy)
 
 
-def _save_line(ctl: Etcdctl, inside: str, need: int) -> str:
-    limit = ("timeout", "-k", "5", str(_seconds(need)))
-    return ctl.line(["snapshot", "save", inside], timeout=_seconds(need), json=False, under=limit) + " >/dev/null"
+def _format_save_command(ctl: Etcdctl, inside: str, need: int) -> str:
+    limit = ("timeout", "-k", "5", str(_save_timeout_seconds(need)))
+    return (
+        ctl.format_command_line(
+            ["snapshot", "save", inside], timeout=_save_timeout_seconds(need), json=False, wrapper=limit
+        )
+        + " >/dev/null"
+    )
 
 
-def _seconds(need: int) -> int:
-    return int(limits.for_bytes(need))
+def _save_timeout_seconds(need: int) -> int:
+    return int(limits.disk_io_timeout(need))
 
 
-def _save(save: str, leftover: str, work: str, *, need: int, source: str) -> Action:
+def _build_save_action(save: str, leftover: str, work: str, *, need: int, source: str) -> Action:
     need_kib = 2 * need // 1024 + 4096
     part = quote(work + ".part")
     clean = f'left={quote(leftover)}; trap \'rm -f "$left" "$left.part"\' EXIT' if leftover else ":"
@@ -204,7 +213,9 @@ def _save(save: str, leftover: str, work: str, *, need: int, source: str) -> Act
         "umask 077",
         f"mkdir -p {quote(posixpath.dirname(work))}",
         f"for d in {quote(posixpath.dirname(work))} {quote(posixpath.dirname(leftover)) if leftover else ''}; do",
-        *unless_free('"$d"', str(need_kib), f'echo "{need_kib} KiB needed in $d, $free KiB free" >&2; exit {NO_SPACE}'),
+        *check_free_kib(
+            '"$d"', str(need_kib), f'echo "{need_kib} KiB needed in $d, $free KiB free" >&2; exit {NO_SPACE}'
+        ),
         "done",
         clean,
         save,
@@ -213,21 +224,24 @@ def _save(save: str, leftover: str, work: str, *, need: int, source: str) -> Act
         flush_tree(part),
         f"mv {part} {quote(work)}",
     ]
-    return snapshot_action(
-        "snapshot-save", lines, timeout=2 * limits.for_bytes(need, limits.CONTAINER), undo=_("the file is removed")
+    return action_with_default_umask(
+        "snapshot-save",
+        lines,
+        timeout=2 * limits.disk_io_timeout(need, limits.CONTAINER),
+        undo=_("the file is removed"),
     )
 
 
 def remove_file(path: str) -> Action:
     """Remove a file that fleetrecover created."""
-    return snapshot_action(
+    return action_with_default_umask(
         "remove-file",
         [f"rm -f -- {quote(path)} {quote(path + '.part')}"],
         undo=_("only a file created by fleetrecover is removed"),
     )
 
 
-def receive(path: str, size: int, sha256: str) -> Action:
+def receive_snapshot(path: str, size: int, sha256: str) -> Action:
     """Write standard input to `path` atomically, if its size and hash match.
 
     An existing file with different content is not overwritten.
@@ -239,10 +253,10 @@ def receive(path: str, size: int, sha256: str) -> Action:
         "umask 077",
         f"mkdir -p {quote(posixpath.dirname(path))}",
         f"if [ -e {quote(path)} ]; then cat >/dev/null; {same} && exit 0 || exit {EXISTS}; fi",
-        *unless_free(
+        *check_free_kib(
             quote(posixpath.dirname(path)),
-            str(kib_for(size)),
-            f'echo "{kib_for(size)} KiB needed, $free KiB free" >&2; exit {NO_SPACE}',
+            str(kib_with_margin(size)),
+            f'echo "{kib_with_margin(size)} KiB needed, $free KiB free" >&2; exit {NO_SPACE}',
         ),
         f"part={part}; trap 'rm -f \"$part\"' EXIT",
         f"cat > {part}",
@@ -250,12 +264,12 @@ def receive(path: str, size: int, sha256: str) -> Action:
         flush_tree(part),
         f'[ "$(sha < {part})" = {sha256} ] || exit {DIFFERS}',
         f"mv {part} {quote(path)}",
-        synced(path),
+        flush_path(path),
     ]
-    return snapshot_action(
+    return action_with_default_umask(
         "snapshot-receive",
         lines,
-        timeout=limits.RUN + limits.for_line(size),
+        timeout=limits.RUN + limits.download_timeout(size),
         shown=f"write {path}, {size} bytes, sha256 {sha256}",
         undo=f"rm {path}",
     )
@@ -263,7 +277,9 @@ def receive(path: str, size: int, sha256: str) -> Action:
 
 def prune_files(paths: Sequence[str]) -> Action:
     """Remove snapshots that the retention policy has selected."""
-    return snapshot_action("prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo=_("cannot be undone"))
+    return action_with_default_umask(
+        "prune", [f"rm -f -- {quote(path)}" for path in paths] or [":"], undo=_("cannot be undone")
+    )
 
 
 REFUSALS: Mapping[int, str] = {

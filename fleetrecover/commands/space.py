@@ -11,7 +11,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import NO_SPACE
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import function, quote
+from fleetrecover.commands.shell import define_shell_function, quote
 from fleetrecover.model import Command
 
 # the line's fields from the left: the first three numbers in a row with a percentage (or a dash) behind them
@@ -21,7 +21,7 @@ _AVAILABLE = (
 )
 
 
-def free_kib(where: str) -> str:
+def read_free_kib(where: str) -> str:
     """Return a command that prints the free KiB on the filesystem of `where`, a quoted shell word.
 
     It prints nothing if `df` gives no such line. A check must then fail, not pass.
@@ -29,24 +29,24 @@ def free_kib(where: str) -> str:
     return f"df -Pk {where} | {_AVAILABLE}"
 
 
-FREE_KIB = function("free_kib", free_kib('"$1"'))
+FREE_KIB = define_shell_function("free_kib", read_free_kib('"$1"'))
 """The same as a shell function."""
 
 
-def kib_for(need: int) -> int:
+def kib_with_margin(need: int) -> int:
     """Return the KiB required to write `need` bytes, with one extra MiB for directories."""
     return need // 1024 + 1024
 
 
-def unless_free(where: str, need_kib: str, otherwise: str) -> list[str]:
-    """Return lines that set `free` and run `otherwise` if less than `need_kib` is free or the amount is unknown.
+def check_free_kib(where: str, need_kib: str, on_shortage: str) -> list[str]:
+    """Return lines that set `free` and run `on_shortage` if less than `need_kib` is free or the amount is unknown.
 
     `where` and `need_kib` are shell words.
     """
     return [
-        f"free=$({free_kib(where)})",
+        f"free=$({read_free_kib(where)})",
         'case $free in ""|*[!0-9]*) free=unknown ;; esac',
-        f'if [ "$free" = unknown ] || [ "$free" -lt {need_kib} ]; then {otherwise}; fi',
+        f'if [ "$free" = unknown ] || [ "$free" -lt {need_kib} ]; then {on_shortage}; fi',
     ]
 
 
@@ -57,7 +57,7 @@ def compact(ctl: Etcdctl, revision: int, *, physical: bool = True) -> Action:
     """Discard the history before a revision. With `physical`, etcd waits until its pages are free, even if it was
     compacted already.
     """
-    line = ctl.line(
+    line = ctl.format_command_line(
         ["compact", *(["--physical"] if physical else []), str(revision)], timeout=limits.DEFRAGMENT, json=False
     )
     script = (
@@ -67,13 +67,13 @@ def compact(ctl: Etcdctl, revision: int, *, physical: bool = True) -> Action:
     return Action(Command("compact", script, timeout=limits.DEFRAGMENT + limits.PEEK, shown=f"{line}\n"), undo="")
 
 
-def require_room(data: str, need: int) -> Action:
+def require_space_to_defragment(data: str, need: int) -> Action:
     """Fail unless a defragmented copy of `need` bytes fits in `data`. Before 3.5.17, etcd can panic if it does not."""
-    refuse = f'echo "$free KiB free, {kib_for(need)} KiB needed" >&2; exit {NO_SPACE}'
-    return Action.of("room-to-defragment", unless_free(quote(data), str(kib_for(need)), refuse))
+    refuse = f'echo "$free KiB free, {kib_with_margin(need)} KiB needed" >&2; exit {NO_SPACE}'
+    return Action.from_lines("room-to-defragment", check_free_kib(quote(data), str(kib_with_margin(need)), refuse))
 
 
 def defragment(ctl: Etcdctl) -> Action:
     """Rewrite one member's database without its free pages."""
-    line = ctl.line(["defrag"], timeout=limits.DEFRAGMENT, json=False)
+    line = ctl.format_command_line(["defrag"], timeout=limits.DEFRAGMENT, json=False)
     return Action(Command("defragment", f"{line}\n", timeout=limits.DEFRAGMENT + limits.PEEK), undo="")

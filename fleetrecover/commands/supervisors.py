@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.shell import node_script
+from fleetrecover.commands.shell import load_node_script
 from fleetrecover.commands.units import ACTIVE, DROP_IN, SETTINGS
 from fleetrecover.facts import Supervisor, SupervisorKind
 from fleetrecover.model import Command, Result
@@ -37,9 +37,9 @@ MOST_LINES = 400
 """The most lines that are parsed. The node cuts each at 2,000 characters."""
 
 
-def starters() -> Probe[tuple[Supervisor, ...]]:
+def find_supervisors() -> Probe[tuple[Supervisor, ...]]:
     """Find the units and cron entries on the node that start containers or etcd."""
-    script = node_script(
+    script = load_node_script(
         "starters.sh",
         FR_PLACES=PLACES,
         FR_PROPERTIES=",".join(PROPERTIES),
@@ -49,10 +49,10 @@ def starters() -> Probe[tuple[Supervisor, ...]]:
         FR_DROP_IN=DROP_IN,
         FR_MARK=MARK,
     )
-    return Probe(Command("starters", script, timeout=limits.PEEK), _parse)
+    return Probe(Command("starters", script, timeout=limits.PEEK), _parse_supervisors)
 
 
-def _parse(result: Result) -> tuple[Supervisor, ...]:
+def _parse_supervisors(result: Result) -> tuple[Supervisor, ...]:
     scripts: dict[str, list[str]] = {}
     units: list[dict[str, str]] = []
     held: dict[str, tuple[str, str]] = {}
@@ -83,20 +83,20 @@ def _parse(result: Result) -> tuple[Supervisor, ...]:
             key, equals, value = line.partition("=")
             if equals and units:
                 units[-1][key] = f"{units[-1][key]}\n{value}" if key in units[-1] else value
-    named = {unit.name: replace(unit, settings=settings) for unit in _units(units, scripts)}
+    named = {unit.name: replace(unit, settings=settings) for unit in _supervisors_from_units(units, scripts)}
     for name, (run, was) in held.items():
         if name in named:
             named[name] = replace(named[name], held_by=run, was_active=was == ACTIVE)
     return (*named.values(), *found)
 
 
-def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> Iterable[Supervisor]:
+def _supervisors_from_units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> Iterable[Supervisor]:
     for unit in units:
         name = unit.get("Id", "")
         if not name or unit.get("LoadState") in ("not-found", "masked", "error"):
             continue
         texts = [unit.get(key, "") for key in ("ExecStartPre", "ExecStart", "ExecStartPost", "ExecStop")]
-        lines = [command for text in texts for command in _commands(text)]
+        lines = [command for text in texts for command in _parse_exec_commands(text)]
         lines += [
             each for text in texts for path in re.findall(r"path=([^ ;]+)", text) for each in scripts.get(path, ())
         ]
@@ -116,7 +116,7 @@ def _units(units: Iterable[dict[str, str]], scripts: dict[str, list[str]]) -> It
         )
 
 
-def _commands(text: str) -> list[str]:
+def _parse_exec_commands(text: str) -> list[str]:
     """Return the commands of an Exec… property: the `argv[]=` values, or else its lines."""
     found = re.findall(r"argv\[\]=(.*?) ; ", text)
     return found or [line for line in text.splitlines() if line]

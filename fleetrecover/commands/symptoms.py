@@ -9,9 +9,17 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.commands.paths import LAST_CLEANED_RUN
-from fleetrecover.commands.shell import join, node_script, quote
+from fleetrecover.commands.shell import join, load_node_script, quote
 from fleetrecover.etcd.output import NEXT_LOG
-from fleetrecover.etcd.symptoms import EVENTS, FLUSH_METRIC, RUN_ENDED, WARNINGS, WINDOW, FlushTimes, read_flush_times
+from fleetrecover.etcd.symptoms import (
+    EVENTS,
+    FLUSH_METRIC,
+    RUN_ENDED,
+    WARNINGS,
+    WINDOW,
+    FlushTimes,
+    parse_wal_fsync_metrics,
+)
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
@@ -38,29 +46,29 @@ _FILTER = (
 _BOOT_TIME = '$1 == "btime" { kernel = $2 } sub(/^1 .*[)] /, "") { printf "@%d %s\\n", kernel + $20 / 100, text }'
 
 
-def with_log_file(log: Command, path: str, lines: int) -> Probe[str]:
+def read_log_and_file(log: Command, path: str, lines: int) -> Probe[str]:
     """Read a log, and then the last lines of a file, if it exists."""
     # A container writes that directory, so a link there must not lead us to a file of the host.
     file = quote(path)
-    return _followed_by(log, f"if [ -f {file} ] && [ ! -L {file} ]; then tail -n {lines} {file}; fi")
+    return _append_log_source(log, f"if [ -f {file} ] && [ ! -L {file} ]; then tail -n {lines} {file}; fi")
 
 
-def with_last_cleaned_run(log: Command) -> Probe[str]:
+def read_log_and_last_clean_time(log: Command) -> Probe[str]:
     """Read a log, and add a record for the end of the last run that `clean` has removed.
 
     A reboot deletes the file with that time. The run had ended before the boot, so the boot takes its place.
     """
     cleaned = f"stat -c '@%Y {RUN_ENDED}' {LAST_CLEANED_RUN}"
     booted = f"awk -v text={quote(RUN_ENDED)} {quote(_BOOT_TIME)} /proc/stat /proc/1/stat"
-    return _followed_by(log, f"{{ {cleaned} || {booted} || :; }} 2>/dev/null")
+    return _append_log_source(log, f"{{ {cleaned} || {booted} || :; }} 2>/dev/null")
 
 
-def _followed_by(log: Command, line: str) -> Probe[str]:
+def _append_log_source(log: Command, line: str) -> Probe[str]:
     script = f"(\n{log.script}\n) || exit\nprintf '\\n%s\\n' {quote(NEXT_LOG)}\n{line}\n"
     return Probe(replace(log, script=script), lambda result: result.text)
 
 
-def notable_lines(log: Command) -> Probe[str]:
+def read_notable_log_lines(log: Command) -> Probe[str]:
     """Read a log, and send only its events and last warnings. The node fails if the log cannot be read."""
     script = (
         f"text=$(\n{log.script}\n) || {{ printf '%s\\n' \"$text\" >&2; exit 1; }}\nprintf '%s\\n' \"$text\" | {_FILTER}"
@@ -68,15 +76,17 @@ def notable_lines(log: Command) -> Probe[str]:
     return Probe(replace(log, name="recent-log", script=script, ok_codes=(0,)), lambda result: result.text)
 
 
-def flush_times(url: str, files: CertificateFiles) -> Probe[FlushTimes | None]:
+def query_flush_times(url: str, files: CertificateFiles) -> Probe[FlushTimes | None]:
     """Read etcd's flush times from its metrics at `url`, as a client with these files; None if that fails."""
     tls = ("--cacert", files.ca, "--cert", files.cert, "--key", files.key) if files.cert else ()
     curl = join(("curl", "-q", "--silent", "--globoff", "--noproxy", "*", "--max-time", "5", *tls, f"{url}/metrics"))
     script = f"command -v curl >/dev/null || exit 0\n{curl} | grep '^{FLUSH_METRIC}' || :\n"
-    return Probe(Command("flush-times", script, timeout=limits.PEEK), lambda result: read_flush_times(result.text))
+    return Probe(
+        Command("flush-times", script, timeout=limits.PEEK), lambda result: parse_wal_fsync_metrics(result.text)
+    )
 
 
-def stoppers() -> Probe[tuple[str, ...]]:
+def find_what_stops_etcd() -> Probe[tuple[str, ...]]:
     """Find what on the host has stopped etcd lately, or has a command that does. Each is a statement for the operator."""
 
     def parse(result: Result) -> tuple[str, ...]:
@@ -94,10 +104,12 @@ def stoppers() -> Probe[tuple[str, ...]]:
                 found.append(statements[kind])
         return tuple(found)
 
-    return Probe(Command("stoppers", node_script("stoppers.sh", FR_SECONDS=int(WINDOW)), timeout=limits.PEEK), parse)
+    return Probe(
+        Command("stoppers", load_node_script("stoppers.sh", FR_SECONDS=int(WINDOW)), timeout=limits.PEEK), parse
+    )
 
 
-def foreign_files(user: str, directories: Sequence[str], files: Sequence[str]) -> Probe[tuple[str, ...]]:
+def find_files_not_owned_by(user: str, directories: Sequence[str], files: Sequence[str]) -> Probe[tuple[str, ...]]:
     """Find the directories in which `user` does not own everything that etcd writes, and the files that it does not own."""
     others = f"! -user {quote(user)} ! -perm -g+w"
     lines = [f'foreign() {{ [ -z "$(find -H "$@" {others} -print | head -n 1)" ] || printf \'%s\\n\' "$1"; }}']

@@ -8,10 +8,10 @@ from fleetrecover import limits
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import DIFFERS, NO_SPACE
-from fleetrecover.commands.ownership import copy_access
+from fleetrecover.commands.ownership import copy_owner_and_mode
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import copied, quote
-from fleetrecover.commands.space import kib_for, unless_free
+from fleetrecover.commands.shell import copy_preferring_reflink, quote
+from fleetrecover.commands.space import check_free_kib, kib_with_margin
 from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _
 from fleetrecover.model import Command
@@ -25,28 +25,32 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
 
     `wal` is its separate WAL directory, if any. The copy has the WAL inside `member`.
     """
-    partial = quote(paths.at("partial"))
-    copy, source = quote(posixpath.join(paths.at("partial"), "member")), quote(member)
-    need_kib = kib_for(need)
-    own = wal_dir.into_copy_from(wal, posixpath.join(paths.at("partial"), "member")) if wal is not None else ["true"]
+    partial = quote(paths.path_of("partial"))
+    copy, source = quote(posixpath.join(paths.path_of("partial"), "member")), quote(member)
+    need_kib = kib_with_margin(need)
+    own = (
+        wal_dir.copy_wal_dir_into(wal, posixpath.join(paths.path_of("partial"), "member"))
+        if wal is not None
+        else ["true"]
+    )
     inside = "\n".join(["(", *own, ")"])  # a subshell, so that a mismatch leads to a retry
     script = "\n".join(
         [
             "set -eu",
             "umask 077",
             f"mkdir -p {quote(paths.root)}",
-            *unless_free(
+            *check_free_kib(
                 quote(paths.root),
                 str(need_kib),
                 f'echo "{need_kib} KiB needed, $free KiB free" >&2; rmdir {quote(paths.root)}; exit {NO_SPACE}',
             ),
             "for attempt in 1 2 3; do",
             f"  rm -rf -- {partial}; mkdir {partial}",
-            f"  {copied(source, copy)}",
+            f"  {copy_preferring_reflink(source, copy)}",
             f"  if diff -rq {source} {copy} >&2 && {inside}; then same=1; break; else same=0; sleep 1; fi",
             "done",
             f'[ "$same" = 1 ] || exit {DIFFERS}',
-            *copy_access(quote(data), partial),
+            *copy_owner_and_mode(quote(data), partial),
             "",
         ]
     )
@@ -55,12 +59,12 @@ def copy_for_trial(paths: RunPaths, member: str, data: str, *, need: int, wal: s
     return Action(Command("trial-copy", script, timeout=limits.COMPARE, shown=shown), undo, ends_alone=True)
 
 
-def remove_trials(cli: str, keep_root: str) -> Action:
+def remove_trials(cli: str, backup_root: str) -> Action:
     """Remove the containers and copies of this cluster's trials, including interrupted ones."""
     label = quote(f"label={ROLE_LABEL}={Role.QUARANTINE.value}")
     sources = quote("{{range .Mounts}} {{.Source}}{{end}}")
     # Another cluster's trial has the same labels, but its copy is beside that cluster's data.
-    own_copy = quote(f" {keep_root}/{TRIAL_PREFIX}")
+    own_copy = quote(f" {backup_root}/{TRIAL_PREFIX}")
     script = "\n".join(
         [
             "set -eu",
@@ -69,7 +73,7 @@ def remove_trials(cli: str, keep_root: str) -> Action:
             f'    *{own_copy}*) {quote(cli)} rm -f "$c" >/dev/null ;;',
             "  esac",
             "done",
-            f"rm -rf -- {quote(keep_root)}/{TRIAL_PREFIX}*",
+            f"rm -rf -- {quote(backup_root)}/{TRIAL_PREFIX}*",
             "",
         ]
     )

@@ -16,7 +16,7 @@ from collections.abc import Mapping, Sequence
 from fleetrecover import limits
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import quote, synced
+from fleetrecover.commands.shell import flush_path, quote
 from fleetrecover.facts import ROLE_LABEL, Role
 from fleetrecover.language import _
 from fleetrecover.model import Command
@@ -52,46 +52,46 @@ _ROLE = "{{index .Config.Labels " + json.dumps(ROLE_LABEL) + "}}"
 _PLAIN = re.compile(r"/[A-Za-z0-9/._@:+-]+")
 
 
-def can_be_named(path: str) -> bool:
+def is_safe_in_unit_file(path: str) -> bool:
     """Return whether a path needs no escaping in a unit file, in any setting or version of systemd."""
     return _PLAIN.fullmatch(path) is not None
 
 
-def drop_in(unit: str) -> str:
+def blocking_drop_in_path(unit: str) -> str:
     """The path of the drop-in that holds a unit."""
     return posixpath.join(SETTINGS, f"{unit}.d", DROP_IN)
 
 
-def _state(unit: str) -> str:
+def _active_state_expression(unit: str) -> str:
     """Return a shell expression for a unit's state. It avoids `--value`, which needs systemd 230."""
     return f"$(systemctl show -p ActiveState -- {quote(unit)} | sed 's/^ActiveState=//')"
 
 
-def _action(name: str, lines: Sequence[str], *, timeout: float, undo: str, shown: str) -> Action:
+def _build_unit_action(name: str, lines: Sequence[str], *, timeout: float, undo: str, shown: str) -> Action:
     script = "\n".join(["set -eu", "export LC_ALL=C", *lines, ""])
     return Action(Command(name, script, timeout=timeout, shown=shown), undo)
 
 
-def hold_unit(paths: RunPaths, unit: str) -> Action:
+def block_unit_start(paths: RunPaths, unit: str) -> Action:
     """Block every start of a unit, and wait for a start in progress to finish. Nothing is stopped.
 
     The previous state is taken from an earlier run's drop-in, if there is one. Exit codes: NOT_HELD, STARTING.
     """
-    target, mark = drop_in(unit), paths.at("fenced")
+    target, mark = blocking_drop_in_path(unit), paths.path_of("fenced")
     text = f"[Unit]\\nAssertPathExists=!{mark}\\nRequiresMountsFor={paths.root}\\n"
     was = r"sed -n '1s/^# fleetrecover .* \([a-z]*\)$/\1/p'"
-    return _action(
+    return _build_unit_action(
         "hold-unit",
         [
             "umask 077",
             f"was=$({was} {quote(target)} 2>/dev/null || true)",
             "case $was in active|stopped) ;; *)",
-            f"  case {_state(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;; *) was={STOPPED} ;; esac ;;",
+            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;; *) was={STOPPED} ;; esac ;;",
             "esac",
             f"mkdir -p {quote(paths.root)}",
-            f"chmod 700 {quote(paths.keep_root)} {quote(paths.root)}",
+            f"chmod 700 {quote(paths.backup_root)} {quote(paths.root)}",
             f": > {quote(mark)}",
-            synced(paths.root),
+            flush_path(paths.root),
             f"old=$(sed -n 's/^AssertPathExists=!//p' {quote(target)} 2>/dev/null || true)",
             "umask 022",
             f"mkdir -p {quote(posixpath.dirname(target))}",
@@ -99,7 +99,7 @@ def hold_unit(paths: RunPaths, unit: str) -> Action:
             f"printf '# fleetrecover %s: this unit is held while the run is under way; before, it was %s\\n{text}'"
             f' {quote(paths.run)} "$was" > {quote(target + ".new")}',
             f"mv -f {quote(target + '.new')} {quote(target)}",
-            synced(posixpath.dirname(target)),
+            flush_path(posixpath.dirname(target)),
             "systemctl daemon-reload",
             f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(target)} || exit {NOT_HELD}",
             # Remove the marker of an earlier run that got no further.
@@ -136,8 +136,8 @@ def stop_unit(
     docker = quote(cli)
     leaving = "|".join(quote(container) for container, aside, __ in containers if aside == name) or "none"
     lines: list[str] = [
-        f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(drop_in(unit))} || exit {NOT_HELD}",
-        f"[ -e {quote(paths.at('fenced'))} ] || exit {NOT_HELD}",
+        f"systemctl show -p DropInPaths -- {quote(unit)} | grep -qF {quote(blocking_drop_in_path(unit))} || exit {NOT_HELD}",
+        f"[ -e {quote(paths.path_of('fenced'))} ] || exit {NOT_HELD}",
     ]
     for container, aside, paused in containers:
         cid = quote(container)
@@ -155,7 +155,7 @@ def stop_unit(
         ]
     lines += [
         f"systemctl stop -- {quote(unit)}",
-        f"case {_state(unit)} in inactive|failed) ;; *) exit {RUNS_ON} ;; esac",
+        f"case {_active_state_expression(unit)} in inactive|failed) ;; *) exit {RUNS_ON} ;; esac",
         "n=0",
         f"while said=$({docker} inspect --type container -f '{{{{.Id}}}}' {quote(name)} 2>/dev/null); do",
         f"  case $said in {leaving}) ;; *) exit {MADE_ANEW} ;; esac",
@@ -164,7 +164,7 @@ def stop_unit(
         "done",
     ]
     shown = [f"{cli} rename {cid} {aside}; {cli} stop -t {grace} {cid}" for cid, aside, __ in containers]
-    return _action(
+    return _build_unit_action(
         "stop-unit",
         lines,
         timeout=limits.CONTAINER + limits.UNIT_MORE * max(1, len(containers)),
@@ -180,7 +180,7 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
     if the container does not exist, since it has nothing to start. The drop-in is removed last, because it records the
     unit's previous state. Exit code: DOES_NOT_START.
     """
-    docker, target = quote(cli), drop_in(unit)
+    docker, target = quote(cli), blocking_drop_in_path(unit)
     there = f"{docker} inspect --type container {quote(name)} >/dev/null 2>&1"
     role = f'"$({docker} inspect --type container -f {quote(_ROLE)} {quote(name)} 2>/dev/null)"'
     gently = (
@@ -188,16 +188,16 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
         f" [ {role} != {Role.TWIN.value} ] || {docker} rm {quote(name)} >/dev/null; fi"
     )
     startable = "true" if remakes or not name else there
-    return _action(
+    return _build_unit_action(
         "release-unit",
         [
             f"[ -e {quote(target)} ] || exit 0",
             f"was=$(sed -n '1s/^# fleetrecover .* \\([a-z]*\\)$/\\1/p' {quote(target)})",
             f"mark=$(sed -n 's/^AssertPathExists=!//p' {quote(target)})",
             'case $mark in /*/fenced) rm -f "$mark" ;; esac',
-            f"rm -f {quote(paths.at('fenced'))}",
+            f"rm -f {quote(paths.path_of('fenced'))}",
             f'if [ "$was" = {ACTIVE} ] && {startable}; then',
-            f"  case {_state(unit)} in active|activating|reloading|refreshing) ;; *)",
+            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) ;; *)",
             *([gently] if remakes else []),
             f"    systemctl reset-failed -- {quote(unit)} 2>/dev/null || true",
             f"    systemctl start -- {quote(unit)} || exit {DOES_NOT_START}",
@@ -210,5 +210,5 @@ def release_unit(cli: str, paths: RunPaths, unit: str, name: str, *, remakes: bo
         ],
         timeout=limits.UNIT_RELEASE,
         undo=_("write {target} again, as before", target=target),
-        shown=f"rm {paths.at('fenced')}; systemctl start {unit}, where it ran before; rm {target}; systemctl daemon-reload",
+        shown=f"rm {paths.path_of('fenced')}; systemctl start {unit}, where it ran before; rm {target}; systemctl daemon-reload",
     )

@@ -5,29 +5,32 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from fleetrecover.cluster._liveness import living_outsiders
-from fleetrecover.cluster.members import ClusterMember, live_seats, members_of
+from fleetrecover.cluster._liveness import live_members_outside_inventory
+from fleetrecover.cluster.members import ClusterMember, live_members, members_of_configuration
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Sighting, Survey
-from fleetrecover.language import _, formatted, joined, ngettext
+from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.runtime import manual
 
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 
-def outsiders(survey: Survey) -> list[ClusterMember]:
+def members_outside_inventory(survey: Survey) -> list[ClusterMember]:
     """Return the members without a host, of the serving cluster and of every readable WAL."""
-    members = list(live_seats(survey, survey.healthy))
+    members = list(live_members(survey, survey.healthy_nodes))
     for log in (node.log for node in survey.nodes if node.log is not None):
-        members += [*members_of(survey, log.configuration_at_end), *members_of(survey, log.configuration)]
+        members += [
+            *members_of_configuration(survey, log.configuration_at_end),
+            *members_of_configuration(survey, log.configuration),
+        ]
     return list({member.id: member for member in members if member.host is None}.values())
 
 
-def describe_outsiders(survey: Survey, members: Sequence[ClusterMember]) -> str:
+def describe_live_outside_members(survey: Survey, members: Sequence[ClusterMember]) -> str:
     """Say where these members are alive, or may be."""
-    sightings = living_outsiders(survey)
+    sightings = live_members_outside_inventory(survey)
     names = ", ".join(f"{member.label} ({sightings[member.id].address})" for member in members)
-    unidentified = _unidentified(survey, members)
+    unidentified = _unidentified_sightings(survey, members)
     if not unidentified:
         witness = sightings[members[0].id].witness
         return _("the inventory lacks {members}, whose etcd answers {node}", members=names, node=witness)
@@ -39,9 +42,9 @@ def describe_outsiders(survey: Survey, members: Sequence[ClusterMember]) -> str:
     )
 
 
-def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
+def add_to_inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
     """Return the entries that add these members' hosts to the inventory, and the way past a stranger at an address."""
-    sightings, taken = living_outsiders(survey), {node.name for node in survey.nodes}
+    sightings, taken = live_members_outside_inventory(survey), {node.name for node in survey.nodes}
     entries = ""
     for member in members:
         is_usable = _HOST_NAME.fullmatch(member.name) and member.name not in taken
@@ -56,19 +59,21 @@ def inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
         len(members),
         entries=entries,
     )
-    if unidentified := _unidentified(survey, members):
+    if unidentified := _unidentified_sightings(survey, members):
         # Every reachable node is asked, so each needs the rule.
         rule = manual.drop_packets_to([each.address for each in unidentified])
-        commands = [formatted("`{}`", OnHost(survey.fleet, node.host, rule)) for node in survey.nodes if node.reachable]
+        commands = [
+            format_text("`{}`", OnHost(survey.fleet, node.host, rule)) for node in survey.nodes if node.reachable
+        ]
         advice = _(
             "if you are sure that another machine has that address now, hide it with {commands}, then run the same "
             "command again. The same rule with -D in place of -I removes it. Otherwise {advice}",
-            commands=joined(_(" and "), commands),
+            commands=join_text(_(" and "), commands),
             advice=advice,
         )
     return advice
 
 
-def _unidentified(survey: Survey, members: Sequence[ClusterMember]) -> list[Sighting]:
-    sightings = living_outsiders(survey)
+def _unidentified_sightings(survey: Survey, members: Sequence[ClusterMember]) -> list[Sighting]:
+    sightings = live_members_outside_inventory(survey)
     return [sightings[member.id] for member in members if not sightings[member.id].is_this_cluster]

@@ -5,49 +5,54 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster._kubeadm import awaits_join
+from fleetrecover.cluster._kubeadm import needs_kubeadm_join
 from fleetrecover.cluster.alarms import NOSPACE
-from fleetrecover.cluster.instances import model_for, own_container, own_name, wanted_name
+from fleetrecover.cluster.instances import (
+    choose_template_node,
+    configured_instance_name,
+    own_container,
+    own_instance_name,
+)
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.cluster.run_data import evidence_backup
-from fleetrecover.cluster.supervisors import own_units, recreating_units
+from fleetrecover.cluster.run_data import find_backup_to_read
+from fleetrecover.cluster.supervisors import units_recreating_container, units_running_etcd_directly
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_from, suggest
+from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_command_with_survivor, render_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Container, DataDir, NodeFacts, Supervisor, Survey
-from fleetrecover.language import _, formatted, joined, ngettext
+from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.model import Fleet, Host
-from fleetrecover.runtime import hand_of, kind_of, manual, named_by_unit, runtime_of
+from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
 
 
-def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
+def missing_instance_advice(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
     """Return the advice for a node without an etcd instance. `needed` means that the recovery waits for one."""
-    if awaits_join(survey, node):
+    if needs_kubeadm_join(survey, node):
         return ""  # its own finding has the advice
-    name = wanted_name(survey.fleet, node)
+    name = configured_instance_name(survey.fleet, node)
     advice = (
         _("if it has another name there, set [etcd] unit in the inventory (now {name!r})", name=name)
-        if named_by_unit(survey.fleet, node.host)
+        if uses_systemd_unit(survey.fleet, node.host)
         else _("if it has another name there, set [etcd] container in the inventory (now {name!r})", name=name)
     )
-    unit = next(recreating_units(node, name), None)
+    unit = next(units_recreating_container(node, name), None)
     if unit is not None:  # a quadlet's container exists only while its unit runs
-        start = on_host(survey.fleet, node.host, manual.start_unit(unit.name))
+        start = format_ssh_line(survey.fleet, node.host, manual.start_unit(unit.name))
         return _("the unit {unit} creates it: `{on_host}`", unit=unit.name, on_host=start)
     server = next((each.server for other in survey.nodes for each in other.containers if each.server), None)
     if server is not None:
         return _("{advice}; if it was removed, install {program} again", advice=advice, program=server.program)
     if not any(each.log for each in survey.nodes):
         return _("{advice}; if it was removed, a restore creates one", advice=advice)
-    model, builds = model_for(survey, node), can_build_instance(survey, node)
+    model, builds = choose_template_node(survey, node), can_build_instance(survey, node)
     if model is None and builds:
-        return suggest("{rename}; if it was removed, `{recover}` builds one", rename=advice)
+        return render_advice("{rename}; if it was removed, `{recover}` builds one", rename=advice)
     if model is None:
         return _("{advice}; if it was removed, recreate it on {node} only, on its data", advice=advice, node=node.name)
     if builds or not needed:
-        return suggest(
+        return render_advice(
             "{rename}; if it was removed, `{recover}` creates one like {host}'s", rename=advice, host=model.name
         )
     return _(
@@ -60,8 +65,8 @@ def no_container(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str
 
 def can_build_instance(survey: Survey, node: NodeFacts) -> bool:
     """Return whether `recover` can create a stopped instance for a survivor that has none: only a container can be."""
-    by_unit = any(recreating_units(node, wanted_name(survey.fleet, node)))
-    return kind_of(survey.fleet, node.host) not in ("systemd", "static-pod") and not by_unit
+    by_unit = any(units_recreating_container(node, configured_instance_name(survey.fleet, node)))
+    return runtime_name_of(survey.fleet, node.host) not in ("systemd", "static-pod") and not by_unit
 
 
 def is_rke(survey: Survey) -> bool:
@@ -69,7 +74,7 @@ def is_rke(survey: Survey) -> bool:
     return any("io.rancher.rke.container.name" in each.labels for node in survey.nodes for each in node.containers)
 
 
-def rke_advice(missing: Sequence[str]) -> str:
+def rke_alternative_advice(missing: Sequence[str]) -> str:
     """Return the line that offers RKE's own way back for hosts that are not members, and says where its steps are."""
     return ngettext(
         "To let Rancher or RKE rebuild {missing} instead, first remove it there and move its data away "
@@ -83,31 +88,33 @@ def rke_advice(missing: Sequence[str]) -> str:
 
 def alarm_advice(survey: Survey, node: NodeFacts, kinds: Iterable[str]) -> str:
     """Return the advice that clears alarms of these kinds ("NOSPACE", "CORRUPT"), as a node's etcd reports them."""
-    return joined("; ", (_against(survey, node, kind) for kind in dict.fromkeys(kinds)))
+    return join_text("; ", (_single_alarm_advice(survey, node, kind) for kind in dict.fromkeys(kinds)))
 
 
-def recover_keeping_content(survey: Survey) -> Rerun:
+def recover_command_for_content(survey: Survey) -> Rerun:
     """Return `recover`, with the `--survivor` that chose the content to keep, if the plain command would not keep that."""
-    return recover_from(min(survey.same_content)) if is_content_chosen(survey) else RECOVER
+    return recover_command_with_survivor(min(survey.same_content)) if is_content_chosen_by_operator(survey) else RECOVER
 
 
-def is_content_chosen(survey: Survey) -> bool:
+def is_content_chosen_by_operator(survey: Survey) -> bool:
     """Return whether `--survivor` overrules a quorum, or gives up a member that may have writes of its own."""
     compared = survey.hashes.keys.values() if survey.hashes is not None else ()
     return bool(survey.same_content) and (bool(survey.content_hashes) or any(keys.may_have_more for keys in compared))
 
 
-def _against(survey: Survey, node: NodeFacts, kind: str) -> str:
+def _single_alarm_advice(survey: Survey, node: NodeFacts, kind: str) -> str:
     if kind == NOSPACE:
-        return suggest("etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm")
+        return render_advice(
+            "etcd rejects writes; `{recover}` compacts and defragments the database, and disarms the alarm"
+        )
     if kind == "CORRUPT" and survey.same_content:
-        return _("`{recover}` disarms it", recover=recover_keeping_content(survey))
+        return _("`{recover}` disarms it", recover=recover_command_for_content(survey))
     if kind == "CORRUPT":
         return _("the members' contents could not be compared; make each of them reachable, then check again")
-    return f"`{by_etcdctl(survey, node, 'alarm list')}`"
+    return f"`{format_etcdctl_line(survey, node, 'alarm list')}`"
 
 
-def on_host(fleet: Fleet, host: Host, command: str) -> str:
+def format_ssh_line(fleet: Fleet, host: Host, command: str) -> str:
     """Return the `ssh` line that runs a command as root on a host. See `OnHost`."""
     return str(OnHost(fleet, host, command))
 
@@ -116,69 +123,77 @@ _ANY = "0.0.0.0"
 """The placeholder for a host's address while lines are compared."""
 
 
-def on_hosts(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
+def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
     """Return `ssh` lines, with one loop for all hosts that get the same command with the same login.
 
     >>> stop = [(Host(f"etcd{n}", f"10.0.0.{n}"), "systemctl stop etcd") for n in (1, 2)]
-    >>> on_hosts(Fleet("prod", ()), stop)
+    >>> format_ssh_lines(Fleet("prod", ()), stop)
     ['for host in 10.0.0.1 10.0.0.2; do ssh $host "systemctl stop etcd"; done']
     """
     alike: dict[str, list[tuple[Host, str]]] = {}
     for host, command in commands:
-        alike.setdefault(on_host(fleet, replace(host, address=_ANY), command), []).append((host, command))
+        alike.setdefault(format_ssh_line(fleet, replace(host, address=_ANY), command), []).append((host, command))
     lines = []
     for line, same_line in alike.items():
         hosts = " ".join(host.address for host, _ in same_line)
         loop = f"for host in {hosts}; do {line.replace(_ANY, '$host')}; done"
-        lines.append(loop if len(same_line) > 1 else on_host(fleet, *same_line[0]))
+        lines.append(loop if len(same_line) > 1 else format_ssh_line(fleet, *same_line[0]))
     return lines
 
 
-def by_etcdctl(survey: Survey, node: NodeFacts, *told: str) -> str:
+def format_etcdctl_line(survey: Survey, node: NodeFacts, *subcommands: str) -> str:
     """Return the line that runs read-only etcdctl commands in a node's etcd instance, or plain etcdctl if it has none."""
     own = own_container(survey, node)
     if own is None:
-        return " && ".join(f"etcdctl {words}" for words in told)
-    hand = runtime_of(survey.fleet, node.host).hand
-    return on_host(survey.fleet, node.host, " && ".join(hand.etcdctl(own, words) for words in told))
+        return " && ".join(f"etcdctl {words}" for words in subcommands)
+    manual_commands = runtime_of(survey.fleet, node.host).hand
+    return format_ssh_line(
+        survey.fleet, node.host, " && ".join(manual_commands.etcdctl(own, words) for words in subcommands)
+    )
 
 
-def to_update_urls(survey: Survey, node: NodeFacts, urls: Iterable[tuple[int, Sequence[str]]]) -> str:
+def format_peer_url_update_line(survey: Survey, node: NodeFacts, urls: Iterable[tuple[int, Sequence[str]]]) -> str:
     """Return the line that gives members, by id, new peer URLs through a node's etcd."""
-    hand = runtime_of(survey.fleet, node.host).hand
-    return on_host(survey.fleet, node.host, manual.update_peer_urls(hand, own_container(survey, node), urls))
+    manual_commands = runtime_of(survey.fleet, node.host).hand
+    return format_ssh_line(
+        survey.fleet, node.host, manual.update_peer_urls_command(manual_commands, own_container(survey, node), urls)
+    )
 
 
-def to_give_url(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str], of: Host) -> str:
-    """Return the advice that points a member's peer URLs at host `of`, run through `node`."""
-    given = [url.replace(host_of_url(url), of.address) for url in urls]
-    line = to_update_urls(survey, node, [(member, given)])
+def peer_url_update_advice(survey: Survey, node: NodeFacts, member: int, urls: Iterable[str], target_host: Host) -> str:
+    """Return the advice that points a member's peer URLs at host `target_host`, run through `node`."""
+    given = [url.replace(host_of_url(url), target_host.address) for url in urls]
+    line = format_peer_url_update_line(survey, node, [(member, given)])
     return _("if the other members reach it at that address: `{line}`", line=line)
 
 
-def to_stop(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
+def format_stop_etcd_line(survey: Survey, node: NodeFacts, *, for_good: bool = False) -> str:
     """Return the line that stops a node's etcd. With `for_good` it also stays stopped after a reboot."""
-    hand = runtime_of(survey.fleet, node.host).hand
-    running = next((c.name for c in node.up), None)
-    name = running or own_name(survey, node)
-    return on_host(survey.fleet, node.host, manual.stop(hand, name, for_good=for_good))
+    manual_commands = runtime_of(survey.fleet, node.host).hand
+    running = next((c.name for c in node.running_containers), None)
+    name = running or own_instance_name(survey, node)
+    return format_ssh_line(
+        survey.fleet, node.host, manual.stop_instance_command(manual_commands, name, disable_autostart=for_good)
+    )
 
 
-def to_get_image(survey: Survey, node: NodeFacts, image: str) -> str:
+def pull_image_advice(survey: Survey, node: NodeFacts, image: str) -> str:
     """Return the advice that gives a host its image. A service has binaries instead, which no one command installs."""
-    step = manual.pull_image(hand_of(survey.fleet, node), image)
-    if kind_of(survey.fleet, node.host) == "systemd":
+    step = manual.pull_image(manual_commands_of(survey.fleet, node), image)
+    if runtime_name_of(survey.fleet, node.host) == "systemd":
         return step + _(" on {host}", host=node.name)
     return _("run `{command}`", command=OnHost(survey.fleet, node.host, step))
 
 
-def to_copy_out(survey: Survey, node: NodeFacts, container: Container) -> str:
+def format_copy_data_out_line(survey: Survey, node: NodeFacts, container: Container) -> str:
     """Return the line that copies the data inside an instance to DIR. No stop comes first: it would delete a pod's files."""
-    hand = runtime_of(survey.fleet, node.host).hand
-    return on_host(survey.fleet, node.host, manual.copy_out(hand, container.name, container.inside, "DIR"))
+    manual_commands = runtime_of(survey.fleet, node.host).hand
+    return format_ssh_line(
+        survey.fleet, node.host, manual.copy_out(manual_commands, container.name, container.inside, "DIR")
+    )
 
 
-def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:
+def restore_own_database_advice(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:
     """Return the advice that restores a member's own database as a snapshot, with these options of `snapshot restore`.
 
     `where` is the directory that contains `member`, if that is not the data directory.
@@ -186,22 +201,22 @@ def to_restore(survey: Survey, node: NodeFacts, *options: str, where: str = "") 
     first = "" if where else undo_first_advice(node)
     path = f"{where or (node.data.real if node.data is not None else DEFAULT_DATA)}/member/snap/db"
     restore = Rerun(("snapshot", "restore", *options, f"{node.name}:{path}"))
-    return first + suggest("`{restore}`", restore=restore)
+    return first + render_advice("`{restore}`", restore=restore)
 
 
 def undo_first_advice(node: NodeFacts) -> str:
     """Return the undo that must come first if an open run has moved the node's data to its backup, or ""."""
-    keep = evidence_backup(node)
-    return _("`fleetrecover undo {run}` restores its backup; then ", run=keep.run) if keep is not None else ""
+    run_dir = find_backup_to_read(node)
+    return _("`fleetrecover undo {run}` restores its backup; then ", run=run_dir.run) if run_dir is not None else ""
 
 
-def set_aside(data: DataDir | None, suffix: str) -> str:
+def format_rename_data_command(data: DataDir | None, suffix: str) -> str:
     """Return the command that renames a member's data, and its WAL directory if that is separate.
 
-    >>> set_aside(None, "copy")
+    >>> format_rename_data_command(None, "copy")
     'mv /var/lib/etcd/member /var/lib/etcd/member.copy'
     """
-    return manual.move_data(data, suffix)
+    return manual.rename_data_dir_command(data, suffix)
 
 
 def permission_advice(who: str, name: str = "", engine: str = "") -> str:
@@ -219,10 +234,10 @@ def permission_advice(who: str, name: str = "", engine: str = "") -> str:
         user=user,
         location=there,
     )
-    return formatted("{}; {}", add, engine) if engine else add
+    return format_text("{}; {}", add, engine) if engine else add
 
 
-def permission_advice_for(node: NodeFacts) -> str:
+def node_permission_advice(node: NodeFacts) -> str:
     """Return the advice that gives a node's login the permissions it needs."""
     data = node.data
     return (
@@ -230,7 +245,7 @@ def permission_advice_for(node: NodeFacts) -> str:
     )
 
 
-def missing_permission(data: DataDir | None, *, write: bool = True) -> str:
+def describe_missing_permission(data: DataDir | None, *, write: bool = True) -> str:
     """Return what a non-root login may not do with a node's data or backups, or "" if it may do everything."""
     if data is None or not data.who or data.who.endswith(ROOT):
         return ""
@@ -249,8 +264,8 @@ def missing_permission(data: DataDir | None, *, write: bool = True) -> str:
     )
 
 
-def refuse_without_rights(
-    nodes: Iterable[NodeFacts], undone: str = _("nothing was changed"), *, write: bool = True
+def refuse_missing_permissions(
+    nodes: Iterable[NodeFacts], assurance: str = _("nothing was changed"), *, write: bool = True
 ) -> None:
     """Raise Refused if a login may not read (or `write`) a node's data, naming each node, user and directory.
 
@@ -260,40 +275,46 @@ def refuse_without_rights(
     lacking = {
         node.name: (node.data.who, why, node.data.no_engine)
         for node in nodes
-        if node.reachable and node.data is not None and (why := missing_permission(node.data, write=write))
+        if node.reachable and node.data is not None and (why := describe_missing_permission(node.data, write=write))
     }
-    refuse(lacking, undone)
+    refuse_denied_logins(lacking, assurance)
 
 
-def refuse(told: Mapping[str, tuple[str, str, str]], undone: str = _("nothing was changed")) -> None:
-    """Raise Refused unless `told` is empty.
+def refuse_denied_logins(
+    denials: Mapping[str, tuple[str, str, str]], assurance: str = _("nothing was changed")
+) -> None:
+    """Raise Refused unless `denials` is empty.
 
     It maps each node to its login user, what that user may not do, and why the container runtime does not make it root.
     """
-    if told:
-        who, __, engine = next(iter(told.values()))
-        message = joined("; ", (formatted("{}: {}", name, why) for name, (__, why, __) in told.items()))
-        raise Refused(formatted("{}; {}", message, undone), hint=permission_advice(who, joined(", ", told), engine))
+    if denials:
+        who, __, engine = next(iter(denials.values()))
+        message = join_text("; ", (format_text("{}: {}", name, why) for name, (__, why, __) in denials.items()))
+        raise Refused(
+            format_text("{}; {}", message, assurance), hint=permission_advice(who, join_text(", ", denials), engine)
+        )
 
 
-def engine_advice(survey: Survey, node: NodeFacts) -> str:
+def runtime_down_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice for a reachable host whose container runtime does not respond."""
-    unit = next((each for each in own_units(node) if each.active), None)
-    if unit is not None and kind_of(survey.fleet, node.host) != "systemd":
+    unit = next((each for each in units_running_etcd_directly(node) if each.active), None)
+    if unit is not None and runtime_name_of(survey.fleet, node.host) != "systemd":
         return _(
             "{node} runs etcd as the unit {unit}, not in a container: {by_unit}",
             node=node.name,
             unit=unit.name,
-            by_unit=by_unit(node, unit),
+            by_unit=systemd_inventory_advice(node, unit),
         )
     error_text = (node.cli_problem.message if node.cli_problem else "").lower()
-    hand = runtime_of(survey.fleet, node.host).hand
-    return formatted(
-        "{}: {}", node.name, hand.when_mute(error_text, lambda command: on_host(survey.fleet, node.host, command))
+    manual_commands = runtime_of(survey.fleet, node.host).hand
+    return format_text(
+        "{}: {}",
+        node.name,
+        manual_commands.when_mute(error_text, lambda command: format_ssh_line(survey.fleet, node.host, command)),
     )
 
 
-def by_unit(node: NodeFacts, starter: Supervisor) -> str:
+def systemd_inventory_advice(node: NodeFacts, starter: Supervisor) -> str:
     """Return the inventory settings for a host whose etcd is run by a systemd unit."""
     return _(
         'set runtime = "systemd", unit = "{starter}" in the [[hosts]] table of {node} in hosts.toml',

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
-from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
@@ -23,7 +23,7 @@ class Severity(StrEnum):
 
 @dataclass(frozen=True)
 class Finding:
-    """One thing that the operator should know, and what to do about it. Create one with `FindingType.on`.
+    """One thing that the operator should know, and what to do about it. Create one with `FindingType.build_finding`.
 
     `waits` is true if `recover` can do nothing about it until the operator acts, for example by bringing a host back or
     declaring it dead. `sides` are the hosts of each conflicting history, if `--survivor` may choose between them.
@@ -82,7 +82,7 @@ class FindingType:
                 _("finding code {code!r} is declared twice; use variant() for another wording", code=self.code)
             )
 
-    def variant(
+    def with_wording(
         self, message: str, advice: str | None = None, *, severity: Severity | None = None, waits: bool | None = None
     ) -> FindingType:
         """Return a type with the same code and consequences, and another wording. What is not given is inherited."""
@@ -95,7 +95,7 @@ class FindingType:
             primary=False,
         )
 
-    def on(
+    def build_finding(
         self,
         node: str | None,
         number: int = 1,
@@ -108,10 +108,10 @@ class FindingType:
         """Return a finding about a node, or about the whole cluster if `node` is None.
 
         `number` selects the singular or plural of a message that was declared with `NN_`.
-        Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `suggest`.
+        Pass `severity` or `advice` where they depend on the state of the cluster. Build such advice with `render_advice`.
         """
         fields = {"node": node, "again": SAME_COMMAND, **fields}
-        advice = suggest(self.advice, **fields) if advice is None else advice
+        advice = render_advice(self.advice, **fields) if advice is None else advice
         if isinstance(self.message, PluralTemplate):
             message = ngettext(self.message, self.message.plural, number, **fields)
         else:
@@ -119,23 +119,23 @@ class FindingType:
         return Finding(severity or self.severity, node, self.code, message, advice, self.waits, headline=self.headline)
 
 
-def type_of(code: str) -> FindingType:
+def finding_type_of(code: str) -> FindingType:
     """Return the type that declares a code. An undeclared code gets the default consequences and the message `{problem}`."""
     return _TYPES.get(code) or FindingType(code, Severity.WARNING, "{problem}", primary=False)
 
 
-def codes_of(check: str) -> frozenset[str]:
+def finding_codes_of_check(check: str) -> frozenset[str]:
     """Return the codes that a row of `fleetrecover check` shows."""
     return frozenset(code for code, declared in _TYPES.items() if declared.check == check)
 
 
-def ranked(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+def sort_by_severity(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Sort by severity, worst first, and drop duplicates. Findings of equal severity keep their order."""
     order = {Severity.ERROR: 0, Severity.WARNING: 1, Severity.INFO: 2}
     return tuple(sorted(dict.fromkeys(findings), key=lambda finding: order[finding.severity]))
 
 
-def forbidding(remedy: str, findings: Iterable[Finding]) -> Finding | None:
+def find_error_forbidding_remedy(remedy: str, findings: Iterable[Finding]) -> Finding | None:
     """Return the first error that forbids this remedy, if there is one."""
     errors = (found for found in findings if found.severity is Severity.ERROR)
-    return next((found for found in errors if remedy in type_of(found.code).forbids), None)
+    return next((found for found in errors if remedy in finding_type_of(found.code).forbids), None)

@@ -11,7 +11,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
-from fleetrecover.language import N_, _, joined
+from fleetrecover.language import N_, _, join_text
 from fleetrecover.runtime import manual
 
 CHECK = "kubernetes"
@@ -41,14 +41,14 @@ STALE = FindingType(
     check=CHECK,
 )
 _STALE_BY_INSTALLER = {
-    "rke": STALE.variant(
+    "rke": STALE.with_wording(
         STALE.message,
         N_(
             "in cluster.yml give the role etcd to exactly the nodes {addresses}, then run `{up}` (in Rancher, edit "
             "the cluster's nodes); the flag becomes --etcd-servers={members}"
         ),
     ),
-    "kubeadm": STALE.variant(
+    "kubeadm": STALE.with_wording(
         STALE.message,
         N_(
             "set --etcd-servers={members} in {manifest} on {node}, and the same URLs as etcd.external.endpoints in "
@@ -84,92 +84,105 @@ class KubernetesHealth:
     findings: tuple[Finding, ...] = ()
 
 
-def judge_kubernetes(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
+def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
     """Judge the API servers of an available cluster.
 
     With `just_recovered` an API server that is not ready is reported as unknown, because it needs time to reconnect.
     """
-    members = next(([m for m in node.members if not m.is_learner] for node in survey.healthy if node.members), [])
-    servers = {name: each for name, each in plane.servers.items() if _uses(survey, name, each, members)}
+    members = next(([m for m in node.members if not m.is_learner] for node in survey.healthy_nodes if node.members), [])
+    servers = {name: each for name, each in plane.servers.items() if _may_use_this_cluster(survey, name, each, members)}
     if not servers or not members:
         return KubernetesHealth()
-    down = [NOT_READY.on(name, reason=each.reason) for name, each in servers.items() if each.ready is False]
-    unknown = [NOT_QUERIED.on(name, reason=each.reason) for name, each in servers.items() if each.ready is None]
+    down = [NOT_READY.build_finding(name, reason=each.reason) for name, each in servers.items() if each.ready is False]
+    unknown = [
+        NOT_QUERIED.build_finding(name, reason=each.reason) for name, each in servers.items() if each.ready is None
+    ]
     ahead = [
-        AHEAD.on(name, version=each.list_version, revision=plane.revision)
+        AHEAD.build_finding(name, version=each.list_version, revision=plane.revision)
         for name, each in servers.items()
         if plane.revision is not None and (each.list_version or 0) > plane.revision
     ]
-    stale = [found for name, each in servers.items() for found in _stale(survey, name, each, members)]
+    stale = [
+        found for name, each in servers.items() for found in _stale_etcd_servers_findings(survey, name, each, members)
+    ]
     unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
     waiting, down = (down, []) if just_recovered else ([], down)
     later = [_("run `fleetrecover verify` in a minute")] if waiting else []
     checks: tuple[CheckResult, ...] = (
-        _check(
+        _build_check_result(
             READY,
             down,
             [*(each.message for each in (*waiting, *unknown)), *later],
             _("on {servers}", servers=", ".join(servers)),
         ),
-        _check(
-            LISTS, ahead, _not_read(unlisted), _("not ahead of etcd's revision {revision}", revision=plane.revision)
+        _build_check_result(
+            LISTS,
+            ahead,
+            _describe_unchecked_hosts(unlisted),
+            _("not ahead of etcd's revision {revision}", revision=plane.revision),
         ),
-        _check(SERVERS, stale, _not_read(flagless), _("names the current members")),
+        _build_check_result(SERVERS, stale, _describe_unchecked_hosts(flagless), _("names the current members")),
     )
     paused = [
-        PAUSED.on(name, undelete=each.paused_by, start=OnHost(survey.fleet, survey.fleet.host(name), each.start))
+        PAUSED.build_finding(
+            name, undelete=each.paused_by, start=OnHost(survey.fleet, survey.fleet.host(name), each.start)
+        )
         for name, each in servers.items()
         if each.paused_by
     ]
     if paused:
-        cure = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
-        checks = (replace(_check(_("controllers paused"), paused, (), ""), cure=cure), *checks)
+        hint = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
+        checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), cure=hint), *checks)
     return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown))
 
 
-def _not_read(hosts: Sequence[str]) -> list[str]:
+def _describe_unchecked_hosts(hosts: Sequence[str]) -> list[str]:
     return [_("could not be checked on {hosts}", hosts=", ".join(hosts))] if hosts else []
 
 
-def _check(name: str, failed: Sequence[Finding], unknown: Sequence[str], passed: str) -> CheckResult:
+def _build_check_result(name: str, failed: Sequence[Finding], unknown: Sequence[str], passed: str) -> CheckResult:
     if failed:
-        cures = dict.fromkeys(each.advice for each in failed)
-        return CheckResult(name, False, joined("; ", (each.message for each in failed)), joined("; ", cures))
-    return CheckResult(name, True, joined("; ", unknown) or passed, unknown=bool(unknown))
+        hints = dict.fromkeys(each.advice for each in failed)
+        return CheckResult(name, False, join_text("; ", (each.message for each in failed)), join_text("; ", hints))
+    return CheckResult(name, True, join_text("; ", unknown) or passed, unknown=bool(unknown))
 
 
-def _uses(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> bool:
+def _may_use_this_cluster(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> bool:
     """Whether the API server may use this cluster. One that is ready and names no member has another etcd, or a proxy."""
     node = survey.node(host)
-    return not server.ready or any(_names(survey, node, url, each) for url in server.etcd_servers for each in members)
+    return not server.ready or any(
+        _does_url_reach_member(survey, node, url, each) for url in server.etcd_servers for each in members
+    )
 
 
-def _names(survey: Survey, on: NodeFacts, url: str, member: LiveMember) -> bool:
-    """Whether a URL, used on the host `on`, reaches the member."""
-    home = next((node for node in survey.healthy if node.status and node.status.member_id == member.id), None)
+def _does_url_reach_member(survey: Survey, client_node: NodeFacts, url: str, member: LiveMember) -> bool:
+    """Whether a URL, used on the host `client_node`, reaches the member."""
+    home = next((node for node in survey.healthy_nodes if node.status and node.status.member_id == member.id), None)
     hosts = {host_of_url(each) for each in (*member.client_urls, *member.peer_urls)} - LOOPBACK
     if home is not None:
-        hosts |= _aliases(home) | (LOOPBACK if home.name == on.name else set())
+        hosts |= _host_names_and_addresses(home) | (LOOPBACK if home.name == client_node.name else set())
     return host_of_url(url) in hosts and port_of_url(url) in {port_of_url(each) for each in member.client_urls}
 
 
-def _aliases(node: NodeFacts) -> set[str]:
+def _host_names_and_addresses(node: NodeFacts) -> set[str]:
     return {*addresses_of(node), node.hostname, node.name} - LOOPBACK
 
 
-def _stale(survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]) -> Iterator[Finding]:
+def _stale_etcd_servers_findings(
+    survey: Survey, host: str, server: ApiServer, members: Sequence[LiveMember]
+) -> Iterator[Finding]:
     node, given = survey.node(host), server.etcd_servers
     started = [member for member in members if member.client_urls]
-    named = {url: [each for each in started if _names(survey, node, url, each)] for url in given}
+    named = {url: [each for each in started if _does_url_reach_member(survey, node, url, each)] for url in given}
     if not given or all(named[url] and host_of_url(url) in LOOPBACK for url in given):
         return  # kubeadm's stacked topology: each API server uses the member on its own host
     # A host of the inventory that is not a member now becomes one again at the next `recover`.
-    returning = {alias for each in survey.nodes if not each.healthy for alias in _aliases(each)}
+    returning = {alias for each in survey.nodes if not each.is_healthy for alias in _host_names_and_addresses(each)}
     gone = [url for url in given if not named[url] and host_of_url(url) not in returning]
     if gone or any(all(member not in found for found in named.values()) for member in started):
         urls = sorted(member.client_urls[0] for member in started)
-        yield _STALE_BY_INSTALLER.get(server.installer, STALE).on(
+        yield _STALE_BY_INSTALLER.get(server.installer, STALE).build_finding(
             host,
             given=",".join(given),
             members=",".join(urls),

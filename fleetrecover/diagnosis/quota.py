@@ -7,13 +7,13 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.losses import REGISTRY
-from fleetrecover.cluster.supervisors import manager_of, recreating_units
+from fleetrecover.cluster.supervisors import first_supervisor_of, units_recreating_container
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.runtime import is_rancher, kind_of, manual, runtime_of
-from fleetrecover.util.text import visible
+from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.runtime import is_rancher, manual, runtime_name_of, runtime_of
+from fleetrecover.util.text import escape_control_chars
 
 _GIB = 1 << 30
 _SHOWN = 5
@@ -31,15 +31,15 @@ class KeyUsage:
 
     def add(self, key: bytes, value: bytes) -> None:
         """Count one key."""
-        prefix = _prefix_of(key)
+        prefix = _key_group_prefix(key)
         self.counts[prefix] += 1
         self.sizes[prefix] += len(key) + len(value)
 
 
-def _prefix_of(key: bytes) -> bytes:
+def _key_group_prefix(key: bytes) -> bytes:
     """Return the prefix of an object's kind, or the first directory of any other key.
 
-    >>> [_prefix_of(key) for key in (b"/registry/events/shop/e", b"/registry/lab.test/widgets/w", b"a/b/c", b"flat")]
+    >>> [_key_group_prefix(key) for key in (b"/registry/events/shop/e", b"/registry/lab.test/widgets/w", b"a/b/c", b"flat")]
     [b'/registry/events/', b'/registry/lab.test/widgets/', b'a/', b'']
     """
     directories = key.split(b"/")[:-1]
@@ -52,16 +52,18 @@ def _prefix_of(key: bytes) -> bytes:
 
 def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) -> str:
     """Return the advice for a member whose database still has `size` bytes after its defragmentation."""
-    lines = _usage_lines(usage)
+    lines = _format_key_usage(usage)
     quota = (size * 3 // 2 // _GIB + 1) * _GIB  # whole GiB, with room to grow by half
     instances = [(each, own) for each in survey.nodes if each.status and (own := own_container(survey, each))]
     if any(is_rancher(own.spec) for __, own in instances):
         lines.append(_("Rancher starts this etcd itself, and fleetrecover knows no tested way to raise its quota."))
     else:
         lines.append(_("To keep all keys, raise the quota, one member at a time:"))
-        lines += [formatted("  {}: {}", each.name, _how_to_raise(survey, each, own, quota)) for each, own in instances]
-    if lasting := _how_to_keep(survey, node, quota):
-        lines.append(formatted("  {}", lasting))
+        lines += [
+            format_text("  {}: {}", each.name, _raise_quota_advice(survey, each, own, quota)) for each, own in instances
+        ]
+    if lasting := _persist_quota_advice(survey, node, quota):
+        lines.append(format_text("  {}", lasting))
     delete = manual.delete_prefix(runtime_of(survey.fleet, node.host).hand, own_container(survey, node), "PREFIX")
     lines.append(
         _(
@@ -72,44 +74,46 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
         )
     )
     lines.append(_("Make one of these changes, then run the same command again"))
-    return joined("\n", lines)
+    return join_text("\n", lines)
 
 
-def _how_to_keep(survey: Survey, node: NodeFacts, quota: int) -> str:
+def _persist_quota_advice(survey: Survey, node: NodeFacts, quota: int) -> str:
     """Return the installer's own setting, or "". Its next upgrade would put the quota back below the database's size."""
     own = own_container(survey, node)
     if is_rke(survey):
         return _("RKE keeps it only with quota-backend-bytes: {quota} under services.etcd.extra_args.", quota=quota)
     if own is None or own.server is not None:
         return ""
-    kind = kind_of(survey.fleet, node.host)
+    kind = runtime_name_of(survey.fleet, node.host)
     if kind == "static-pod":
         return _(
             "An upgrade by kubeadm keeps it only with quota-backend-bytes under etcd.local.extraArgs in the ConfigMap "
             "kubeadm-config."
         )
-    if kind == "systemd" or any(recreating_units(node, own.given_name)):
+    if kind == "systemd" or any(units_recreating_container(node, own.original_name)):
         return _("If Kubespray manages etcd, it keeps it only with etcd_quota_backend_bytes: {quota}.", quota=quota)
     return ""
 
 
-def _usage_lines(usage: KeyUsage) -> list[str]:
+def _format_key_usage(usage: KeyUsage) -> list[str]:
     if not usage.sizes and usage.problem:
         return [_("The keys could not be listed: {reason}", reason=usage.problem)]
     lines: list[str] = [_("The largest prefixes of the current keys:")]
     for prefix, size in usage.sizes.most_common(_SHOWN):
-        name = visible(prefix.decode("utf-8", "backslashreplace")) or _("keys without a slash")
-        lines.append(formatted("  {}: {}, {:,.1f} MB", name, counted(usage.counts[prefix], "key"), size / 1e6))
+        name = escape_control_chars(prefix.decode("utf-8", "backslashreplace")) or _("keys without a slash")
+        lines.append(format_text("  {}: {}, {:,.1f} MB", name, pluralize(usage.counts[prefix], "key"), size / 1e6))
     if usage.problem:
-        read = counted(usage.counts.total(), "key")
+        read = pluralize(usage.counts.total(), "key")
         lines.append(_("This covers only the first {keys}: {reason}", keys=read, reason=usage.problem))
     return lines
 
 
-def _how_to_raise(survey: Survey, node: NodeFacts, own: Container, quota: int) -> str:
+def _raise_quota_advice(survey: Survey, node: NodeFacts, own: Container, quota: int) -> str:
     """Return the change to whatever defines this member, and how it takes effect."""
-    kind, setting = kind_of(survey.fleet, node.host), _setting(own, quota)
-    units = [own.name] if kind == "systemd" else [each.name for each in recreating_units(node, own.given_name)]
+    kind, setting = runtime_name_of(survey.fleet, node.host), _format_quota_setting(own, quota)
+    units = (
+        [own.name] if kind == "systemd" else [each.name for each in units_recreating_container(node, own.original_name)]
+    )
     if own.server is not None:
         return _(
             "add quota-backend-bytes={quota} to the list etcd-arg in {file}, then `{restart}`",
@@ -140,19 +144,23 @@ def _how_to_raise(survey: Survey, node: NodeFacts, own: Container, quota: int) -
             "set {setting} in its manifest (kubeadm: /etc/kubernetes/manifests/etcd.yaml). The kubelet then restarts etcd",
             setting=setting,
         )
-    manager = manager_of(node, own)
+    manager = first_supervisor_of(node, own)
     if manager is not None and manager.code == "compose":
         return _("set {setting} in its Compose file, and recreate the service", setting=setting)
-    hand = runtime_of(survey.fleet, node.host).hand
+    manual_commands = runtime_of(survey.fleet, node.host).hand
     return _(
         "copy the command from `{show}`, and set {setting} in it. Run it on that host after `{retire}`",
         show=Rerun(("run-config", node.name)),
         setting=setting,
-        retire=OnHost(survey.fleet, node.host, manual.retire(hand, own.name, f"{own.name}-before-{quota // _GIB}g")),
+        retire=OnHost(
+            survey.fleet,
+            node.host,
+            manual.stop_and_rename_command(manual_commands, own.name, f"{own.name}-before-{quota // _GIB}g"),
+        ),
     )
 
 
-def _setting(own: Container, quota: int) -> str:
+def _format_quota_setting(own: Container, quota: int) -> str:
     """Return the quota as a variable where etcd gets it so: since 3.4 it refuses to start with both that and the flag."""
     has_variable = own.spec is not None and _VARIABLE in own.spec.environment
     if has_variable or (own.config is not None and own.config.scripted):

@@ -5,14 +5,20 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from fleetrecover.cluster.members import ClusterMember, quorum, voting
+from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.finding import Finding, Severity, forbidding, ranked, type_of
+from fleetrecover.diagnosis.finding import (
+    Finding,
+    Severity,
+    find_error_forbidding_remedy,
+    finding_type_of,
+    sort_by_severity,
+)
 from fleetrecover.facts import Definition, Survey
-from fleetrecover.language import _, term
+from fleetrecover.language import _, code_to_message
 from fleetrecover.survivor.choice import Choice
-from fleetrecover.survivor.loss import LossWindow, loss_window
+from fleetrecover.survivor.loss import LossWindow, find_loss_window
 
 NOT_CHECKED = "member-not-checked"
 """The code of the finding for a member whose host responds, but does not let us survey it."""
@@ -59,7 +65,7 @@ class Diagnosis:
     @property
     def voters(self) -> tuple[ClusterMember, ...]:
         """The members that vote."""
-        return tuple(voting(self.seats))
+        return tuple(voting_members(self.members))
 
     @property
     def quorum(self) -> int:
@@ -67,9 +73,11 @@ class Diagnosis:
         return quorum(len(self.voters)) if self.voters else 0
 
     @property
-    def unchecked(self) -> tuple[str, ...]:
+    def unchecked_hosts(self) -> tuple[str, ...]:
         """The hosts that could not be checked, if that is the only reason for the verdict `degraded`."""
-        faults = [each for each in self.findings if each.severity is not Severity.INFO and type_of(each.code).degrades]
+        faults = [
+            each for each in self.findings if each.severity is not Severity.INFO and finding_type_of(each.code).degrades
+        ]
         if self.verdict is not Verdict.DEGRADED or any(each.code != NOT_CHECKED for each in faults):
             return ()
         return tuple(each.node for each in faults if each.node is not None)
@@ -77,19 +85,21 @@ class Diagnosis:
     @property
     def verdict_word(self) -> str:
         """The verdict on a screen. A failed login gives the exit code of `degraded`, but says nothing against the cluster."""
-        return _("available") if self.unchecked else term(self.verdict.value)
+        return _("available") if self.unchecked_hosts else code_to_message(self.verdict.value)
 
     @property
-    def refusal(self) -> Finding | None:
+    def forbidding_finding(self) -> Finding | None:
         """The finding that forbids the remedy, without changing the verdict."""
-        return forbidding(self.remedy, self.findings)
+        return find_error_forbidding_remedy(self.remedy, self.findings)
 
     def loss_window(self, survey: Survey) -> LossWindow | None:
         """Return when the writes were made that the remedy, or the run that it finishes, may lose; None if it loses none."""
-        return loss_window(self.choice if self.remedy in (Remedy.RESET, Remedy.BLOCKED) else None, survey, self.seats)
+        return find_loss_window(
+            self.choice if self.remedy in (Remedy.RESET, Remedy.BLOCKED) else None, survey, self.members
+        )
 
 
-def blocked(
+def build_blocked_diagnosis(
     cause: Finding, known: tuple[ClusterMember, ...], choice: Choice | None, found: list[Finding], run: ActiveRun | None
 ) -> Diagnosis:
     """Return the diagnosis that no remedy is safe, because of `cause`."""
@@ -97,7 +107,7 @@ def blocked(
         Verdict.UNDETERMINED,
         Remedy.BLOCKED,
         known,
-        ranked([*found, cause]),
+        sort_by_severity([*found, cause]),
         choice=choice,
         open_run=run,
         why=cause.message,

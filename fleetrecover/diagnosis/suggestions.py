@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.language.message import Message, field_values, map_fields
+from fleetrecover.language.message import Message, iter_field_values, map_fields
 from fleetrecover.model import Fleet, Host
 
 _SSH_DEFAULT_FILES = re.compile(r"/\.ssh/(?:id_(?:rsa|ecdsa|ed25519)|known_hosts)$")
@@ -85,7 +85,7 @@ class Rerun:
     typed: tuple[str, ...] = field(default=(), kw_only=True)  # other options that the operator has given
 
     @property
-    def words(self) -> tuple[str, ...]:
+    def all_arguments(self) -> tuple[str, ...]:
         """All arguments, as the program gets them."""
         dead = (word for name in self.dead for word in ("--dead", name))
         return (*self.arguments, *dead, *self.typed)
@@ -97,42 +97,42 @@ class Rerun:
 
     def __str__(self) -> str:
         """Return the command line."""
-        return join(("fleetrecover", *self.words))
+        return join(("fleetrecover", *self.all_arguments))
 
 
 RECOVER = Rerun(("recover",))
 
 
-def recover_from(survivor: str) -> Rerun:
+def recover_command_with_survivor(survivor: str) -> Rerun:
     """Return `recover` with an explicit survivor."""
     return Rerun(("recover", "--survivor", survivor))
 
 
-def suggest(template: str, /, **fields: object) -> Message:
+def render_advice(template: str, /, **fields: object) -> Message:
     """Render advice. The field `{recover}` is `fleetrecover recover` unless it is given."""
     if isinstance(template, Message) and template.fields:  # rendered already
         return template
     return Message(template, **{"recover": RECOVER, **fields})
 
 
-def with_dead(advice: str, dead: tuple[str, ...]) -> str:
+def add_dead_to_commands(advice: str, dead: tuple[str, ...]) -> str:
     """Add the hosts that the operator has declared dead to each suggested command that declares none itself."""
 
-    def declare(value: object) -> object:
+    def add_dead_hosts(value: object) -> object:
         return replace(value, dead=dead) if isinstance(value, Rerun) and not value.dead else value
 
-    return map_fields(advice, declare) if dead else advice
+    return map_fields(advice, add_dead_hosts) if dead else advice
 
 
-def for_hosts(advice: str, node: str | None, hosts: Sequence[str]) -> str:
+def widen_advice_to_hosts(advice: str, node: str | None, hosts: Sequence[str]) -> str:
     """Return the advice about one host as advice about several. A command to run on that host stays as it is."""
 
-    def widen(value: object) -> object:
+    def replace_node_with_hosts(value: object) -> object:
         if isinstance(value, Rerun) and node in value.dead:
             return replace(value, dead=(*(name for name in value.dead if name != node), *hosts))
         return ", ".join(hosts) if value == node else value
 
-    return advice if node is None else map_fields(advice, widen)
+    return advice if node is None else map_fields(advice, replace_node_with_hosts)
 
 
 def suggests_recover(advice: str) -> bool:
@@ -142,4 +142,4 @@ def suggests_recover(advice: str) -> bool:
 
 def suggested_commands(advice: str | None) -> list[Rerun]:
     """Return the distinct fleetrecover commands that the advice suggests, in order."""
-    return list(dict.fromkeys(value for value in field_values(advice) if isinstance(value, Rerun)))
+    return list(dict.fromkeys(value for value in iter_field_values(advice) if isinstance(value, Rerun)))

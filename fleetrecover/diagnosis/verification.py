@@ -8,28 +8,34 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.histories import (
     SeenRevision,
-    discarded_by_run,
-    discarded_for_survivor,
     highest_revision,
     highest_stopped_revision,
+    hosts_discarded_by_run,
+    hosts_discarded_for_survivor,
 )
-from fleetrecover.cluster.instances import named_container, noun_for, original_restart_policy, own_container, own_name
-from fleetrecover.cluster.members import live_seats, quorum, voting
+from fleetrecover.cluster.instances import (
+    container_with_proper_name,
+    instance_noun_for,
+    original_restart_policy,
+    own_container,
+    own_instance_name,
+)
+from fleetrecover.cluster.members import live_members, quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.returned import may_start, split_brain
+from fleetrecover.cluster.placement import find_misplaced_members
+from fleetrecover.cluster.returned import find_split_brain_sides, runs_or_autostarts_etcd
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.cluster.supervisors import recreated_by_unit
-from fleetrecover.commands.node_programs import required
-from fleetrecover.diagnosis.advice import alarm_advice, missing_permission, on_host, on_hosts
+from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
+from fleetrecover.commands.node_programs import filter_required_programs
+from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permission, format_ssh_line, format_ssh_lines
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.reachability import unreachable_member_finding
-from fleetrecover.diagnosis.suggestions import recover_from, suggest
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Hashes, Proof, Role, Survey
-from fleetrecover.language import _, counted, formatted, joined, ngettext
-from fleetrecover.runtime import managers_of, manual, runtime_of
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.runtime import find_container_managers, manual, runtime_of
 
 
 @dataclass(frozen=True)
@@ -95,44 +101,50 @@ class Verification:
         return all(check.ok for check in self.checks)
 
 
-def judge(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verification:
+def run_verification_checks(survey: Survey, hashes: Hashes | None, expected: Expectation) -> Verification:
     """Run every check on a fresh survey."""
     checks = [
-        _members(survey, expected),
-        _in_place(survey),
-        _healthy(survey, expected),
-        _one_cluster(survey, expected),
-        replace(_hash(survey, hashes), compares_content=True),
-        _not_behind(survey, hashes, expected),
-        _alarms(survey),
-        _no_force(survey),
-        _policies(survey, expected),
-        _containers(survey, expected),
-        _returned(survey, expected),
-        *_unreadable_backups(survey),
+        _check_membership(survey, expected),
+        _check_members_at_peer_urls(survey),
+        _check_members_healthy(survey, expected),
+        _check_one_cluster_and_leader(survey, expected),
+        replace(_check_hashes_match(survey, hashes), compares_content=True),
+        _check_revision_not_behind(survey, hashes, expected),
+        _check_no_alarms(survey),
+        _check_no_force_new_cluster(survey),
+        _check_restart_policies(survey, expected),
+        _check_no_second_container(survey, expected),
+        _check_no_returned_member(survey, expected),
+        *_check_backups_readable(survey),
     ]
-    members = tuple(member.label for member in voting(live_seats(survey, survey.healthy)))
+    members = tuple(member.label for member in voting_members(live_members(survey, survey.healthy_nodes)))
     if hashes is None:
-        return Verification(tuple(checks), members, _revision(survey), None)
-    return Verification(tuple(checks), members, _revision(survey), hashes.equal, outliers=find_outliers(survey, hashes))
+        return Verification(tuple(checks), members, _highest_healthy_revision(survey), None)
+    return Verification(
+        tuple(checks),
+        members,
+        _highest_healthy_revision(survey),
+        hashes.are_equal,
+        outliers=find_hash_outliers(survey, hashes),
+    )
 
 
-def _revision(survey: Survey) -> int:
+def _highest_healthy_revision(survey: Survey) -> int:
     """Return the highest revision of a healthy member, or 0 if there is none."""
-    return max((status.revision for status in survey.serving), default=0)
+    return max((status.revision for status in survey.healthy_statuses), default=0)
 
 
-def _unreadable_backups(survey: Survey) -> list[CheckResult]:
+def _check_backups_readable(survey: Survey) -> list[CheckResult]:
     """Report data and backups that the login may not read. That is not a fault of the cluster, so it does not fail."""
     problems = [
-        formatted("{}: {}", node.name, why)
+        format_text("{}: {}", node.name, why)
         for node in survey.nodes
-        if node.reachable and (why := missing_permission(node.data, write=False))
+        if node.reachable and (why := describe_missing_permission(node.data, write=False))
     ]
     return (
         [
             CheckResult(
-                _("kept by runs"), True, _("not checked: {details}", details=joined("; ", problems)), unknown=True
+                _("kept by runs"), True, _("not checked: {details}", details=join_text("; ", problems)), unknown=True
             )
         ]
         if problems
@@ -140,8 +152,8 @@ def _unreadable_backups(survey: Survey) -> list[CheckResult]:
     )
 
 
-def _members(survey: Survey, expected: Expectation) -> CheckResult:
-    known = live_seats(survey, survey.healthy)
+def _check_membership(survey: Survey, expected: Expectation) -> CheckResult:
+    known = live_members(survey, survey.healthy_nodes)
     voters = {member.host for member in known if not member.learner and member.name}
     missing = [name for name in expected.hosts if name not in voters]
     elsewhere = [
@@ -156,7 +168,7 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
     if missing or odd:
         problems = [_("not voting: {missing}", missing=", ".join(missing))] if missing else []
         problems += [_("unexpected or not a voter: {unexpected}", unexpected=", ".join(odd))] if odd else []
-        return CheckResult("members", False, joined("; ", problems))
+        return CheckResult("members", False, join_text("; ", problems))
     return CheckResult(
         "members",
         True,
@@ -166,43 +178,43 @@ def _members(survey: Survey, expected: Expectation) -> CheckResult:
     )
 
 
-def _in_place(survey: Survey) -> CheckResult:
+def _check_members_at_peer_urls(survey: Survey) -> CheckResult:
     """Check that each member runs on the host that its peer URL names, so that the others can reach it."""
-    known = live_seats(survey, survey.healthy)
+    known = live_members(survey, survey.healthy_nodes)
     problems = [
         _(
             "{host} runs member {member} of {peer_urls}",
             host=one.host,
-            member=one.seat.name or hex_id(one.seat.id),
-            peer_urls=", ".join(one.seat.peer_urls),
+            member=one.member.name or hex_id(one.member.id),
+            peer_urls=", ".join(one.member.peer_urls),
         )
-        for one in misplaced(survey, known)
+        for one in find_misplaced_members(survey, known)
     ]
     if not known:
         return CheckResult(_("members in place"), True, _("no member list is available"), unknown=True)
     return CheckResult(
         _("members in place"),
         not problems,
-        joined("; ", problems) or _("each runs where its peer URL points"),
+        join_text("; ", problems) or _("each runs where its peer URL points"),
     )
 
 
-def _healthy(survey: Survey, expected: Expectation) -> CheckResult:
-    unhealthy = [name for name in expected.hosts if not survey.node(name).healthy]
+def _check_members_healthy(survey: Survey, expected: Expectation) -> CheckResult:
+    unhealthy = [name for name in expected.hosts if not survey.node(name).is_healthy]
     if unhealthy:
-        away = [name for name in unhealthy if not survey.node(name).accessible]
-        unreached = formatted(" ({})", _not_reached(away)) if away else ""
+        away = [name for name in unhealthy if not survey.node(name).is_accessible]
+        unreached = format_text(" ({})", _describe_unreachable_hosts(away)) if away else ""
         return CheckResult(
             "healthy",
             False,
             _("no linearizable read on {unhealthy}{details}", unhealthy=", ".join(unhealthy), details=unreached),
         )
     return CheckResult(
-        "healthy", True, _("linearizable read succeeded on {members}", members=counted(len(expected.hosts), "member"))
+        "healthy", True, _("linearizable read succeeded on {members}", members=pluralize(len(expected.hosts), "member"))
     )
 
 
-def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
+def _check_one_cluster_and_leader(survey: Survey, expected: Expectation) -> CheckResult:
     found = {node.status.cluster_id for node in survey.nodes if node.status and node.name in expected.hosts}
     leaders = {node.status.leader_id for node in survey.nodes if node.status and node.name in expected.hosts} - {0}
     if len(found) != 1 or len(leaders) != 1:
@@ -210,19 +222,19 @@ def _one_cluster(survey: Survey, expected: Expectation) -> CheckResult:
         return CheckResult(
             _("one cluster"),
             False,
-            _("cluster ids {ids}; {leaders} reported", ids=ids, leaders=counted(len(leaders), "leader")),
+            _("cluster ids {ids}; {leaders} reported", ids=ids, leaders=pluralize(len(leaders), "leader")),
         )
     return CheckResult(_("one cluster"), True, _("cluster id {found:x}, one leader", found=next(iter(found))))
 
 
 def quorum_hash(survey: Survey, hashes: Hashes) -> tuple[int, int] | None:
     """Return the hash and compact revision that a quorum of the voters has; None if there is none."""
-    voters = voting(live_seats(survey, survey.healthy))
+    voters = voting_members(live_members(survey, survey.healthy_nodes))
     votes = Counter(hashes.found.get(member.host or "") for member in voters)
     return next((found for found, count in votes.items() if count >= quorum(len(voters))), None)
 
 
-def split_by_quorum(survey: Survey, hashes: Hashes) -> tuple[tuple[str, ...], tuple[str, ...]]:
+def split_hosts_by_quorum_hash(survey: Survey, hashes: Hashes) -> tuple[tuple[str, ...], tuple[str, ...]]:
     """Return the hosts of a quorum that agrees, and those whose content is known to differ. Both are empty without one."""
     agreed = quorum_hash(survey, hashes)
     if agreed is None:
@@ -238,13 +250,13 @@ def split_by_quorum(survey: Survey, hashes: Hashes) -> tuple[tuple[str, ...], tu
     return tuple(name for name, found in hashes.found.items() if found == agreed), tuple(differing)
 
 
-def find_outliers(survey: Survey, hashes: Hashes) -> tuple[str, ...]:
+def find_hash_outliers(survey: Survey, hashes: Hashes) -> tuple[str, ...]:
     """Return the hosts whose content differs from that of a quorum that agrees. Empty if one of them may have more."""
-    agreeing, differing = split_by_quorum(survey, hashes)
-    return () if any(_may_have_more(survey, hashes, name, agreeing) for name in differing) else differing
+    agreeing, differing = split_hosts_by_quorum_hash(survey, hashes)
+    return () if any(_may_have_unique_writes(survey, hashes, name, agreeing) for name in differing) else differing
 
 
-def _may_have_more(survey: Survey, hashes: Hashes, name: str, others: Sequence[str]) -> bool:
+def _may_have_unique_writes(survey: Survey, hashes: Hashes, name: str, others: Sequence[str]) -> bool:
     """Return whether a member may hold the only copy of some writes, as when its WAL could not give them to new members."""
     run = find_open_run(survey)
     if run is not None and run.survivor == name:
@@ -256,8 +268,8 @@ def _may_have_more(survey: Survey, hashes: Hashes, name: str, others: Sequence[s
     return all(lead[name] > lead[other] for other in others)
 
 
-def own_writes(hashes: Hashes, *, named: bool = False) -> list[str]:
-    """Describe what each member may have that its quorum lacks. `named` adds key names, which no journal may get."""
+def describe_unique_writes(hashes: Hashes, *, with_key_names: bool = False) -> list[str]:
+    """Describe what each member may have that its quorum lacks. `with_key_names` adds key names, which no journal may get."""
     descriptions = []
     for node, keys in hashes.keys.items():
         if keys.problem:
@@ -273,13 +285,15 @@ def own_writes(hashes: Hashes, *, named: bool = False) -> list[str]:
                 node=node,
             )
             names = [*map(repr, keys.names), *["…"] * (keys.own > len(keys.names))]
-            descriptions.append(formatted("{} ({})", text, ", ".join(names)) if named and keys.names else text)
+            descriptions.append(
+                format_text("{} ({})", text, ", ".join(names)) if with_key_names and keys.names else text
+            )
         elif keys.ahead:
             descriptions.append(_("{node} has applied more writes than the other members", node=node))
     return descriptions
 
 
-def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
+def _check_hashes_match(survey: Survey, hashes: Hashes | None) -> CheckResult:
     if hashes is not None and hashes.behind:
         others = [name for name in hashes.found if name not in hashes.behind]
         lacking = ngettext(
@@ -290,33 +304,38 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
             revision=hashes.revision,
             others=ngettext("{hosts} has", "{hosts} have", len(others), hosts=", ".join(others)),
         )
-        cure = hash_mismatch_advice(survey, hashes)
+        hint = hash_mismatch_advice(survey, hashes)
         return CheckResult(
-            _("same content"), False, _("{lacking}, and replication will not deliver it", lacking=lacking), cure
+            _("same content"), False, _("{lacking}, and replication will not deliver it", lacking=lacking), hint
         )
-    if hashes is not None and hashes.equal is None and hashes.found and all(hashes.found.values()):
+    if hashes is not None and hashes.are_equal is None and hashes.found and all(hashes.found.values()):
         detail = _("the hashes cannot be compared, because they were taken after different compactions")
         return CheckResult(_("same content"), False, detail, _("check again in a minute"), unknown=True)
-    if hashes is None or hashes.equal is None:
+    if hashes is None or hashes.are_equal is None:
         silent = [name for name, value in (hashes.found if hashes else {}).items() if value is None]
         detail = _(
             "no hash available{missing}", missing=_(" from {missing}", missing=", ".join(silent)) if silent else ""
         )
-        lacked = {name for node in survey.nodes if node.name in silent for name in required(node.missing_programs)}
+        lacked = {
+            name
+            for node in survey.nodes
+            if node.name in silent
+            for name in filter_required_programs(node.missing_programs)
+        }
         if lacked:
             detail += _(" (missing there: {programs})", programs=", ".join(f"`{name}`" for name in sorted(lacked)))
         return CheckResult(_("same content"), False, detail, unknown=True)
     values = {value for value in hashes.found.values() if value is not None}
-    if not hashes.equal:
+    if not hashes.are_equal:
         description = _describe_hashes(hashes)
-        cure = hash_mismatch_advice(survey, hashes)
+        hint = hash_mismatch_advice(survey, hashes)
         if not hashes.keys:
-            cure = _("`fleetrecover verify` checks again; if they still differ, {advice}", advice=cure)
+            hint = _("`fleetrecover verify` checks again; if they still differ, {advice}", advice=hint)
         return CheckResult(
             _("same content"),
             False,
             _("the hashes at revision {revision} differ: {details}", revision=hashes.revision, details=description),
-            cure,
+            hint,
         )
     return CheckResult(
         _("same content"),
@@ -325,7 +344,7 @@ def _hash(survey: Survey, hashes: Hashes | None) -> CheckResult:
             "hash {values} at revision {revision} on {members}",
             values=next(iter(values))[0],
             revision=hashes.revision,
-            members=counted(len(hashes.found), "member"),
+            members=pluralize(len(hashes.found), "member"),
         ),
     )
 
@@ -335,7 +354,7 @@ def _describe_hashes(hashes: Hashes) -> str:
     hosts: dict[tuple[int, int] | None, list[str]] = {}
     for name, found in hashes.found.items():
         hosts.setdefault(found, []).append(name)
-    return joined(
+    return join_text(
         "; ",
         (
             _("{subject} on {hosts}", subject=found[0] if found else _("unknown"), hosts=", ".join(names))
@@ -346,27 +365,27 @@ def _describe_hashes(hashes: Hashes) -> str:
 
 def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     """Return the advice for members whose content differs: replace the odd one, or choose the content to keep."""
-    if find_outliers(survey, hashes):
-        return suggest("`{recover}` replaces this member")
-    agreeing, differing = split_by_quorum(survey, hashes)
+    if find_hash_outliers(survey, hashes):
+        return render_advice("`{recover}` replaces this member")
+    agreeing, differing = split_hosts_by_quorum_hash(survey, hashes)
     if not agreeing or not differing:
         # A member that has the revision is named only if all that have it agree.
         having = {found: name for name, found in reversed(list(hashes.found.items())) if found is not None}
         source = next(iter(having.values())) if hashes.behind and len(having) == 1 else "NAME"
-        return suggest(
+        return render_advice(
             "{restore}. To keep another member's content instead: `{choose}`",
             restore=save_and_restore_advice(serves=True, source=source),
-            choose=recover_from("NAME"),
+            choose=recover_command_with_survivor("NAME"),
         )
     # `recover --survivor` would not do for the odd member: a new member may get the WAL, which lacks those writes.
-    odd = next(name for name in differing if _may_have_more(survey, hashes, name, agreeing))
+    odd = next(name for name in differing if _may_have_unique_writes(survey, hashes, name, agreeing))
     ways = [
-        suggest(
+        render_advice(
             "To keep the content of {hosts}: `{choose}`, which first lists what is lost",
             hosts=", ".join(agreeing),
-            choose=recover_from(agreeing[0]),
+            choose=recover_command_with_survivor(agreeing[0]),
         ),
-        suggest(
+        render_advice(
             "To keep the content of {node}: {restore}",
             node=odd,
             restore=save_and_restore_advice(serves=True, source=odd),
@@ -374,16 +393,20 @@ def hash_mismatch_advice(survey: Survey, hashes: Hashes) -> str:
     ]
     keys = hashes.keys.get(odd)
     lacks_nothing = keys is None or (not keys.problem and keys.own == keys.differing)
-    return joined(". ", reversed(ways) if lacks_nothing else ways)
+    return join_text(". ", reversed(ways) if lacks_nothing else ways)
 
 
-def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
-    revision = _revision(survey)
+def _check_revision_not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) -> CheckResult:
+    revision = _highest_healthy_revision(survey)
     proof, before = expected.proof, expected.before
     if revision == 0:
         return CheckResult("revision", False, _("no healthy member reported a revision"), unknown=True)
     # A bump must not hide that a disk had more than the cluster has now.
-    bump = proof.bump if proof is not None and before is not None and before.revision < proof.served <= revision else 0
+    bump = (
+        proof.bump
+        if proof is not None and before is not None and before.revision < proof.served_revision <= revision
+        else 0
+    )
     if before is not None and revision - bump < before.revision:
         return CheckResult(
             "revision",
@@ -395,32 +418,36 @@ def _not_behind(survey: Survey, hashes: Hashes | None, expected: Expectation) ->
                 before_revision=before.revision,
             ),
         )
-    if proof is not None and revision < proof.served:
+    if proof is not None and revision < proof.served_revision:
         return CheckResult(
             "revision",
             False,
-            _("revision {revision}; the survivor had {proof_revision}", revision=revision, proof_revision=proof.served),
+            _(
+                "revision {revision}; the survivor had {proof_revision}",
+                revision=revision,
+                proof_revision=proof.served_revision,
+            ),
         )
     if proof is not None:
-        return _matches_proof(survey, proof, hashes.then if hashes else None)
+        return _check_hash_matches_survivor(survey, proof, hashes.then if hashes else None)
     comparison = (
         _(", not behind the {revision} that {host} had", revision=before.revision, host=before.host)
         if before is not None
         else ""
     )
-    return CheckResult("revision", True, formatted("revision {}{}", revision, comparison))
+    return CheckResult("revision", True, format_text("revision {}{}", revision, comparison))
 
 
-def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
+def _check_hash_matches_survivor(survey: Survey, proof: Proof, then: tuple[int, int] | None) -> CheckResult:
     """Compare with the survivor's hash, since all members could agree on other content. A compaction prevents that."""
-    revision = _revision(survey)
+    revision = _highest_healthy_revision(survey)
     not_behind = _(
         "revision {revision}, not behind the survivor's {proof_revision}",
         revision=revision,
-        proof_revision=proof.served,
+        proof_revision=proof.served_revision,
     )
     # The trial boot of a restore is no member, and has a history of its own.
-    from_member = any(status.member_id == proof.member_id for status in survey.serving)
+    from_member = any(status.member_id == proof.member_id for status in survey.healthy_statuses)
     if not proof.hash or (then is None and not from_member):
         return CheckResult("revision", True, not_behind)
     if then is None or then[1] != proof.compact_revision:
@@ -432,7 +459,7 @@ def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -
             False,
             _(
                 "the hash at revision {proof_revision} is {found_hash}; the survivor's was {hash}",
-                proof_revision=proof.served,
+                proof_revision=proof.served_revision,
                 found_hash=then[0],
                 hash=proof.hash,
             ),
@@ -443,98 +470,104 @@ def _matches_proof(survey: Survey, proof: Proof, then: tuple[int, int] | None) -
         _(
             "revision {revision}; the hash at {proof_revision} matches the survivor's",
             revision=revision,
-            proof_revision=proof.served,
+            proof_revision=proof.served_revision,
         ),
     )
 
 
-def _returned(survey: Survey, expected: Expectation) -> CheckResult:
+def _check_no_returned_member(survey: Survey, expected: Expectation) -> CheckResult:
     """Check that there is no split brain, and that no removed member could start on its old data."""
     name = _("no returned member")
-    sides = split_brain(survey)
+    sides = find_split_brain_sides(survey)
     if sides:
-        side_names = joined(_(" against "), (", ".join(side) for side in sides))
+        side_names = join_text(_(" against "), (", ".join(side) for side in sides))
         return CheckResult(
             name, False, _("SPLIT BRAIN: healthy members report different member lists: {details}", details=side_names)
         )
-    seated = {member.host for member in live_seats(survey, survey.healthy)}
+    member_hosts = {member.host for member in live_members(survey, survey.healthy_nodes)}
     back = [
-        node.name for node in survey.nodes if node.name not in seated and node.has_member and may_start(survey, node)
+        node.name
+        for node in survey.nodes
+        if node.name not in member_hosts and node.has_member_data and runs_or_autostarts_etcd(survey, node)
     ]
-    if seated and back:
+    if member_hosts and back:
         return CheckResult(
             name,
             False,
             _(
                 "a {noun} could start on old data: {hosts}; together they may form the OLD quorum",
-                noun=noun_for(survey),
+                noun=instance_noun_for(survey),
                 hosts=", ".join(back),
             )
             if len(back) >= quorum(len(survey.nodes))
-            else _("a {noun} could start on old data: {hosts}", noun=noun_for(survey), hosts=", ".join(back)),
+            else _("a {noun} could start on old data: {hosts}", noun=instance_noun_for(survey), hosts=", ".join(back)),
         )
-    if not seated:
-        return replace(_none_found(survey, name, _("no member list is available")), unknown=True, unseen=())
-    return _none_found(survey, name, _("no removed member could start on old data"))
+    if not member_hosts:
+        return replace(_build_no_fault_result(survey, name, _("no member list is available")), unknown=True, unseen=())
+    return _build_no_fault_result(survey, name, _("no removed member could start on old data"))
 
 
-def _alarms(survey: Survey) -> CheckResult:
+def _check_no_alarms(survey: Survey) -> CheckResult:
     raised = sorted({alarm for node in survey.nodes for alarm in node.alarms or ()})
     alarmed = next((node for node in survey.nodes if node.alarms), None)
-    cure = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
+    hint = alarm_advice(survey, alarmed, [alarm.partition(" ")[0] for alarm in raised]) if alarmed is not None else ""
     if raised:
-        return CheckResult(_("no alarm"), False, ", ".join(raised), cure)
+        return CheckResult(_("no alarm"), False, ", ".join(raised), hint)
     if all(node.alarms is None for node in survey.nodes):
-        return replace(_none_found(survey, _("no alarm"), _("no member could be queried")), unknown=True, unseen=())
-    return _none_found(survey, _("no alarm"), _("none raised"))
+        return replace(
+            _build_no_fault_result(survey, _("no alarm"), _("no member could be queried")), unknown=True, unseen=()
+        )
+    return _build_no_fault_result(survey, _("no alarm"), _("none raised"))
 
 
-def _none_found(survey: Survey, name: str, detail: str) -> CheckResult:
+def _build_no_fault_result(survey: Survey, name: str, detail: str) -> CheckResult:
     """A check that found no fault. It is unknown if a host or its container runtime was unreachable."""
-    away = [node.name for node in survey.nodes if not node.accessible]
+    away = [node.name for node in survey.nodes if not node.is_accessible]
     return CheckResult(
         name,
         True,
-        formatted("{}; {}", detail, _not_reached(away)) if away else detail,
+        format_text("{}; {}", detail, _describe_unreachable_hosts(away)) if away else detail,
         unknown=bool(away),
         unseen=tuple(away),
     )
 
 
-def _not_reached(names: Sequence[str]) -> str:
+def _describe_unreachable_hosts(names: Sequence[str]) -> str:
     return _("{names} unreachable", names=", ".join(names))
 
 
-def _no_force(survey: Survey) -> CheckResult:
+def _check_no_force_new_cluster(survey: Survey) -> CheckResult:
     forced = [
         _("{subject} on {hosts}", subject=c.name, hosts=node.name)
         for node in survey.nodes
         for c in node.containers
-        if _can_force(c)
+        if _can_start_with_force_flag(c)
     ]
     if forced:
-        return CheckResult(_("no force flag"), False, joined(", ", forced))
-    return _none_found(survey, _("no force flag"), _("not set on any {noun} that could start", noun=noun_for(survey)))
+        return CheckResult(_("no force flag"), False, join_text(", ", forced))
+    return _build_no_fault_result(
+        survey, _("no force flag"), _("not set on any {noun} that could start", noun=instance_noun_for(survey))
+    )
 
 
-def _can_force(container: Container) -> bool:
-    return container.forced and not container.lies_aside
+def _can_start_with_force_flag(container: Container) -> bool:
+    return container.forced and not container.is_inactive_backup
 
 
-def _policies(survey: Survey, expected: Expectation) -> CheckResult:
+def _check_restart_policies(survey: Survey, expected: Expectation) -> CheckResult:
     wrong, none, away = list[str](), list[str](), list[str]()
     for host in expected.hosts:
         node = survey.node(host)
-        name = own_name(survey, node)
-        container = node.named(name)
+        name = own_instance_name(survey, node)
+        container = node.find_container(name)
         wanted = (expected.policies or {}).get(host)
-        if not node.accessible:
+        if not node.is_accessible:
             away.append(host)
         elif container is None:
-            wrong.append(_("{host} has no {noun} {name}", host=host, noun=noun_for(survey, node), name=name))
-        elif recreated_by_unit(node, container):
+            wrong.append(_("{host} has no {noun} {name}", host=host, noun=instance_noun_for(survey, node), name=name))
+        elif is_recreated_by_blockable_unit(node, container):
             continue  # the unit sets the policy, whatever the run's own container had
-        elif any(manager.code == "kubelet" for manager in managers_of(container, ())):
+        elif any(manager.code == "kubelet" for manager in find_container_managers(container, ())):
             continue  # with a policy, Docker and the kubelet would both restart it
         elif wanted is not None and container.restart_policy != wanted:
             wrong.append(
@@ -547,16 +580,21 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
             )
         elif container.restart_policy in ("no", ""):
             none.append(host)
-    description = _describe_policies(
-        {host: named_container(survey, survey.node(host)) for host in expected.hosts},
-        _("there is no etcd {noun}", noun=noun_for(survey)),
+    description = _describe_restart_policies(
+        {host: container_with_proper_name(survey, survey.node(host)) for host in expected.hosts},
+        _("there is no etcd {noun}", noun=instance_noun_for(survey)),
     )
     if none:
         lines = [
-            (node.host, manual.set_autostart(runtime_of(survey.fleet, node.host).hand, own_name(survey, node), on=True))
+            (
+                node.host,
+                manual.set_autostart(
+                    runtime_of(survey.fleet, node.host).hand, own_instance_name(survey, node), on=True
+                ),
+            )
             for node in map(survey.node, none)
         ]
-        command = ", ".join(f"`{line}`" for line in on_hosts(survey.fleet, lines))
+        command = ", ".join(f"`{line}`" for line in format_ssh_lines(survey.fleet, lines))
         description += _(
             "; as before, etcd has no restart policy on {hosts} and will not start after a reboot (unless something "
             "else starts it, run {command})",
@@ -565,31 +603,31 @@ def _policies(survey: Survey, expected: Expectation) -> CheckResult:
         )
     # A host that was merely unreachable may be fine, so no fix is suggested for it.
     unknown = bool(away) and not wrong
-    cure = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
-    wrong += [_not_reached(away)] if away else []
-    detail = joined("; ", wrong) or description
-    return CheckResult(_("restart policies"), not wrong, detail, cure, unknown, unseen=tuple(away))
+    hint = _("`fleetrecover diagnose` shows why it is unreachable") if unknown else ""
+    wrong += [_describe_unreachable_hosts(away)] if away else []
+    detail = join_text("; ", wrong) or description
+    return CheckResult(_("restart policies"), not wrong, detail, hint, unknown, unseen=tuple(away))
 
 
-def _describe_policies(found: Mapping[str, Container | None], none: str) -> str:
+def _describe_restart_policies(found: Mapping[str, Container | None], none: str) -> str:
     """List the hosts by their present restart policy. A run may have set one where there was none."""
     hosts: dict[str, list[str]] = {}
     for host, container in found.items():
         if container is not None:
             hosts.setdefault(container.restart_policy or "no", []).append(host)
     return (
-        joined(
+        join_text(
             "; ", (_("{subject} on {hosts}", subject=policy, hosts=", ".join(names)) for policy, names in hosts.items())
         )
         or none
     )
 
 
-def _containers(survey: Survey, expected: Expectation) -> CheckResult:
+def _check_no_second_container(survey: Survey, expected: Expectation) -> CheckResult:
     odd, acts = [], []
     for node in survey.nodes:
-        hand = runtime_of(survey.fleet, node.host).hand
-        name = own_name(survey, node)
+        manual_commands = runtime_of(survey.fleet, node.host).hand
+        name = own_instance_name(survey, node)
         for container in node.containers:
             if container.role is Role.QUARANTINE:
                 odd.append(_("{node}: {container} is left over from a reset", node=node.name, container=container.name))
@@ -603,30 +641,40 @@ def _containers(survey: Survey, expected: Expectation) -> CheckResult:
                         restart_policy=container.restart_policy,
                     )
                 )
-                acts.append(on_host(survey.fleet, node.host, manual.set_autostart(hand, container.name, on=False)))
-            elif container.name != name and container.running and node.name in expected.hosts:
+                acts.append(
+                    format_ssh_line(
+                        survey.fleet, node.host, manual.set_autostart(manual_commands, container.name, on=False)
+                    )
+                )
+            elif container.name != name and container.is_running and node.name in expected.hosts:
                 odd.append(
                     _("{node}: {container} runs beside {name}", node=node.name, container=container.name, name=name)
                 )
-                acts.append(on_host(survey.fleet, node.host, manual.stop(hand, container.name)))
+                acts.append(
+                    format_ssh_line(
+                        survey.fleet, node.host, manual.stop_instance_command(manual_commands, container.name)
+                    )
+                )
     if not odd:
-        return _none_found(survey, _("no second container"), _("no other etcd would start"))
+        return _build_no_fault_result(survey, _("no second container"), _("no other etcd would start"))
     typed = ", ".join(f"`{act}`" for act in acts)
     return CheckResult(
         _("no second container"),
         False,
-        joined("; ", odd),
+        join_text("; ", odd),
         _("check that nothing needs it, then {commands}", commands=typed) if acts else "",
     )
 
 
-def whole_fleet(survey: Survey) -> Expectation:
+def expect_all_hosts_as_members(survey: Survey) -> Expectation:
     """Expect every host of the inventory to be a member with its original restart policy."""
-    wanted = expectation(survey, tuple(node.name for node in survey.nodes), {}, None)
+    wanted = expect_hosts_as_members(survey, tuple(node.name for node in survey.nodes), {}, None)
     return replace(wanted, before=highest_stopped_revision(survey))
 
 
-def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str], proof: Proof | None) -> Expectation:
+def expect_hosts_as_members(
+    survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str], proof: Proof | None
+) -> Expectation:
     """Expect these hosts to be members, with the restart policies that the open runs have recorded."""
     policies = {}
     for name in hosts:
@@ -638,20 +686,22 @@ def expectation(survey: Survey, hosts: tuple[str, ...], left_out: dict[str, str]
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
 
 
-def best_seen(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions | None = None) -> SeenRevision | None:
+def highest_retained_revision(
+    survey: Survey, diagnosis: Diagnosis, options: RecoverOptions | None = None
+) -> SeenRevision | None:
     """Return the highest revision that any disk or etcd reports, or None.
 
     Data that the operator gave up does not count: with `--survivor`, or through a run that has backed it up. An open
     run's own choice of a survivor is not such a decision.
     """
     choice, run = diagnosis.choice, diagnosis.open_run
-    named = run is None or not run.pinned or (wish is not None and wish.survivor is not None)
+    named = run is None or not run.has_moved_data or (options is not None and options.survivor is not None)
     if choice is not None and choice.overridden and named:
         return highest_revision([survey.node(choice.survivor)])
-    spare = discarded_by_run(survey, diagnosis.open_run) | discarded_for_survivor(
-        survey, wish.survivor if wish is not None else None
+    spare = hosts_discarded_by_run(survey, diagnosis.open_run) | hosts_discarded_for_survivor(
+        survey, options.survivor if options is not None else None
     )
     spare |= {*diagnosis.given_up}
     return highest_revision(
-        [node for node in survey.nodes if node.name not in spare and not (node.healthy and node.damage)]
+        [node for node in survey.nodes if node.name not in spare and not (node.is_healthy and node.damage)]
     )

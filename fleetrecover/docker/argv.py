@@ -1,11 +1,11 @@
 """`ContainerSpec` ↔ the words of a `docker run`, its text for a terminal, and its JSON.
 
 Every option is written `--long=value`, one per word, in a fixed order, and only if it is set, so equal
-specs give equal commands, and `from_argv(to_argv(spec))` is the spec again. `from_argv` reads every spelling that the
+specs give equal commands, and `from_argv(to_argv(spec))` is the spec again. `parse_docker_run_argv` reads every spelling that the
 client reads: `-e K=V`, `-eK=V`, `--env K=V`, `--env=K=V`, `-dit`.
 
 Two things a spec can hold do not fit on a command line, or would be visible there to every user of the node:
-- the environment: `env_file="/dev/fd/3"` leaves it out, and `env_file_lines` and `env_inherited` supply it instead;
+- the environment: `env_file="/dev/fd/3"` leaves it out, and `env_file_lines` and `env_passed_by_name` supply it instead;
 - a seccomp profile: docker keeps its text, the client needs a file; `seccomp_file=` names it, `seccomp_profile` is it.
 
 Source of the grammar: docker/cli `cli/command/container/opts.go`, spf13/pflag.
@@ -22,7 +22,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Literal
 
-from fleetrecover.docker._passwords import with_cover
+from fleetrecover.docker._passwords import mask_and_collect_secrets
 from fleetrecover.docker.options import TABLE, Option
 from fleetrecover.docker.parts import (
     Device,
@@ -30,23 +30,23 @@ from fleetrecover.docker.parts import (
     Endpoint,
     Healthcheck,
     Port,
+    format_key_value,
     is_cdi_name,
     parse_bool,
-    parse_exposed,
-    parse_pair,
-    show_pair,
+    parse_exposed_ports,
+    parse_key_value,
 )
 from fleetrecover.docker.spec import FOREGROUND, ContainerSpec
-from fleetrecover.docker.values import parse_duration, show_duration
+from fleetrecover.docker.values import format_go_duration, parse_duration_ns
 from fleetrecover.errors import Unsupported, UsageError
 from fleetrecover.language import _
-from fleetrecover.util.text import harmful, words
+from fleetrecover.util.text import has_control_chars, split_words
 
 _ROWS: Mapping[str, Option] = {row.flag: row for row in TABLE}
 _SHORT = dict(
     zip(
-        words("a d e h i l t u w p P v c m q"),
-        words(
+        split_words("a d e h i l t u w p P v c m q"),
+        split_words(
             "attach detach env hostname interactive label tty user workdir publish publish-all volume cpu-shares"
             " memory quiet"
         ),
@@ -55,14 +55,14 @@ _SHORT = dict(
 )
 _SAME = {"net": "network", "net-alias": "network-alias", "dns-option": "dns-opt"}
 _SPECIAL = frozenset(
-    words(
+    split_words(
         "name detach attach entrypoint env env-file label-file network network-alias ip ip6 link-local-ip publish"
         " expose security-opt device gpus log-driver log-opt health-cmd health-interval health-timeout"
         " health-start-period health-start-interval health-retries no-healthcheck"
     )
 )
-_CLIENT_ONLY = frozenset(words("pull quiet sig-proxy detach-keys disable-content-trust cidfile"))
-_BARE = frozenset(words("detach no-healthcheck quiet sig-proxy disable-content-trust")) | {
+_CLIENT_ONLY = frozenset(split_words("pull quiet sig-proxy detach-keys disable-content-trust cidfile"))
+_BARE = frozenset(split_words("detach no-healthcheck quiet sig-proxy disable-content-trust")) | {
     row.flag for row in TABLE if row.kind.boolean
 }
 _HEALTH = (
@@ -83,7 +83,7 @@ Written = list[tuple[str, str | None]]
 # --- to the command line ---
 
 
-def to_argv(
+def build_docker_run_argv(
     spec: ContainerSpec,
     *,
     cli: str = "docker",
@@ -100,22 +100,25 @@ def to_argv(
     """
     detached = verb == "run" and (spec.attach == () if detach is None else detach)
     line = [cli, verb]
-    line += [f"--{flag}" if value is None else f"--{flag}={value}" for flag, value in _options(spec, detached, detach)]
-    entrypoint, arguments = _entrypoint(spec, cli)
+    line += [
+        f"--{flag}" if value is None else f"--{flag}={value}"
+        for flag, value in _build_run_options(spec, detached, detach)
+    ]
+    entrypoint, arguments = _split_entrypoint_and_args(spec, cli)
     line += entrypoint
     if spec.env and env_file is not None:
         line += [f"--env-file={env_file}"] if env_file_lines(spec) else []
-        line += [f"--env={name}" for name in env_inherited(spec)]
+        line += [f"--env={name}" for name in env_passed_by_name(spec)]
     else:
         line += [f"--env={entry}" for entry in spec.env]
-    return (*line, *_security_words(spec, seccomp_file), spec.image, *arguments)
+    return (*line, *_build_security_opt_args(spec, seccomp_file), spec.image, *arguments)
 
 
 def _is_podman(cli: str) -> bool:
     return cli.rpartition("/")[2].startswith("podman")
 
 
-def _entrypoint(spec: ContainerSpec, cli: str) -> tuple[list[str], tuple[str, ...]]:
+def _split_entrypoint_and_args(spec: ContainerSpec, cli: str) -> tuple[list[str], tuple[str, ...]]:
     """Return the entrypoint option and the arguments after the image. Docker takes one word; the rest lead the command."""
     words = spec.entrypoint
     if words is None:
@@ -125,15 +128,15 @@ def _entrypoint(spec: ContainerSpec, cli: str) -> tuple[list[str], tuple[str, ..
     return [f"--entrypoint={words[0] if words else ''}"], words[1:] + (spec.command or ())
 
 
-def _options(spec: ContainerSpec, detached: bool, detach: bool | None) -> Written:
+def _build_run_options(spec: ContainerSpec, detached: bool, detach: bool | None) -> Written:
     out: Written = []
     if spec.name:
         out.append(("name", spec.name))
     if detached:
         out.append(("detach", None))
     elif detach is None:
-        out += _attach_options(spec)
-    out += _network_options(spec)
+        out += _build_attach_options(spec)
+    out += _build_network_options(spec)
     for row in TABLE:
         out += [(row.flag, text) for text in row.kind.show(getattr(spec, row.attr))]
         if row.attr == "publish_all":
@@ -142,14 +145,14 @@ def _options(spec: ContainerSpec, detached: bool, detach: bool | None) -> Writte
         elif row.attr == "binds":
             out += [("volume", path) for path in spec.volumes]
         elif row.attr == "device_cgroup_rules":
-            out += _device_options(spec)
+            out += _build_device_options(spec)
         elif row.attr == "annotations":
-            out += _log_options(spec)
-            out += _health_options(spec.healthcheck)
+            out += _build_log_options(spec)
+            out += _build_health_options(spec.healthcheck)
     return out
 
 
-def _attach_options(spec: ContainerSpec) -> Written:
+def _build_attach_options(spec: ContainerSpec) -> Written:
     usual = ("stdin", *FOREGROUND) if spec.interactive else FOREGROUND
     if spec.attach == usual:
         return []
@@ -158,16 +161,16 @@ def _attach_options(spec: ContainerSpec) -> Written:
     return [("attach", stream) for stream in spec.attach]
 
 
-def _network_options(spec: ContainerSpec) -> Written:
+def _build_network_options(spec: ContainerSpec) -> Written:
     """The first network's settings have options of their own, known to every client; the long form is for the rest."""
     endpoint = spec.endpoint
     out: Written = []
     if endpoint.needs_long_form:
         short = Endpoint(driver_opts=endpoint.driver_opts, gw_priority=endpoint.gw_priority)
-        out.append(("network", short.long_form(spec.network or "default")))
+        out.append(("network", short.format_network_option(spec.network or "default")))
     elif spec.network or spec.more_networks:
         out.append(("network", spec.network or "default"))
-    out += [("network", other.long_form(name)) for name, other in spec.more_networks]
+    out += [("network", other.format_network_option(name)) for name, other in spec.more_networks]
     out += [("network-alias", alias) for alias in endpoint.aliases]
     out += [("ip", endpoint.ipv4)] if endpoint.ipv4 else []
     out += [("ip6", endpoint.ipv6)] if endpoint.ipv6 else []
@@ -176,7 +179,7 @@ def _network_options(spec: ContainerSpec) -> Written:
     return out
 
 
-def _device_options(spec: ContainerSpec) -> Written:
+def _build_device_options(spec: ContainerSpec) -> Written:
     out: Written = [("device", device.text) for device in spec.devices]
     for request in spec.device_requests:
         if request.driver == "cdi":
@@ -186,19 +189,19 @@ def _device_options(spec: ContainerSpec) -> Written:
     return out
 
 
-def _log_options(spec: ContainerSpec) -> Written:
+def _build_log_options(spec: ContainerSpec) -> Written:
     out: Written = [("log-driver", spec.log_driver)] if spec.log_driver else []
-    return out + [("log-opt", show_pair(pair)) for pair in spec.log_opts]
+    return out + [("log-opt", format_key_value(pair)) for pair in spec.log_opts]
 
 
-def _health_options(check: Healthcheck | None) -> Written:
+def _build_health_options(check: Healthcheck | None) -> Written:
     if check is None:
         return []
     out: Written = []
     if check.test == ("NONE",):
         return [("no-healthcheck", None)]
     if check.test is not None:
-        if not check.writable:
+        if not check.is_expressible_in_cli:
             raise Unsupported(
                 _(
                     "Config.Healthcheck.Test: {test!r} is not of the form CMD-SHELL, the only form that `docker run "
@@ -207,14 +210,14 @@ def _health_options(check: Healthcheck | None) -> Written:
                 )
             )
         out.append(("health-cmd", check.test[1]))
-    out += [(flag, show_duration(getattr(check, attr))) for flag, attr in _HEALTH if getattr(check, attr)]
+    out += [(flag, format_go_duration(getattr(check, attr))) for flag, attr in _HEALTH if getattr(check, attr)]
     return out + ([("health-retries", str(check.retries))] if check.retries else [])
 
 
-def _security_words(spec: ContainerSpec, seccomp_file: str | None) -> list[str]:
+def _build_security_opt_args(spec: ContainerSpec, seccomp_file: str | None) -> list[str]:
     found = []
     for option in spec.security_opts:
-        if _is_profile(option):
+        if _is_inline_seccomp_profile(option):
             if seccomp_file is None:
                 raise Unsupported(
                     _("HostConfig.SecurityOpt: seccomp={{…}}: the profile's text has to go through a file")
@@ -225,13 +228,20 @@ def _security_words(spec: ContainerSpec, seccomp_file: str | None) -> list[str]:
     return found
 
 
-def _is_profile(option: str) -> bool:
+def _is_inline_seccomp_profile(option: str) -> bool:
     return bool(re.match(r"seccomp[=:]\s*\{", option))
 
 
 def seccomp_profile(spec: ContainerSpec) -> str | None:
     """The text of the container's own seccomp profile, JSON; None when it has none."""
-    return next((re.split("[=:]", option, maxsplit=1)[1] for option in spec.security_opts if _is_profile(option)), None)
+    return next(
+        (
+            re.split("[=:]", option, maxsplit=1)[1]
+            for option in spec.security_opts
+            if _is_inline_seccomp_profile(option)
+        ),
+        None,
+    )
 
 
 def _fits_env_file(entry: str) -> bool:
@@ -260,7 +270,7 @@ def env_file_lines(spec: ContainerSpec) -> tuple[str, ...]:
     return tuple(entry for entry in spec.env if _fits_env_file(entry))
 
 
-def env_inherited(spec: ContainerSpec) -> dict[str, str | None]:
+def env_passed_by_name(spec: ContainerSpec) -> dict[str, str | None]:
     """The variables that go as `--env=NAME`: the client takes the value from its own environment.
 
     So set these for the client alone (in sh: `export NAME='…'` in a subshell). A value of None: the variable must *not*
@@ -280,9 +290,9 @@ def env_inherited(spec: ContainerSpec) -> dict[str, str | None]:
     return found
 
 
-def needs_api(spec: ContainerSpec) -> tuple[tuple[str, str], ...]:
+def options_needing_newer_api(spec: ContainerSpec) -> tuple[tuple[str, str], ...]:
     """The options in this spec's command that not every client since 1.13 knows: (option, API version), sorted."""
-    found = {flag: _NEWER[flag] for flag, _ in _options(spec, True, True) if flag in _NEWER}
+    found = {flag: _NEWER[flag] for flag, _ in _build_run_options(spec, True, True) if flag in _NEWER}
     if spec.endpoint.needs_long_form:
         found["network name=…"] = "1.40"
     if spec.more_networks:
@@ -298,32 +308,32 @@ _TOO_SHORT = 4
 """Shorter values cannot be distinguished from ordinary words in a text."""
 
 
-def masked(spec: ContainerSpec) -> ContainerSpec:
+def mask_spec_secrets(spec: ContainerSpec) -> ContainerSpec:
     """The spec with what is or may be secret replaced by stars: for what is shown and logged.
 
     Values of variables that are not etcd's, or look secret; of labels, log options and flags that look secret, in a
     script too; users and passwords in URLs; the health check; and each password wherever else it appears.
     """
-    return with_cover(spec)[0]
+    return mask_and_collect_secrets(spec)[0]
 
 
-def secrets_of(spec: ContainerSpec) -> tuple[str, ...]:
-    """Return the values that `masked` hides, longest first, for redacting container and runtime output."""
-    found = with_cover(spec)[1].found
+def list_spec_secrets(spec: ContainerSpec) -> tuple[str, ...]:
+    """Return the values that `mask_spec_secrets` hides, longest first, for redacting container and runtime output."""
+    found = mask_and_collect_secrets(spec)[1].found
     return tuple(sorted((value for value in found if len(value) >= _TOO_SHORT), key=len, reverse=True))
 
 
-def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "create"] = "run") -> str:
+def format_docker_run(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "create"] = "run") -> str:
     """The command as text, one option a line, quoted for sh, ready to paste; ends with a newline.
 
     Values are shown as they are: pass `masked(spec)` for a log. A seccomp profile comes first, as a here-document.
     """
     profile, path = seccomp_profile(spec), f"./{spec.name or 'container'}-seccomp.json"
-    quoted = [_word(word) for word in to_argv(spec, cli=cli, verb=verb, seccomp_file=path)]
+    quoted = [_quote_shell_word(word) for word in build_docker_run_argv(spec, cli=cli, verb=verb, seccomp_file=path)]
     text = " ".join(quoted[:2]) + "".join(f" \\\n  {word}" for word in quoted[2:]) + "\n"
     if profile is None:
         return text
-    if harmful(profile):
+    if has_control_chars(profile):
         raise Unsupported(
             _("HostConfig.SecurityOpt: the seccomp profile is not valid JSON (it has control characters)")
         )
@@ -333,24 +343,24 @@ def render(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "cr
     return f"cat > {shlex.quote(path)} <<'{end}'\n{profile}\n{end}\n{text}"
 
 
-def _word(word: str) -> str:
+def _quote_shell_word(word: str) -> str:
     """Quote a shell word for display. Control characters are written as a printf that produces them."""
-    if not harmful(word):
+    if not has_control_chars(word):
         return shlex.quote(word)
     tail = len(word) - len(word.rstrip("\n"))  # which $(…) would drop
     body = "".join(f"\\{byte:03o}" for byte in word[: len(word) - tail].encode("utf-8", "surrogatepass"))
     return f"\"$(printf '{body}')\"" + ("'" + "\n" * tail + "'" if tail else "")
 
 
-def to_json(spec: ContainerSpec) -> dict[str, object]:
+def container_spec_to_json(spec: ContainerSpec) -> dict[str, object]:
     """The spec as JSON values: what is set, under its field's name, and what was seen on the node."""
 
-    def plain(value: object) -> object:
+    def to_json_value(value: object) -> object:
         if is_dataclass(value) and not isinstance(value, type):
             shown = {item.name: getattr(value, item.name) for item in fields(value)}
-            return {key: plain(part) for key, part in shown.items() if part not in (None, "", (), 0, False)}
+            return {key: to_json_value(part) for key, part in shown.items() if part not in (None, "", (), 0, False)}
         if isinstance(value, tuple):
-            return [plain(item) for item in value]
+            return [to_json_value(item) for item in value]
         return value
 
     out: dict[str, object] = {}
@@ -359,11 +369,11 @@ def to_json(spec: ContainerSpec) -> dict[str, object]:
         default = item.default if item.default is not dataclasses.MISSING else None
         if value != default:
             pairs = item.name in _PAIR_FIELDS
-            out[item.name] = dict(value) if pairs else plain(value)
+            out[item.name] = dict(value) if pairs else to_json_value(value)
     return json.loads(json.dumps(out))  # type: ignore[no-any-return]
 
 
-_PAIR_FIELDS = frozenset(words("labels annotations storage_opts sysctls log_opts tmpfs"))
+_PAIR_FIELDS = frozenset(split_words("labels annotations storage_opts sysctls log_opts tmpfs"))
 
 
 # --- from the command line ---
@@ -376,58 +386,60 @@ class _Parsed:
     image: str
     arguments: tuple[str, ...]
 
-    def last(self, flag: str, default: str = "") -> str:
+    def last_value(self, flag: str, default: str = "") -> str:
         return self.values[flag][-1] if flag in self.values else default
 
-    def all(self, flag: str) -> list[str]:
+    def all_values(self, flag: str) -> list[str]:
         return self.values.get(flag, [])
 
-    def on(self, flag: str) -> bool:
+    def is_enabled(self, flag: str) -> bool:
         return flag in self.values and parse_bool(self.values[flag][-1])
 
 
-def from_argv(argv: Sequence[str], *, files: Mapping[str, str] | None = None) -> ContainerSpec:
+def parse_docker_run_argv(argv: Sequence[str], *, files: Mapping[str, str] | None = None) -> ContainerSpec:
     """Read a `docker run` or `docker create` (podman's too). `files` are the texts of files that options name.
 
     Raises UsageError where docker would, Unsupported for an option that the spec does not know or that depends on
     where the client runs. What concerns the client alone (`--pull`, `--quiet`, `--cidfile`, …) is dropped.
     """
-    parsed = _split(argv)
-    rows = {row.attr: row.kind.parse(parsed.all(row.flag)) for row in TABLE if parsed.all(row.flag)}
-    rows |= _volumes(parsed.all("volume"))
-    network, endpoint, more = _read_networks(parsed)
-    publish = tuple(port for text in parsed.all("publish") for port in Port.parse(text))
-    published = {port.exposed for port in publish}
-    exposed = tuple(port for text in parsed.all("expose") for port in parse_exposed(text) if port not in published)
+    parsed = _split_run_argv(argv)
+    rows = {row.attr: row.kind.parse(parsed.all_values(row.flag)) for row in TABLE if parsed.all_values(row.flag)}
+    rows |= _split_binds_and_volumes(parsed.all_values("volume"))
+    network, endpoint, more = _parse_network_options(parsed)
+    publish = tuple(port for text in parsed.all_values("publish") for port in Port.parse(text))
+    published = {port.exposed_port_key for port in publish}
+    exposed = tuple(
+        port for text in parsed.all_values("expose") for port in parse_exposed_ports(text) if port not in published
+    )
     interactive = bool(rows.get("interactive", False))
-    names = parsed.all("device")
-    requests = [DeviceRequest.parse(text) for text in parsed.all("gpus")]
+    names = parsed.all_values("device")
+    requests = [DeviceRequest.parse(text) for text in parsed.all_values("gpus")]
     cdi = tuple(name for name in names if is_cdi_name(name))
-    if parsed.all("label-file"):
-        rows["labels"] = _labels_with_files(parsed, files)
+    if parsed.all_values("label-file"):
+        rows["labels"] = _collect_labels(parsed, files)
     return ContainerSpec(
         image=parsed.image,
-        name=parsed.last("name"),
+        name=parsed.last_value("name"),
         command=parsed.arguments or None,
-        entrypoint=_read_entrypoint(parsed),
-        env=_environment(parsed, files),
-        attach=_read_attach(parsed, interactive),
+        entrypoint=_parse_entrypoint(parsed),
+        env=_collect_env_entries(parsed, files),
+        attach=_parse_attach_options(parsed, interactive),
         network=network,
         endpoint=endpoint,
         more_networks=more,
         publish=publish,
         expose=tuple(dict.fromkeys(exposed)),
-        security_opts=tuple(_security_option(text, files) for text in parsed.all("security-opt")),
+        security_opts=tuple(_inline_seccomp_file(text, files) for text in parsed.all_values("security-opt")),
         devices=tuple(Device.parse(name) for name in names if not is_cdi_name(name)),
         device_requests=(*requests, *([DeviceRequest("cdi", 0, cdi)] if cdi else [])),
-        log_driver=parsed.last("log-driver"),
-        log_opts=tuple(dict(parse_pair(text) for text in parsed.all("log-opt")).items()),
-        healthcheck=_read_health(parsed),
+        log_driver=parsed.last_value("log-driver"),
+        log_opts=tuple(dict(parse_key_value(text) for text in parsed.all_values("log-opt")).items()),
+        healthcheck=_parse_health_options(parsed),
         **rows,
     )
 
 
-def _split(argv: Sequence[str]) -> _Parsed:
+def _split_run_argv(argv: Sequence[str]) -> _Parsed:
     line = list(argv)
     if line[1:2] == ["container"]:
         del line[1]
@@ -440,7 +452,7 @@ def _split(argv: Sequence[str]) -> _Parsed:
         at += 1
         if word == "--":
             break
-        for flag, given in _flags(word):
+        for flag, given in _parse_option_word(word):
             value = "true" if given is None and flag in _BARE else given
             if value is None:
                 if at == len(line):
@@ -453,11 +465,11 @@ def _split(argv: Sequence[str]) -> _Parsed:
     return _Parsed(line[0], values, line[at], tuple(line[at + 1 :]))
 
 
-def _flags(word: str) -> list[tuple[str, str | None]]:
+def _parse_option_word(word: str) -> list[tuple[str, str | None]]:
     """One word's options: `--env=K=V`, `--env`, `-eK=V`, `-e=K=V`, `-dit`."""
     if word.startswith("--"):
         flag, equals, value = word[2:].partition("=")
-        return [(_known(flag), value if equals else None)]
+        return [(_require_known_flag(flag), value if equals else None)]
     found: list[tuple[str, str | None]] = []
     rest = word[1:]
     while rest:
@@ -466,30 +478,30 @@ def _flags(word: str) -> list[tuple[str, str | None]]:
         if flag in _BARE and not rest.startswith("="):
             found.append((flag, None))
             continue
-        found.append((_known(flag), rest.removeprefix("=") if rest else None))
+        found.append((_require_known_flag(flag), rest.removeprefix("=") if rest else None))
         break
     return found
 
 
-def _known(flag: str) -> str:
+def _require_known_flag(flag: str) -> str:
     flag = _SAME.get(flag, flag)
     if flag not in _ROWS and flag not in _SPECIAL and flag not in _CLIENT_ONLY:
         raise Unsupported(_("`docker run`: the option {count}{flag}", count="--" if len(flag) > 1 else "-", flag=flag))
     return flag
 
 
-def _read_entrypoint(parsed: _Parsed) -> tuple[str, ...] | None:
+def _parse_entrypoint(parsed: _Parsed) -> tuple[str, ...] | None:
     """Return None if the option is absent, and () if it is empty. Podman also accepts a JSON list."""
     if "entrypoint" not in parsed.values:
         return None
-    text = parsed.last("entrypoint")
+    text = parsed.last_value("entrypoint")
     if _is_podman(parsed.cli) and text.startswith("["):
         with contextlib.suppress(ValueError):
             return tuple(str(word) for word in json.loads(text))
     return (text,) if text else ()
 
 
-def _volumes(texts: list[str]) -> dict[str, Any]:
+def _split_binds_and_volumes(texts: list[str]) -> dict[str, Any]:
     for text in texts:
         if text.startswith((".", "~")):
             raise Unsupported(_("`docker run`: --volume {text!r} depends on where the client runs", text=text))
@@ -500,63 +512,68 @@ def _volumes(texts: list[str]) -> dict[str, Any]:
     }
 
 
-def _read_attach(parsed: _Parsed, interactive: bool) -> tuple[str, ...]:
-    if parsed.on("detach"):
+def _parse_attach_options(parsed: _Parsed, interactive: bool) -> tuple[str, ...]:
+    if parsed.is_enabled("detach"):
         return ()
-    given = {text.lower() for text in parsed.all("attach")} or set(FOREGROUND)
+    given = {text.lower() for text in parsed.all_values("attach")} or set(FOREGROUND)
     if interactive:
         given.add("stdin")
     return tuple(stream for stream in ("stdin", *FOREGROUND) if stream in given)
 
 
-def _read_networks(parsed: _Parsed) -> tuple[str, Endpoint, tuple[tuple[str, Endpoint], ...]]:
+def _parse_network_options(parsed: _Parsed) -> tuple[str, Endpoint, tuple[tuple[str, Endpoint], ...]]:
     found = [
-        Endpoint.parse_long(text) if re.search(r"\w=\w", text) else (text, Endpoint()) for text in parsed.all("network")
+        Endpoint.parse_network_option(text) if re.search(r"\w=\w", text) else (text, Endpoint())
+        for text in parsed.all_values("network")
     ]
     target, endpoint = found[0] if found else ("", Endpoint())
     endpoint = replace(
         endpoint,
-        aliases=endpoint.aliases or tuple(parsed.all("network-alias")),
-        ipv4=endpoint.ipv4 or parsed.last("ip"),
-        ipv6=endpoint.ipv6 or parsed.last("ip6"),
-        link_local=endpoint.link_local or tuple(parsed.all("link-local-ip")),
+        aliases=endpoint.aliases or tuple(parsed.all_values("network-alias")),
+        ipv4=endpoint.ipv4 or parsed.last_value("ip"),
+        ipv6=endpoint.ipv6 or parsed.last_value("ip6"),
+        link_local=endpoint.link_local or tuple(parsed.all_values("link-local-ip")),
     )
     return "" if target == "default" else target, endpoint, tuple(found[1:])
 
 
-def _environment(parsed: _Parsed, files: Mapping[str, str] | None) -> tuple[str, ...]:
-    entries = [line for path in parsed.all("env-file") for line in _file_lines("env-file", path, files)]
-    return (*entries, *parsed.all("env"))
+def _collect_env_entries(parsed: _Parsed, files: Mapping[str, str] | None) -> tuple[str, ...]:
+    entries = [
+        line for path in parsed.all_values("env-file") for line in _parse_option_file_lines("env-file", path, files)
+    ]
+    return (*entries, *parsed.all_values("env"))
 
 
-def _labels_with_files(parsed: _Parsed, files: Mapping[str, str] | None) -> tuple[tuple[str, str], ...]:
-    lines = [line for path in parsed.all("label-file") for line in _file_lines("label-file", path, files)]
-    return tuple(dict(parse_pair(text) for text in (*lines, *parsed.all("label"))).items())
+def _collect_labels(parsed: _Parsed, files: Mapping[str, str] | None) -> tuple[tuple[str, str], ...]:
+    lines = [
+        line for path in parsed.all_values("label-file") for line in _parse_option_file_lines("label-file", path, files)
+    ]
+    return tuple(dict(parse_key_value(text) for text in (*lines, *parsed.all_values("label"))).items())
 
 
-def _file_lines(flag: str, path: str, files: Mapping[str, str] | None) -> list[str]:
+def _parse_option_file_lines(flag: str, path: str, files: Mapping[str, str] | None) -> list[str]:
     if files is None or path not in files:
         raise Unsupported(_("`docker run`: --{flag}={path}: the file's content is not available", flag=flag, path=path))
     lines = (line.lstrip().removesuffix("\r") for line in files[path].split("\n"))
     return [line for line in lines if line and not line.startswith("#")]
 
 
-def _security_option(text: str, files: Mapping[str, str] | None) -> str:
+def _inline_seccomp_file(text: str, files: Mapping[str, str] | None) -> str:
     key, __, value = text.partition("=")
-    if key != "seccomp" or value in ("unconfined", "builtin") or _is_profile(text):
+    if key != "seccomp" or value in ("unconfined", "builtin") or _is_inline_seccomp_profile(text):
         return text
     if files is None or value not in files:
         raise Unsupported(_("`docker run`: --security-opt={text}: the file's content is not available", text=text))
     return "seccomp=" + json.dumps(json.loads(files[value]), separators=(",", ":"))
 
 
-def _read_health(parsed: _Parsed) -> Healthcheck | None:
-    if parsed.on("no-healthcheck"):
+def _parse_health_options(parsed: _Parsed) -> Healthcheck | None:
+    if parsed.is_enabled("no-healthcheck"):
         return Healthcheck(("NONE",))
-    command = parsed.last("health-cmd")
+    command = parsed.last_value("health-cmd")
     check = Healthcheck(
         ("CMD-SHELL", command) if command else None,
-        retries=int(parsed.last("health-retries", "0")),
-        **{attr: parse_duration(parsed.last(flag, "0")) for flag, attr in _HEALTH},
+        retries=int(parsed.last_value("health-retries", "0")),
+        **{attr: parse_duration_ns(parsed.last_value(flag, "0")) for flag, attr in _HEALTH},
     )
     return None if check == Healthcheck() else check

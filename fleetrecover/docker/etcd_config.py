@@ -8,19 +8,19 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.docker.spec import ContainerSpec
-from fleetrecover.etcd.config import RUNNERS, EtcdCommand, Flag, binary_at, variable
+from fleetrecover.etcd.config import RUNNERS, EtcdCommand, Flag, find_etcd_binary_index, flag_to_env_variable
 from fleetrecover.etcd.wrappers import SHELLS
 
 IMAGES = ("etcd", "coreos-etcd", "mirrored-coreos-etcd")
 _SCRIPT = re.compile(r"-.*|.*\.sh|(.*/)?(entrypoint|kolla_start|start|run)")
 
 
-def change(spec: ContainerSpec, values: Mapping[str, str | None]) -> ContainerSpec:
+def set_etcd_flags(spec: ContainerSpec, values: Mapping[str, str | None]) -> ContainerSpec:
     """Set flags by name; None removes one. Flags keep their position and spelling, and a variable stays a variable.
 
     A new setting is appended as a flag. Afterwards each setting is in one place only.
     """
-    command = EtcdCommand.of(spec)
+    command = EtcdCommand.from_spec(spec)
     flags: list[Flag] = []
     done: set[str] = set()
     for flag in command.flags:
@@ -32,7 +32,7 @@ def change(spec: ContainerSpec, values: Mapping[str, str | None]) -> ContainerSp
             done.add(flag.name)
     env, seen = list(spec.env), spec.environment
     for name, value in values.items():
-        key = variable(name)
+        key = flag_to_env_variable(name)
         in_image = any(entry.startswith(f"{key}=") for entry in (spec.from_image.env if spec.from_image else ()))
         given = [index for index, entry in enumerate(env) if entry.partition("=")[0] == key]
         if value is not None and name not in done and seen.get(key):
@@ -64,7 +64,7 @@ def with_argv(spec: ContainerSpec, argv: tuple[str, ...]) -> ContainerSpec:
     return replace(spec, command=command or None)
 
 
-def is_etcd(container: ContainerSpec | Mapping[str, Any]) -> bool:
+def is_etcd_container(container: ContainerSpec | Mapping[str, Any]) -> bool:
     """Whether a container, as a spec or as inspect shows it, runs an etcd server (and not etcdctl or a helper)."""
     if isinstance(container, ContainerSpec):
         argv, image = container.argv, container.image
@@ -74,7 +74,7 @@ def is_etcd(container: ContainerSpec | Mapping[str, Any]) -> bool:
         if container.get("Path"):
             listed = [container["Path"], *(container.get("Args") or ())]
         argv, image = tuple(str(word) for word in listed), str(config.get("Image") or "")
-    if binary_at(argv) is not None:
+    if find_etcd_binary_index(argv) is not None:
         return True
     if argv and argv[0].rpartition("/")[2] in SHELLS:
         return bool(re.search(r"(^|[\s/;&])etcd(\s+(\\\n\s*)?-|\s*$)", " ".join(argv)))

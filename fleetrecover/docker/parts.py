@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass
 
-from fleetrecover.docker.values import parse_csv, parse_size, show_csv
+from fleetrecover.docker.values import format_csv_line, parse_csv_line, parse_docker_size
 from fleetrecover.errors import Unsupported, UsageError
 from fleetrecover.language import _
 from fleetrecover.util.text import clean_path
@@ -19,7 +19,7 @@ _PUBLISH = re.compile(
 _CDI_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_.-]*/[A-Za-z][A-Za-z0-9_-]*=[A-Za-z0-9][A-Za-z0-9_.:-]*")
 
 
-def show_pair(pair: tuple[str, str]) -> str:
+def format_key_value(pair: tuple[str, str]) -> str:
     """Format `key=value`. Raises Unsupported if the key has an equals sign, which no command line can express."""
     key, value = pair
     if not key or "=" in key:
@@ -27,7 +27,7 @@ def show_pair(pair: tuple[str, str]) -> str:
     return f"{key}={value}"
 
 
-def parse_pair(text: str) -> tuple[str, str]:
+def parse_key_value(text: str) -> tuple[str, str]:
     """`key=value`, or `key` for an empty value."""
     key, _, value = text.partition("=")
     return key, value
@@ -46,7 +46,7 @@ class Bind:
     modes: tuple[str, ...] = ()
 
     @property
-    def is_path(self) -> bool:
+    def has_host_path(self) -> bool:
         """Whether the source is a path on the host and not the name of a volume."""
         return self.source.startswith("/")
 
@@ -103,14 +103,14 @@ class Mount:
             key, __, value = field.partition("=")
             if value != value.strip() or "\n" in value or "\r" in value:
                 raise Unsupported(_("HostConfig.Mounts: --mount cannot express {key}={value!r}", key=key, value=value))
-        return show_csv(fields)
+        return format_csv_line(fields)
 
     @classmethod
     def parse(cls, text: str) -> Mount:
         """Read a `--mount`. UsageError when a field is unknown."""
         kind, source, target, read_only = "volume", "", "", False
         options: list[tuple[str, str]] = []
-        for field in parse_csv(text):
+        for field in parse_csv_line(text):
             key, equals, value = field.partition("=")
             key = key.lower()
             if key == "type":
@@ -125,7 +125,7 @@ class Mount:
                 if not equals or parse_bool(value):
                     options.append((key, "true"))
             elif key == "tmpfs-size":
-                options.append((key, str(parse_size(value))))
+                options.append((key, str(parse_docker_size(value))))
             elif key == "bind-recursive" and value == "enabled":
                 continue
             elif key == "bind-recursive" and value == "disabled":
@@ -232,13 +232,15 @@ class DeviceRequest:
             )
         fields += [f"device={','.join(self.ids)}"] if self.ids else []
         fields += [f"capabilities={','.join(self.capabilities)}"] if self.capabilities else []
-        fields += [f"options={show_csv([show_pair(pair) for pair in self.options])}"] if self.options else []
-        return show_csv(fields)
+        fields += (
+            [f"options={format_csv_line([format_key_value(pair) for pair in self.options])}"] if self.options else []
+        )
+        return format_csv_line(fields)
 
     @classmethod
     def parse(cls, text: str) -> DeviceRequest:
         """Read a `--gpus`."""
-        values = dict(parse_pair(field) if "=" in field else ("count", field) for field in parse_csv(text))
+        values = dict(parse_key_value(field) if "=" in field else ("count", field) for field in parse_csv_line(text))
         unknown = values.keys() - {"driver", "count", "device", "capabilities", "options"}
         if unknown:
             raise UsageError(_("--gpus: unknown key {unknown!r}", unknown=sorted(unknown)[0]))
@@ -249,7 +251,7 @@ class DeviceRequest:
             -1 if count == "all" else int(count),
             ids,
             tuple(values["capabilities"].split(",")) if "capabilities" in values else (),
-            tuple(parse_pair(pair) for pair in parse_csv(values.get("options", ""))),
+            tuple(parse_key_value(pair) for pair in parse_csv_line(values.get("options", ""))),
         )
 
 
@@ -276,7 +278,7 @@ class Throttle:
         path, colon, rate = text.rpartition(":")
         if not colon or not path.startswith("/dev/"):
             raise UsageError(_("{text!r} is not device-path:rate", text=text))
-        return cls(path, parse_size(rate))
+        return cls(path, parse_docker_size(rate))
 
 
 @dataclass(frozen=True)
@@ -298,7 +300,7 @@ class Port:
         return f"{self.host}:{tail}" if self.host else tail
 
     @property
-    def exposed(self) -> str:
+    def exposed_port_key(self) -> str:
         """The key under which docker lists it: `2379/tcp`."""
         return f"{self.container}/{self.protocol}"
 
@@ -306,7 +308,7 @@ class Port:
     def parse(cls, text: str) -> tuple[Port, ...]:
         """Read a `--publish`, short or long form; a range gives several ports."""
         if "=" in text:
-            values = dict(parse_pair(field) for field in text.split(","))
+            values = dict(parse_key_value(field) for field in text.split(","))
             target = f"{values.get('target', '')}/{values.get('protocol', 'tcp')}"
             text = f"{values.get('published', '')}:{target}".lstrip(":")
         found = _PUBLISH.fullmatch(text)
@@ -324,7 +326,7 @@ class Port:
         return tuple(cls(str(first + i), protocol, str(int(start) + i), ip) for i in range(last - first + 1))
 
 
-def parse_exposed(text: str) -> tuple[str, ...]:
+def parse_exposed_ports(text: str) -> tuple[str, ...]:
     """`--expose 8000-8001/udp` → (`8000/udp`, `8001/udp`)."""
     found = re.fullmatch(r"(\d+)(?:-(\d+))?(?:/(tcp|udp|sctp))?", text)
     if not found:
@@ -349,7 +351,7 @@ class Endpoint:
         """Whether it needs the long form `--network name=…,…` (clients from 19.03)."""
         return bool(self.driver_opts or self.gw_priority)
 
-    def long_form(self, target: str) -> str:
+    def format_network_option(self, target: str) -> str:
         """The form `name=net,alias=…,ip=…` of `--network`."""
         if self.links:
             raise Unsupported(
@@ -363,19 +365,19 @@ class Endpoint:
         fields += [f"ip={self.ipv4}"] if self.ipv4 else []
         fields += [f"ip6={self.ipv6}"] if self.ipv6 else []
         fields += [f"link-local-ip={address}" for address in self.link_local]
-        fields += [f"driver-opt={show_pair(pair)}" for pair in self.driver_opts]
+        fields += [f"driver-opt={format_key_value(pair)}" for pair in self.driver_opts]
         fields += [f"gw-priority={self.gw_priority}"] if self.gw_priority else []
-        return show_csv(fields)
+        return format_csv_line(fields)
 
     @classmethod
-    def parse_long(cls, text: str) -> tuple[str, Endpoint]:
+    def parse_network_option(cls, text: str) -> tuple[str, Endpoint]:
         """Read the long form; the network's name and the endpoint."""
         target, ipv4, ipv6, priority = "", "", "", 0
         aliases: list[str] = []
         link_local: list[str] = []
         driver: list[tuple[str, str]] = []
-        for field in parse_csv(text):
-            key, value = parse_pair(field)
+        for field in parse_csv_line(text):
+            key, value = parse_key_value(field)
             if key == "name":
                 target = value
             elif key == "alias":
@@ -387,7 +389,7 @@ class Endpoint:
             elif key == "link-local-ip":
                 link_local.append(value)
             elif key == "driver-opt":
-                driver.append(parse_pair(value))
+                driver.append(parse_key_value(value))
             elif key == "gw-priority":
                 priority = int(value)
             else:
@@ -412,7 +414,7 @@ class Healthcheck:
     retries: int = 0
 
     @property
-    def writable(self) -> bool:
+    def is_expressible_in_cli(self) -> bool:
         """Whether `docker run` can be given it: none at all, or one line for the shell."""
         test = self.test
         return test is None or test == ("NONE",) or (test[0] == "CMD-SHELL" and len(test) == 2 and bool(test[1]))

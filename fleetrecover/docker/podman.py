@@ -16,33 +16,40 @@ from dataclasses import replace
 from itertools import pairwise
 from typing import Any
 
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.parts import Bind
-from fleetrecover.docker.spec import ContainerSpec, ImageConfig, check_mounts, pinned, read_image, read_mount_points
+from fleetrecover.docker.spec import (
+    ContainerSpec,
+    ImageConfig,
+    choose_image_reference,
+    parse_image_inspect,
+    parse_mount_points,
+    require_consistent_mounts,
+)
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.language import _, joined
-from fleetrecover.util.text import clean_path, version_numbers
+from fleetrecover.language import _, join_text
+from fleetrecover.util.text import clean_path, parse_version_numbers
 
 
-def is_podman(container: Mapping[str, Any]) -> bool:
+def is_podman_inspect(container: Mapping[str, Any]) -> bool:
     """Whether an inspect document is of podman's own shape."""
     return "OCIRuntime" in container or "CreateCommand" in (container.get("Config") or {})
 
 
-def from_podman(container: Mapping[str, Any], image: Mapping[str, Any] | None = None) -> ContainerSpec:
+def parse_podman_inspect(container: Mapping[str, Any], image: Mapping[str, Any] | None = None) -> ContainerSpec:
     """Read one element of `podman inspect CONTAINER`.
 
     Raises Unsupported if there is no CreateCommand, or it has an unknown or global option. Raises Refused if the
     document contradicts the command, for instance after `podman update`.
     """
     config, host = container.get("Config") or {}, container.get("HostConfig") or {}
-    words = _create_command(config)
-    image_config = read_image(image) if image else None
-    spec = from_argv(words, files=_env_files(words, config, image_config))
-    image_id = _with_algorithm(str(container.get("Image") or ""))
+    words = _extract_create_command(config)
+    image_config = parse_image_inspect(image) if image else None
+    spec = parse_docker_run_argv(words, files=_reconstruct_env_files(words, config, image_config))
+    image_id = _add_sha256_prefix(str(container.get("Image") or ""))
     if image_config:
-        image_config = replace(image_config, id=_with_algorithm(image_config.id))
-    reference, image_config = pinned(_full_name(container, spec), image_id, image_config)
+        image_config = replace(image_config, id=_add_sha256_prefix(image_config.id))
+    reference, image_config = choose_image_reference(_full_image_name(container, spec), image_id, image_config)
     shown = dict(entry.partition("=")[::2] for entry in config.get("Env") or ())
     spec = replace(
         spec,
@@ -50,15 +57,15 @@ def from_podman(container: Mapping[str, Any], image: Mapping[str, Any] | None = 
         image=reference,
         image_id=image_id,
         from_image=image_config,
-        env=tuple(_resolved(entry, shown) for entry in spec.env),
-        mount_points=read_mount_points(container.get("Mounts") or ()),
-        restart=_restart(host),
+        env=tuple(_resolve_env_entry(entry, shown) for entry in spec.env),
+        mount_points=parse_mount_points(container.get("Mounts") or ()),
+        restart=_current_restart_policy(host),
     )
-    _check(spec, config, host, shown)
+    _require_spec_matches_inspect(spec, config, host, shown)
     return spec
 
 
-def refuse_supervised(container: Mapping[str, Any]) -> None:
+def refuse_systemd_managed(container: Mapping[str, Any]) -> None:
     """Raise Unsupported for a container that a systemd unit creates, since a replacement would conflict with the unit's."""
     words = [str(word) for word in (container.get("Config") or {}).get("CreateCommand") or ()]
     supervising_flags = [word for word in words if word.partition("=")[0] in ("--replace", *_SUPERVISED)]
@@ -66,13 +73,13 @@ def refuse_supervised(container: Mapping[str, Any]) -> None:
         raise Unsupported(
             _(
                 "a systemd unit ({details}) recreates this container at every start",
-                details=joined(", ", supervising_flags),
+                details=join_text(", ", supervising_flags),
             ),
             hint=_("the unit's file has the command; `fleetrecover recover` works with it as it is"),
         )
 
 
-def _create_command(config: Mapping[str, Any]) -> list[str]:
+def _extract_create_command(config: Mapping[str, Any]) -> list[str]:
     words = [str(word) for word in config.get("CreateCommand") or ()]
     if not words:
         raise Unsupported(
@@ -85,13 +92,13 @@ def _create_command(config: Mapping[str, Any]) -> list[str]:
     extra = [word for word in words[1:at] if word != "container"]
     if extra:
         raise Unsupported(_("Config.CreateCommand: podman's global options {extra!r} are not supported", extra=extra))
-    return ["podman", *_unsupervised(words[at:])]
+    return ["podman", *_drop_systemd_options(words[at:])]
 
 
 _SUPERVISED = ("--cidfile", "--conmon-pidfile", "--pidfile", "--cgroups", "--sdnotify")
 
 
-def _unsupervised(words: Sequence[str]) -> Iterator[str]:
+def _drop_systemd_options(words: Sequence[str]) -> Iterator[str]:
     """Drop the options that only concern a supervising systemd unit, such as a quadlet's."""
     flag = ""
     for word in words:
@@ -104,7 +111,9 @@ _OWN = ("container", "HOSTNAME", "HOME", "TERM")
 """What podman itself puts into every container's environment."""
 
 
-def _env_files(words: Sequence[str], config: Mapping[str, Any], image: ImageConfig | None) -> dict[str, str]:
+def _reconstruct_env_files(
+    words: Sequence[str], config: Mapping[str, Any], image: ImageConfig | None
+) -> dict[str, str]:
     """Reconstruct the `--env-file` contents from the variables that neither the image nor Podman has set.
 
     The files may be gone, and fleetrecover's come through a pipe. All variables are attributed to the last file.
@@ -116,21 +125,21 @@ def _env_files(words: Sequence[str], config: Mapping[str, Any], image: ImageConf
     return dict.fromkeys(paths, "") | ({paths[-1]: "\n".join(left)} if paths else {})
 
 
-def _with_algorithm(identifier: str) -> str:
+def _add_sha256_prefix(identifier: str) -> str:
     return f"sha256:{identifier}" if len(identifier) == 64 else identifier
 
 
-def _full_name(container: Mapping[str, Any], spec: ContainerSpec) -> str:
+def _full_image_name(container: Mapping[str, Any], spec: ContainerSpec) -> str:
     """The image as the command named it; podman's full name where the short one depends on its search list."""
     return str(container.get("ImageName") or spec.image)
 
 
-def _resolved(entry: str, shown: Mapping[str, str]) -> str:
+def _resolve_env_entry(entry: str, container_env: Mapping[str, str]) -> str:
     """`--env NAME` took its value from the environment of that command: it is the one the container shows."""
-    return f"{entry}={shown[entry]}" if entry in shown else entry
+    return f"{entry}={container_env[entry]}" if entry in container_env else entry
 
 
-def _restart(host: Mapping[str, Any]) -> str:
+def _current_restart_policy(host: Mapping[str, Any]) -> str:
     """Return the current restart policy. `podman update --restart` (5.1 and later) does not change CreateCommand."""
     policy = host.get("RestartPolicy") or {}
     name = str(policy.get("Name") or "").removeprefix("no")
@@ -138,14 +147,14 @@ def _restart(host: Mapping[str, Any]) -> str:
     return f"{name}:{retries}" if name == "on-failure" and retries else name
 
 
-def cannot_fence(cli: str, version: str) -> str:
+def why_cannot_fence(cli: str, version: str) -> str:
     """Return why this runtime cannot disable a container's autostart, or "" if it can.
 
     `podman update --restart` came with podman 5.1; without it podman-restart.service starts a fenced etcd after a reboot.
     """
     if not posixpath.basename(cli).startswith("podman"):
         return ""
-    if version_numbers(version, 2) >= (5, 1):
+    if parse_version_numbers(version, 2) >= (5, 1):
         return ""
     return _(
         "podman {version} cannot change the restart policy of a container, so a stopped etcd may restart",
@@ -153,7 +162,9 @@ def cannot_fence(cli: str, version: str) -> str:
     )
 
 
-def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, Any], env: Mapping[str, str]) -> None:
+def _require_spec_matches_inspect(
+    spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, Any], env: Mapping[str, str]
+) -> None:
     command = tuple(config.get("Cmd") or ())
     if spec.command is not None and command != spec.command:
         raise Refused(
@@ -182,4 +193,4 @@ def _check(spec: ContainerSpec, config: Mapping[str, Any], host: Mapping[str, An
     images = spec.from_image.volumes if spec.from_image else ()
     extra = tuple(point.destination for point in spec.mount_points if point.kind == "volume")
     volumes = (*spec.volumes, *images, *(path for path in extra if path not in known and spec.from_image is None))
-    check_mounts(replace(spec, volumes=tuple(path for path in volumes if clean_path(path) not in known)))
+    require_consistent_mounts(replace(spec, volumes=tuple(path for path in volumes if clean_path(path) not in known)))

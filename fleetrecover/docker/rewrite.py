@@ -1,11 +1,11 @@
 """The changes that a recovery makes to a container, each a named function on its spec.
 
-- `quarantine`: the reset, `--force-new-cluster` on a copy of the data, without network or restart policy.
-- `plain`: the normal start, with `--force-new-cluster` removed from flags and variables.
-- `joiner`: the start of a member that `member add` has announced.
-- `exchange_identity`: another member's container, derived from this one.
+- `derive_isolated_container`: the reset, `--force-new-cluster` on a copy of the data, without network or restart policy.
+- `derive_normal_container`: the normal start, with `--force-new-cluster` removed from flags and variables.
+- `derive_joining_container`: the start of a member that `member add` has announced.
+- `replace_member_identity`: another member's container, derived from this one.
 
-The rule that must never be broken is checked in `check_quarantine` and `assert_no_force`: the force flag is never on a
+The rule that must never be broken is checked in `require_isolated_if_forced` and `refuse_force_new_cluster`: the force flag is never on a
 container that has a network or a restart policy.
 """
 
@@ -18,18 +18,24 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlsplit
 
-from fleetrecover.docker.etcd_config import change, with_argv
+from fleetrecover.docker.etcd_config import set_etcd_flags, with_argv
 from fleetrecover.docker.parts import NO_ENDPOINT, Bind, Endpoint, Mount
-from fleetrecover.docker.spec import ContainerSpec, host_path, mounted_at
+from fleetrecover.docker.spec import ContainerSpec, container_to_host_path, find_mount_for_path
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.etcd.config import EtcdCommand, EtcdConfig, is_true, parse_cluster, show_cluster
-from fleetrecover.language import _, formatted
-from fleetrecover.util.text import clean_path, inside, words
+from fleetrecover.etcd.config import (
+    EtcdCommand,
+    EtcdConfig,
+    format_initial_cluster,
+    parse_bool_flag,
+    parse_initial_cluster,
+)
+from fleetrecover.language import _, format_text
+from fleetrecover.util.text import clean_path, is_path_inside, split_words
 
 CLIENT_URL = "http://127.0.0.1:2379"
 PEER_URL = "http://127.0.0.1:2380"
 
-_DROPPED_WHEN_ISOLATED = words(
+_DROPPED_WHEN_ISOLATED = split_words(
     "cert-file key-file trusted-ca-file ca-file client-cert-auth client-crl-file client-cert-allowed-hostname auto-tls"
     " client-cert-file client-key-file peer-cert-file peer-key-file peer-trusted-ca-file peer-ca-file"
     " peer-client-cert-auth peer-crl-file peer-cert-allowed-cn peer-cert-allowed-hostname peer-auto-tls"
@@ -40,38 +46,40 @@ _DROPPED_WHEN_ISOLATED = words(
     " initial-cluster-state initial-corrupt-check experimental-initial-corrupt-check"
     " corrupt-check-time experimental-corrupt-check-time"
 )
-_ETCDCTL = words("ETCDCTL_ENDPOINT ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_CA_FILE")
-_DISCOVERY = words("discovery discovery-srv discovery-srv-name discovery-fallback discovery-endpoints discovery-token")
+_ETCDCTL = split_words("ETCDCTL_ENDPOINT ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY ETCDCTL_CA_FILE")
+_DISCOVERY = split_words(
+    "discovery discovery-srv discovery-srv-name discovery-fallback discovery-endpoints discovery-token"
+)
 
 
 # --- the invariant ---
 
 
-def has_force(spec: ContainerSpec) -> bool:
+def has_force_new_cluster(spec: ContainerSpec) -> bool:
     """Whether `--force-new-cluster` is on: as a flag in any spelling, or as ETCD_FORCE_NEW_CLUSTER.
 
     A command that cannot be parsed counts as having it if the name occurs anywhere in it.
     """
-    if is_true(_lenient(spec.environment.get("ETCD_FORCE_NEW_CLUSTER"))):
+    if parse_bool_flag(_true_unless_clearly_false(spec.environment.get("ETCD_FORCE_NEW_CLUSTER"))):
         return True
     try:
-        return is_true(_lenient(EtcdCommand.of(spec).get("force-new-cluster")))
+        return parse_bool_flag(_true_unless_clearly_false(EtcdCommand.from_spec(spec).flag_value("force-new-cluster")))
     except Unsupported:
         return any("force-new-cluster" in word for word in spec.argv)
 
 
-def _lenient(value: str | None) -> str:
+def _true_unless_clearly_false(value: str | None) -> str:
     """Treat an invalid boolean as true, because missing the force flag is the dangerous error."""
     return "true" if value and value not in ("0", "f", "F", "false", "FALSE", "False") else "false"
 
 
-def check_quarantine(spec: ContainerSpec) -> None:
+def require_isolated_if_forced(spec: ContainerSpec) -> None:
     """Raise Refused if a container with the force flag has a network, ports or a restart policy."""
-    if has_force(spec):
-        assert_isolated(spec, "--force-new-cluster")
+    if has_force_new_cluster(spec):
+        require_isolated_container(spec, "--force-new-cluster")
 
 
-def assert_isolated(spec: ContainerSpec, what: str = _("a test copy of the data")) -> None:
+def require_isolated_container(spec: ContainerSpec, what: str = _("a test copy of the data")) -> None:
     """Raise Refused if a container has a network, ports or a restart policy. `what` names its content in the message."""
     if spec.network != "none" or spec.endpoint != NO_ENDPOINT or spec.more_networks or spec.links:
         raise Refused(
@@ -101,9 +109,9 @@ def assert_isolated(spec: ContainerSpec, what: str = _("a test copy of the data"
         )
 
 
-def assert_no_force(spec: ContainerSpec) -> None:
+def refuse_force_new_cluster(spec: ContainerSpec) -> None:
     """Raise Refused if the force flag is set. Every container that will serve clients is checked."""
-    if has_force(spec):
+    if has_force_new_cluster(spec):
         raise Refused(
             _(
                 "--force-new-cluster is set on {container}, which would serve clients: {argv}",
@@ -116,7 +124,7 @@ def assert_no_force(spec: ContainerSpec) -> None:
 # --- the reset ---
 
 
-def quarantine(
+def derive_isolated_container(
     spec: ContainerSpec,
     *,
     name: str,
@@ -135,11 +143,11 @@ def quarantine(
 
     Raises Unsupported if the data or WAL directory is not mounted from the host.
     """
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     copies = {config.data_dir: data_host_path}
-    if config.wal_apart and wal_host_path is not None:
+    if config.separate_wal_dir and wal_host_path is not None:
         copies[config.wal_dir] = wal_host_path
-    elif config.wal_dir and not inside(config.wal_dir, config.data_dir):
+    elif config.wal_dir and not is_path_inside(config.wal_dir, config.data_dir):
         raise Unsupported(
             _("--wal-dir={wal_dir} is outside the data directory, and no copy of it was given", wal_dir=config.wal_dir)
         )
@@ -149,19 +157,19 @@ def quarantine(
         "advertise-client-urls": CLIENT_URL,
         "listen-peer-urls": PEER_URL,
         "initial-advertise-peer-urls": PEER_URL,
-        "initial-cluster": show_cluster({config.name: PEER_URL}),
+        "initial-cluster": format_initial_cluster({config.name: PEER_URL}),
         "heartbeat-interval": "10",
         "election-timeout": "100",
         **(extra or {}),
     }
-    spec = _without_variables(change(spec, settings), _ETCDCTL)
-    spec = _on_copies(_set_force(spec) if force else _without_force(spec), copies)
-    result = _alone(replace(spec, name=name, labels=_with_labels(spec, labels)))
-    assert_isolated(result)
+    spec = _unset_env_variables(set_etcd_flags(spec, settings), _ETCDCTL)
+    spec = _mount_data_copies(_add_force_new_cluster(spec) if force else _remove_force_new_cluster(spec), copies)
+    result = _strip_network_and_restart(replace(spec, name=name, labels=_merge_labels(spec, labels)))
+    require_isolated_container(result)
     return result
 
 
-def _alone(spec: ContainerSpec) -> ContainerSpec:
+def _strip_network_and_restart(spec: ContainerSpec) -> ContainerSpec:
     """Remove the network, the restart policy, the health check and every tie to another container."""
     return replace(
         spec,
@@ -181,30 +189,30 @@ def _alone(spec: ContainerSpec) -> ContainerSpec:
     )
 
 
-def _without_variables(spec: ContainerSpec, names: tuple[str, ...]) -> ContainerSpec:
+def _unset_env_variables(spec: ContainerSpec, names: tuple[str, ...]) -> ContainerSpec:
     """Take variables out of the environment; one that the image sets is given by name alone, which unsets it."""
     from_image = {entry.partition("=")[0] for entry in (spec.from_image.env if spec.from_image else ())}
     kept = tuple(entry for entry in spec.env if entry.partition("=")[0] not in names)
     return replace(spec, env=(*kept, *(name for name in names if name in from_image)))
 
 
-def _set_force(spec: ContainerSpec) -> ContainerSpec:
-    spec = _without_force(spec)
-    command = EtcdCommand.of(spec)
+def _add_force_new_cluster(spec: ContainerSpec) -> ContainerSpec:
+    spec = _remove_force_new_cluster(spec)
+    command = EtcdCommand.from_spec(spec)
     return with_argv(spec, (*command.argv, "--force-new-cluster"))
 
 
-def _without_force(spec: ContainerSpec) -> ContainerSpec:
-    return change(spec, {"force-new-cluster": None})
+def _remove_force_new_cluster(spec: ContainerSpec) -> ContainerSpec:
+    return set_etcd_flags(spec, {"force-new-cluster": None})
 
 
-def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
+def _mount_data_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
     """Mount each copy over its container path; drop the mounts that held those paths, make the others read-only."""
     dropped: set[str] = set()
     modes: dict[str, tuple[str, ...]] = {}
     for path in copies:
-        point = mounted_at(spec, path)
-        if point is None or host_path(spec, path) is None:
+        point = find_mount_for_path(spec, path)
+        if point is None or container_to_host_path(spec, path) is None:
             raise Unsupported(
                 _(
                     "{path} of {container} is not mounted from the host, so it cannot be copied",
@@ -218,7 +226,10 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
         )
         modes[path] = tuple(mode for mode in bind.modes if mode != "ro") if bind else ()
     for path in copies:
-        if any(inside(other.destination, path) and other.destination not in dropped for other in _points(spec)):
+        if any(
+            is_path_inside(other.destination, path) and other.destination not in dropped
+            for other in _list_mount_targets(spec)
+        ):
             raise Unsupported(_("another mount is below {path}: a copy of that directory would miss it", path=path))
     binds = [Bind(source, clean_path(path), modes[path]).text for path, source in copies.items()]
     for text in spec.binds:
@@ -240,7 +251,7 @@ def _on_copies(spec: ContainerSpec, copies: Mapping[str, str]) -> ContainerSpec:
     )
 
 
-def _points(spec: ContainerSpec) -> list[Bind | _Target]:
+def _list_mount_targets(spec: ContainerSpec) -> list[Bind | _Target]:
     return [*(Bind.parse(text) for text in spec.binds), *(_Target(clean_path(mount.target)) for mount in spec.mounts)]
 
 
@@ -252,15 +263,15 @@ class _Target:
 # --- the starts ---
 
 
-def plain(spec: ContainerSpec, *, name: str, labels: Mapping[str, str]) -> ContainerSpec:
+def derive_normal_container(spec: ContainerSpec, *, name: str, labels: Mapping[str, str]) -> ContainerSpec:
     """The container as it was, on the data it had, without `--force-new-cluster`: the survivor's normal start."""
-    spec = keep_volumes(_without_force(spec) if has_force(spec) else spec)
-    result = replace(spec, name=name, labels=_with_labels(spec, labels), auto_remove=False)
-    assert_no_force(result)
+    spec = preserve_anonymous_volumes(_remove_force_new_cluster(spec) if has_force_new_cluster(spec) else spec)
+    result = replace(spec, name=name, labels=_merge_labels(spec, labels), auto_remove=False)
+    refuse_force_new_cluster(result)
     return result
 
 
-def joiner(
+def derive_joining_container(
     spec: ContainerSpec,
     *,
     name: str,
@@ -275,10 +286,12 @@ def joiner(
     in it. The members keep the order of the container's own list, so that once all have rejoined the text is unchanged
     and RKE sees no difference. `restart` replaces the policy (`no` removes it); None keeps it.
     """
-    members = parse_cluster(initial_cluster if isinstance(initial_cluster, str) else show_cluster(initial_cluster))
-    config = EtcdConfig.of(spec)
+    members = parse_initial_cluster(
+        initial_cluster if isinstance(initial_cluster, str) else format_initial_cluster(initial_cluster)
+    )
+    config = EtcdConfig.from_spec(spec)
     before = list(config.initial_cluster)
-    text = show_cluster(dict(sorted(members.items(), key=lambda item: _rank(item[0], before))))
+    text = format_initial_cluster(dict(sorted(members.items(), key=lambda item: _position_in_order(item[0], before))))
     own = member_name or config.name
     if own not in members:
         raise Refused(_("--initial-cluster={text} does not list the joining member {member}", text=text, member=own))
@@ -286,25 +299,25 @@ def joiner(
     values |= {"initial-cluster": text, "initial-cluster-state": "existing"}
     if member_name is not None:
         values["name"] = member_name
-    spec = keep_volumes(change(spec, values))
+    spec = preserve_anonymous_volumes(set_etcd_flags(spec, values))
     policy = spec.restart if restart is None else "" if restart == "no" else restart
     # `docker run` cannot express an exec-form health check, and a temporary container does not need one.
-    checked = spec.healthcheck if spec.healthcheck and spec.healthcheck.writable else None
+    checked = spec.healthcheck if spec.healthcheck and spec.healthcheck.is_expressible_in_cli else None
     result = replace(spec, name=name, restart=policy, healthcheck=checked, auto_remove=False)
-    result = replace(result, labels=_with_labels(spec, labels))
-    assert_no_force(result)
+    result = replace(result, labels=_merge_labels(spec, labels))
+    refuse_force_new_cluster(result)
     return result
 
 
-def _rank(name: str, order: list[str]) -> int:
+def _position_in_order(name: str, order: list[str]) -> int:
     return order.index(name) if name in order else len(order)
 
 
-def _with_labels(spec: ContainerSpec, labels: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+def _merge_labels(spec: ContainerSpec, labels: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
     return tuple((dict(spec.labels) | dict(labels)).items())
 
 
-def keep_volumes(spec: ContainerSpec) -> ContainerSpec:
+def preserve_anonymous_volumes(spec: ContainerSpec) -> ContainerSpec:
     """Mount the anonymous volumes that the container had by their names: a new container would get empty ones."""
     taken = {Bind.parse(text).destination for text in spec.binds} | {clean_path(mount.target) for mount in spec.mounts}
     named = {
@@ -341,7 +354,7 @@ class Identity:
     dashed: tuple[str, ...] = ()
 
     @property
-    def dashes(self) -> tuple[str, ...]:
+    def dashed_addresses(self) -> tuple[str, ...]:
         """The dashed form of each address."""
         return self.dashed or tuple(re.sub(r"[.:]", "-", address) for address in self.addresses)
 
@@ -357,21 +370,21 @@ class Replacement:
     @property
     def text(self) -> str:
         """Two lines of a diff."""
-        return formatted("- {} {}\n+ {} {}", self.place, self.before, self.place, self.after)
+        return format_text("- {} {}\n+ {} {}", self.place, self.before, self.place, self.after)
 
 
-def identity_of(spec: ContainerSpec, inspect: Mapping[str, Any] | None = None) -> Identity:
+def extract_member_identity(spec: ContainerSpec, inspect: Mapping[str, Any] | None = None) -> Identity:
     """Return the container's etcd name, its advertised and listen addresses, and its host name."""
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     urls = (*config.advertise_peer_urls, *config.advertise_client_urls, *config.listen_peer_urls)
     urls = (*urls, *config.listen_client_urls, *config.initial_cluster.get(config.name, ()))
     hosts = dict.fromkeys(urlsplit(url).hostname or "" for url in urls)
-    addresses = tuple(host for host in hosts if host and not _is_everywhere(host))
+    addresses = tuple(host for host in hosts if host and not _is_loopback_or_wildcard(host))
     hostname = spec.hostname or str(((inspect or {}).get("Config") or {}).get("Hostname") or "")
     return Identity(config.name, addresses, hostname)
 
 
-def _is_everywhere(host: str) -> bool:
+def _is_loopback_or_wildcard(host: str) -> bool:
     try:
         address = ipaddress.ip_address(host)
     except ValueError:
@@ -379,7 +392,7 @@ def _is_everywhere(host: str) -> bool:
     return address.is_loopback or address.is_unspecified
 
 
-def exchange_identity(
+def replace_member_identity(
     spec: ContainerSpec, old: Identity, new: Identity
 ) -> tuple[ContainerSpec, tuple[Replacement, ...]]:
     """Derive another member's container by replacing `old` with `new`. Return it and the replacements.
@@ -391,11 +404,11 @@ def exchange_identity(
     Raises Refused if the numbers of addresses differ, unless `new` has a single address.
     """
     swap = _Exchange(old, new)
-    command = EtcdCommand.of(spec)
+    command = EtcdCommand.from_spec(spec)
     flags = []
     for flag in command.flags:
         value = flag.value
-        changed = None if value is None else swap.value(f"--{flag.name}", value, flag.name)
+        changed = None if value is None else swap.replace_in_value(f"--{flag.name}", value, flag.name)
         flags.append(flag if changed is None else flag.with_value(changed))
     spec = with_argv(spec, EtcdCommand(command.prefix, tuple(flags)).argv)
     env = []
@@ -403,17 +416,19 @@ def exchange_identity(
         name, equals, value = entry.partition("=")
         flag_name = name.removeprefix("ETCD_").lower().replace("_", "-") if name.startswith("ETCD_") else ""
         env.append(
-            formatted("{}={}", name, swap.value(_("env {name}", name=name), value, flag_name)) if equals else entry
+            format_text("{}={}", name, swap.replace_in_value(_("env {name}", name=name), value, flag_name))
+            if equals
+            else entry
         )
-    labels = tuple((key, swap.value(_("label {key}", key=key), value, "")) for key, value in spec.labels)
+    labels = tuple((key, swap.replace_in_value(_("label {key}", key=key), value, "")) for key, value in spec.labels)
     binds = tuple(":".join(swap.path("volume", part) for part in text.split(":")) for text in spec.binds)
     mounts = tuple(
         replace(mount, source=swap.path("mount", mount.source), target=swap.path("mount", mount.target))
         for mount in spec.mounts
     )
-    endpoint = swap.endpoint(spec.endpoint)
-    more_networks = tuple((network, swap.endpoint(other)) for network, other in spec.more_networks)
-    publish = tuple(replace(port, ip=swap.value("publish", port.ip, "")) for port in spec.publish)
+    endpoint = swap.replace_in_endpoint(spec.endpoint)
+    more_networks = tuple((network, swap.replace_in_endpoint(other)) for network, other in spec.more_networks)
+    publish = tuple(replace(port, ip=swap.replace_in_value("publish", port.ip, "")) for port in spec.publish)
     result = replace(
         spec,
         env=tuple(env),
@@ -423,14 +438,16 @@ def exchange_identity(
         endpoint=endpoint,
         more_networks=more_networks,
         publish=publish,
-        hostname=swap.hostname(spec.hostname),
-        add_host=tuple(swap.value("add-host", text, "") for text in spec.add_host),
+        hostname=swap.replace_hostname(spec.hostname),
+        add_host=tuple(swap.replace_in_value("add-host", text, "") for text in spec.add_host),
         mount_points=(),
     )
     return result, tuple(swap.done)
 
 
-_GENERIC = frozenset(words("etcd default member node server peer client master ca ssl tls pki kube localhost host"))
+_GENERIC = frozenset(
+    split_words("etcd default member node server peer client master ca ssl tls pki kube localhost host")
+)
 _NAMING_FLAG = re.compile(
     r"name|initial-cluster|.*-urls|.*-file|data-dir|wal-dir|host-whitelist|cors|discovery.*|log-outputs?"
     r"|.*-cert-allowed-(cn|hostname)|.*instance-id"
@@ -462,18 +479,18 @@ class _Exchange:
         self.old, self.new = old, new
         count = len(old.addresses)
         new_addresses = new.addresses if len(new.addresses) == count else new.addresses * count
-        new_dashes = new.dashes if len(new.dashes) == count else new.dashes * count
+        new_dashes = new.dashed_addresses if len(new.dashed_addresses) == count else new.dashed_addresses * count
         self.addresses = dict(zip(old.addresses, new_addresses, strict=True))
-        self.dashed = dict(zip(old.dashes, new_dashes, strict=True))
+        self.dashed = dict(zip(old.dashed_addresses, new_dashes, strict=True))
         self.names = {old.name: new.name}
         if old.hostname and new.hostname:
             self.names.setdefault(old.hostname, new.hostname)
-        self._in_text = self._pattern(self.names, in_path=False)
-        self._addresses_only = self._pattern(set(), in_path=False)
+        self._in_text = self._compile_identity_pattern(self.names, in_path=False)
+        self._addresses_only = self._compile_identity_pattern(set(), in_path=False)
         usable = {name for name in self.names if name.lower() not in _GENERIC}
-        self._in_path = self._pattern(usable, in_path=True)
+        self._in_path = self._compile_identity_pattern(usable, in_path=True)
 
-    def _pattern(self, names: Mapping[str, str] | set[str], *, in_path: bool) -> re.Pattern[str]:
+    def _compile_identity_pattern(self, names: Mapping[str, str] | set[str], *, in_path: bool) -> re.Pattern[str]:
         parts = []
         for address in sorted(self.addresses, key=len, reverse=True):
             if ":" in address:
@@ -493,70 +510,70 @@ class _Exchange:
                 parts.append(rf"(?<![0-9A-Za-z_.\-])(?<![^/]/){re.escape(name)}(?![0-9A-Za-z_\-])(?!\.[0-9A-Za-z])")
         return re.compile("|".join(f"(?:{part})" for part in parts))
 
-    def _table(self, found: re.Match[str]) -> str:
+    def _replacement_for_match(self, found: re.Match[str]) -> str:
         return next(table[found[0]] for table in (self.addresses, self.names, self.dashed) if found[0] in table)
 
-    def value(self, place: str, text: str, flag: str) -> str:
+    def replace_in_value(self, place: str, text: str, flag: str) -> str:
         """Exchange within one value; `flag` is the etcd flag that it is for, empty where it is for none."""
-        return self._note(place, text, self._exchanged(text, flag, place))
+        return self._record_replacement(place, text, self._replace_in_text(text, flag, place))
 
     def path(self, place: str, text: str) -> str:
         """Exchange within a path."""
-        return self._note(place, text, self._in_path.sub(self._table, text))
+        return self._record_replacement(place, text, self._in_path.sub(self._replacement_for_match, text))
 
-    def hostname(self, text: str) -> str:
+    def replace_hostname(self, text: str) -> str:
         """Exchange a host name: as a whole, or the name before its domain."""
         old, new = self.old.hostname, self.new.hostname
         host, dot, domain = text.partition(".")
         if text and text == old:
-            return self._note("hostname", text, new or text)
+            return self._record_replacement("hostname", text, new or text)
         if dot and host == old and new:
-            return self._note("hostname", text, new if "." in new else f"{new}.{domain}")
-        return self.value("hostname", text, "")
+            return self._record_replacement("hostname", text, new if "." in new else f"{new}.{domain}")
+        return self.replace_in_value("hostname", text, "")
 
-    def endpoint(self, old: Endpoint) -> Endpoint:
+    def replace_in_endpoint(self, old: Endpoint) -> Endpoint:
         """Exchange what a container has on one network."""
         return replace(
             old,
-            aliases=tuple(self.value("network-alias", alias, "") for alias in old.aliases),
-            ipv4=self.value("ip", old.ipv4, ""),
-            ipv6=self.value("ip6", old.ipv6, ""),
+            aliases=tuple(self.replace_in_value("network-alias", alias, "") for alias in old.aliases),
+            ipv4=self.replace_in_value("ip", old.ipv4, ""),
+            ipv6=self.replace_in_value("ip6", old.ipv6, ""),
         )
 
-    def _note(self, place: str, before: str, after: str) -> str:
+    def _record_replacement(self, place: str, before: str, after: str) -> str:
         if after != before:
             self.done.append(Replacement(place, before, after))
         return after
 
-    def _exchanged(self, text: str, flag: str, place: str) -> str:
+    def _replace_in_text(self, text: str, flag: str, place: str) -> str:
         if not text:
             return text
         if flag and not _NAMING_FLAG.fullmatch(flag):
-            return self._addresses_only.sub(self._table, text)
-        if "," in text and self._names(text, self.old) and self._names(text, self.new):
+            return self._addresses_only.sub(self._replacement_for_match, text)
+        if "," in text and self._list_mentions_member(text, self.old) and self._list_mentions_member(text, self.new):
             return text
         if text in self.names:
             return self.names[text]
         if "," in text:
-            parts = [self._one(part, flag, place) for part in text.split(",")]
+            parts = [self._replace_in_list_item(part, flag, place) for part in text.split(",")]
             return ",".join(parts)
-        return self._one(text, flag, place)
+        return self._replace_in_list_item(text, flag, place)
 
-    def _one(self, text: str, flag: str, place: str) -> str:
+    def _replace_in_list_item(self, text: str, flag: str, place: str) -> str:
         if text.startswith("/") or flag.endswith("-file"):
             directory, slash, base = text.rpartition("/")
             if re.search(r"(^|[-_ ])(ca|cacert)([-_]file)?$", place.lower()):
-                return self._in_path.sub(self._table, directory + slash) + base
-            return self._in_path.sub(self._table, text)
-        return self._in_text.sub(self._table, text)
+                return self._in_path.sub(self._replacement_for_match, directory + slash) + base
+            return self._in_path.sub(self._replacement_for_match, text)
+        return self._in_text.sub(self._replacement_for_match, text)
 
     @staticmethod
-    def _names(text: str, who: Identity) -> bool:
+    def _list_mentions_member(text: str, identity: Identity) -> bool:
         """Whether one of the elements of a list is this member's: by its name, its host's, or an address."""
-        named = {who.name, who.hostname, *who.addresses} - {""}
+        named = {identity.name, identity.hostname, *identity.addresses} - {""}
         for part in text.split(","):
             name, equals, url = part.strip().partition("=")
-            if equals and name == who.name:
+            if equals and name == identity.name:
                 return True
             host = (
                 urlsplit(url if equals else part.strip()).hostname if "//" in part else part.strip().partition(":")[0]
@@ -579,7 +596,7 @@ class NamedPath:
     kind: str
 
 
-def files_named(spec: ContainerSpec) -> tuple[NamedPath, ...]:
+def list_required_host_paths(spec: ContainerSpec) -> tuple[NamedPath, ...]:
     """Every host path that must be there before this command runs: `kind` is `file`, or `any` for a mount's source.
 
     Docker silently creates a missing `--volume` source as an empty directory, so those are included. Files that are
@@ -588,20 +605,20 @@ def files_named(spec: ContainerSpec) -> tuple[NamedPath, ...]:
     found: list[NamedPath] = []
     for text in spec.binds:
         bind = Bind.parse(text)
-        if bind.is_path:
+        if bind.has_host_path:
             found.append(NamedPath(bind.source, bind.destination, "--volume", "any"))
     for mount in spec.mounts:
         if mount.kind == "bind":
             found.append(NamedPath(clean_path(mount.source), clean_path(mount.target), "--mount", "any"))
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     for name, value in config.given.items():
-        if value and value in config.files:
-            host = host_path(spec, value)
+        if value and value in config.tls_files:
+            host = container_to_host_path(spec, value)
             if host is not None:
                 found.append(NamedPath(host, value, f"--{name}", "file"))
     for name, value in spec.environment.items():
         if name in ("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"):
-            host = host_path(spec, value) if value else None
+            host = container_to_host_path(spec, value) if value else None
             if host is not None:
                 found.append(NamedPath(host, value, _("env {name}", name=name), "file"))
     unique = {(path.host, path.kind): path for path in reversed(found)}

@@ -31,7 +31,9 @@ class RkeEtcd:
     repeated_args: Pairs = ()  # extra_args_array
 
 
-def rke_container(settings: RkeEtcd, host: str, address: str, *, internal: bool, system: str = "") -> ContainerSpec:
+def build_rke_etcd_container(
+    settings: RkeEtcd, host: str, address: str, *, internal: bool, system: str = ""
+) -> ContainerSpec:
     """Return the container that RKE would run on a host, as a cluster of one member.
 
     With `internal`, etcd listens only on `address`, as it does when RKE's `internal_address` differs from `address`.

@@ -1,7 +1,7 @@
 """A container's settings as a value, and how they are read from `docker inspect`.
 
-`from_inspect` reproduces each field of `Config`, `HostConfig` and `NetworkSettings` of Docker 1.13 to 29, or knows it
-to be derived (DERIVED), or refuses it by name. An unknown key is refused unless it is empty. `without_unknown` leaves
+`parse_inspect` reproduces each field of `Config`, `HostConfig` and `NetworkSettings` of Docker 1.13 to 29, or knows it
+to be derived (DERIVED), or refuses it by name. An unknown key is refused unless it is empty. `drop_unknown_fields` leaves
 such fields out, because only re-creating a container needs them.
 
 The image's own inspect document distinguishes inherited values from given ones. A spec holds only the given values, so
@@ -15,7 +15,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fleetrecover.docker.options import TABLE, read_device, without_unknown_options
+from fleetrecover.docker.options import TABLE, drop_unknown_mount_options, parse_inspect_device
 from fleetrecover.docker.parts import (
     NO_ENDPOINT,
     Bind,
@@ -32,7 +32,7 @@ from fleetrecover.docker.parts import (
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
 from fleetrecover.language import _
-from fleetrecover.util.text import clean_path, inside, words
+from fleetrecover.util.text import clean_path, is_path_inside, split_words
 
 FOREGROUND = ("stdout", "stderr")
 """What a client attaches to unless told otherwise."""
@@ -40,14 +40,14 @@ FOREGROUND = ("stdout", "stderr")
 DEFAULT_SHM_SIZE = 64 << 20
 
 
-def container_spec(definition: object) -> ContainerSpec:
+def require_container_spec(definition: object) -> ContainerSpec:
     """Return the definition as a ContainerSpec. Raises Unsupported for another runtime's."""
     if not isinstance(definition, ContainerSpec):
         raise Unsupported(_("cannot create a container: this etcd does not run in one"))
     return definition
 
 
-def unknown_setting(spec: ContainerSpec | None) -> str:
+def unreproducible_setting(spec: ContainerSpec | None) -> str:
     """Return the setting that a container made from this spec would lack; empty if there is none."""
     return spec.unknown if spec is not None else ""
 
@@ -234,7 +234,7 @@ DERIVED: Mapping[str, Mapping[str, str]] = {
         "ReadonlyPaths": _("the daemon's list, unless empty: checked"),
     },
     "NetworkSettings": dict.fromkeys(
-        words(
+        split_words(
             "Bridge SandboxID SandboxKey HairpinMode LinkLocalIPv6Address LinkLocalIPv6PrefixLen Ports"
             " SecondaryIPAddresses SecondaryIPv6Addresses EndpointID Gateway GlobalIPv6Address GlobalIPv6PrefixLen"
             " IPAddress IPPrefixLen IPv6Gateway MacAddress"
@@ -242,7 +242,7 @@ DERIVED: Mapping[str, Mapping[str, str]] = {
         _("what the daemon assigned"),
     ),
     "NetworkSettings.Networks": dict.fromkeys(
-        words(
+        split_words(
             "NetworkID EndpointID Gateway IPAddress IPPrefixLen IPv6Gateway GlobalIPv6Address GlobalIPv6PrefixLen"
             " MacAddress DNSNames"
         ),
@@ -253,34 +253,36 @@ DERIVED: Mapping[str, Mapping[str, str]] = {
 
 SPECIAL: Mapping[str, frozenset[str]] = {
     "Config": frozenset(
-        words("Env Cmd Entrypoint Image Healthcheck ExposedPorts Volumes Shell NetworkDisabled Annotations")
+        split_words("Env Cmd Entrypoint Image Healthcheck ExposedPorts Volumes Shell NetworkDisabled Annotations")
     ),
-    "HostConfig": frozenset(words("NetworkMode PortBindings LogConfig SecurityOpt Devices DeviceRequests Isolation")),
+    "HostConfig": frozenset(
+        split_words("NetworkMode PortBindings LogConfig SecurityOpt Devices DeviceRequests Isolation")
+    ),
     "NetworkSettings": frozenset(("Networks",)),
-    "NetworkSettings.Networks": frozenset(words("IPAMConfig Links Aliases DriverOpts GwPriority")),
+    "NetworkSettings.Networks": frozenset(split_words("IPAMConfig Links Aliases DriverOpts GwPriority")),
 }
 """Fields that are reproduced, or refused for some values, outside the table of options."""
 
-_INESSENTIAL = frozenset(words("Healthcheck Shell MaskedPaths ReadonlyPaths DeviceRequests Isolation"))
+_INESSENTIAL = frozenset(split_words("Healthcheck Shell MaskedPaths ReadonlyPaths DeviceRequests Isolation"))
 """Known fields of which some values cannot be given to `docker run`."""
 
 _MASKED = re.compile(
     r"/proc/(acpi|asound|interrupts|kcore|keys|latency_stats|sched_debug|scsi|timer_list|timer_stats)"
     r"|/sys/(firmware|devices/virtual/powercap|devices/system/cpu/cpu\d+/thermal_throttle|dev/block|fs/selinux)"
 )
-_READ_ONLY = frozenset(words("/proc/asound /proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger"))
+_READ_ONLY = frozenset(split_words("/proc/asound /proc/bus /proc/fs /proc/irq /proc/sys /proc/sysrq-trigger"))
 
 
-def is_empty(value: object) -> bool:
+def is_empty_json(value: object) -> bool:
     """Return whether a JSON value is null, false, 0, "", or a list or object of only such values."""
     if isinstance(value, Mapping):
-        return all(is_empty(item) for item in value.values())
+        return all(is_empty_json(item) for item in value.values())
     if isinstance(value, list | tuple):
-        return all(is_empty(item) for item in value)
+        return all(is_empty_json(item) for item in value)
     return not value
 
 
-def from_docker(
+def parse_docker_inspect(
     container: Mapping[str, Any], image: Mapping[str, Any] | None = None, info: Mapping[str, Any] | None = None
 ) -> ContainerSpec:
     """Read one element of `docker inspect CONTAINER`, of docker's own shape.
@@ -292,54 +294,54 @@ def from_docker(
     Raises FormatError if it is not an inspect document, Unsupported naming a field that cannot be reproduced, Refused
     when the document contradicts itself (`Binds` against `Mounts`).
     """
-    config, host = _section(container, "Config"), _section(container, "HostConfig")
+    config, host = _require_inspect_section(container, "Config"), _require_inspect_section(container, "HostConfig")
     network = container.get("NetworkSettings") or {}
-    _refuse_unknown(container, config, host, network)
-    image_config = read_image(image) if image else None
+    _refuse_unknown_fields(container, config, host, network)
+    image_config = parse_image_inspect(image) if image else None
     image_id = str(container.get("Image") or "")
-    shell = _words(config, "Shell")
+    shell = _parse_word_list(config, "Shell")
     if shell and (image_config is None or shell != image_config.shell):
         raise Unsupported(_("Config.Shell: {shell!r} cannot be given to `docker run`", shell=list(shell)))
-    reference, image_config = pinned(str(config.get("Image") or image_id), image_id, image_config)
+    reference, image_config = choose_image_reference(str(config.get("Image") or image_id), image_id, image_config)
     values = {row.attr: row.kind.read((config if row.section == "Config" else host).get(row.key)) for row in TABLE}
     spec = ContainerSpec(
         image=reference,
         name=str(container.get("Name") or "").lstrip("/"),
-        command=_words(config, "Cmd") or None,
-        entrypoint=_words(config, "Entrypoint") or None,
+        command=_parse_word_list(config, "Cmd") or None,
+        entrypoint=_parse_word_list(config, "Entrypoint") or None,
         env=tuple(config.get("Env") or ()),
-        attach=_attached(config),
-        healthcheck=_healthcheck(config.get("Healthcheck")),
+        attach=_parse_attached_streams(config),
+        healthcheck=_parse_healthcheck(config.get("Healthcheck")),
         expose=tuple(config.get("ExposedPorts") or ()),
-        publish=_published(host.get("PortBindings") or {}),
+        publish=_parse_port_bindings(host.get("PortBindings") or {}),
         volumes=tuple(config.get("Volumes") or ()),
-        security_opts=_security(host),
-        devices=tuple(read_device(device) for device in host.get("Devices") or ()),
-        device_requests=tuple(_device_request(request) for request in host.get("DeviceRequests") or ()),
+        security_opts=_parse_security_options(host),
+        devices=tuple(parse_inspect_device(device) for device in host.get("Devices") or ()),
+        device_requests=tuple(_parse_device_request(request) for request in host.get("DeviceRequests") or ()),
         log_driver=str((host.get("LogConfig") or {}).get("Type") or ""),
         log_opts=tuple(sorted(((host.get("LogConfig") or {}).get("Config") or {}).items())),
         image_id=image_id,
         from_image=image_config,
-        mount_points=read_mount_points(container.get("Mounts") or ()),
+        mount_points=parse_mount_points(container.get("Mounts") or ()),
         **values,
     )
-    spec = _anonymous_binds(spec)
-    check_mounts(spec)
-    spec = _networks(spec, str(host.get("NetworkMode") or ""), network.get("Networks") or {}, container)
+    spec = _move_bare_binds_to_volumes(spec)
+    require_consistent_mounts(spec)
+    spec = _apply_network_settings(spec, str(host.get("NetworkMode") or ""), network.get("Networks") or {}, container)
     spec = _without_daemon_defaults(spec, container, info or {})
-    published = {port.exposed for port in spec.publish}
+    published = {port.exposed_port_key for port in spec.publish}
     spec = replace(spec, expose=tuple(port for port in spec.expose if port not in published))
-    return _without_image(spec, image_config) if image_config else spec
+    return _without_image_defaults(spec, image_config) if image_config else spec
 
 
-def _section(container: Mapping[str, Any], name: str) -> Mapping[str, Any]:
+def _require_inspect_section(container: Mapping[str, Any], name: str) -> Mapping[str, Any]:
     section = container.get(name)
     if not isinstance(section, Mapping):
         raise FormatError(_("no {name}: not an element of `docker inspect`", name=name), source="docker inspect")
     return section
 
 
-def _refuse_unknown(
+def _refuse_unknown_fields(
     container: Mapping[str, Any], config: Mapping[str, Any], host: Mapping[str, Any], network: Mapping[str, Any]
 ) -> None:
     sections = [("Config", config), ("HostConfig", host), ("NetworkSettings", network)]
@@ -347,7 +349,7 @@ def _refuse_unknown(
         sections.append(("NetworkSettings.Networks", endpoint or {}))
     for name, section in sections:
         for key, value in section.items():
-            if not _is_known(name, key, value) and not is_empty(value):
+            if not _is_known_inspect_field(name, key, value) and not is_empty_json(value):
                 raise Unsupported(
                     _("{name}.{key}: {value!r} cannot be given to `docker run`", name=name, key=key, value=value)
                 )
@@ -359,7 +361,7 @@ def _refuse_unknown(
         raise Unsupported("Config.NetworkDisabled: true")
 
 
-def _is_known(section: str, key: str, value: object) -> bool:
+def _is_known_inspect_field(section: str, key: str, value: object) -> bool:
     if (section, key) == ("Config", "Annotations"):
         # The Docker of openEuler adds its umask setting to every container, and so will to a new one.
         return value in ({"native.umask": "secure"}, {"native.umask": "normal"})
@@ -370,37 +372,39 @@ def _is_known(section: str, key: str, value: object) -> bool:
     )
 
 
-def without_unknown(container: Mapping[str, Any]) -> dict[str, Any]:
-    """Return an inspect document without the fields that `from_docker` may refuse and that etcd does not need.
+def drop_unknown_fields(container: Mapping[str, Any]) -> dict[str, Any]:
+    """Return an inspect document without the fields that `parse_docker_inspect` may refuse and that etcd does not need.
 
     What remains has etcd's command, environment, user and mounts.
     """
     reduced = dict(container)
     for name in ("Config", "HostConfig"):
-        section = _section(container, name).items()
+        section = _require_inspect_section(container, name).items()
         reduced[name] = {
-            key: value for key, value in section if _is_known(name, key, value) and key not in _INESSENTIAL
+            key: value
+            for key, value in section
+            if _is_known_inspect_field(name, key, value) and key not in _INESSENTIAL
         }
     reduced["HostConfig"]["Mounts"] = [
-        without_unknown_options(each) for each in reduced["HostConfig"].get("Mounts") or ()
+        drop_unknown_mount_options(each) for each in reduced["HostConfig"].get("Mounts") or ()
     ]
     reduced["NetworkSettings"] = {}
     return reduced
 
 
-def _words(section: Mapping[str, Any], key: str) -> tuple[str, ...]:
+def _parse_word_list(section: Mapping[str, Any], key: str) -> tuple[str, ...]:
     value = section.get(key) or ()
     if isinstance(value, str):
         raise Unsupported(_("{key}: {value!r} is one string, not a list of words", key=key, value=value))
     return tuple(str(word) for word in value)
 
 
-def _attached(config: Mapping[str, Any]) -> tuple[str, ...]:
+def _parse_attached_streams(config: Mapping[str, Any]) -> tuple[str, ...]:
     names = (("AttachStdin", "stdin"), ("AttachStdout", "stdout"), ("AttachStderr", "stderr"))
     return tuple(stream for key, stream in names if config.get(key))
 
 
-def _healthcheck(document: Mapping[str, Any] | None) -> Healthcheck | None:
+def _parse_healthcheck(document: Mapping[str, Any] | None) -> Healthcheck | None:
     if not document:
         return None
     known = {"Test", "Interval", "Timeout", "StartPeriod", "StartInterval", "Retries"}
@@ -414,7 +418,7 @@ def _healthcheck(document: Mapping[str, Any] | None) -> Healthcheck | None:
     return None if found == Healthcheck() else found
 
 
-def _published(bindings: Mapping[str, Any]) -> tuple[Port, ...]:
+def _parse_port_bindings(bindings: Mapping[str, Any]) -> tuple[Port, ...]:
     ports = []
     for key in sorted(bindings):
         container, _, protocol = key.partition("/")
@@ -425,7 +429,7 @@ def _published(bindings: Mapping[str, Any]) -> tuple[Port, ...]:
     return tuple(ports)
 
 
-def _security(host: Mapping[str, Any]) -> tuple[str, ...]:
+def _parse_security_options(host: Mapping[str, Any]) -> tuple[str, ...]:
     """The security options; empty lists of masked and read-only paths are what `systempaths=unconfined` leaves."""
     options = tuple(str(option) for option in host.get("SecurityOpt") or ())
     masked, read_only = host.get("MaskedPaths"), host.get("ReadonlyPaths")
@@ -443,7 +447,7 @@ def _security(host: Mapping[str, Any]) -> tuple[str, ...]:
     return options
 
 
-def _device_request(document: Mapping[str, Any]) -> DeviceRequest:
+def _parse_device_request(document: Mapping[str, Any]) -> DeviceRequest:
     driver, ids = str(document.get("Driver") or ""), tuple(document.get("DeviceIDs") or ())
     lists = document.get("Capabilities") or []
     if driver == "cdi" and not lists and not document.get("Options"):
@@ -456,7 +460,7 @@ def _device_request(document: Mapping[str, Any]) -> DeviceRequest:
     return DeviceRequest(driver, int(document.get("Count") or 0), ids, tuple(lists[0][:-1]), options)
 
 
-def read_mount_points(mounts: Sequence[Mapping[str, Any]]) -> tuple[MountPoint, ...]:
+def parse_mount_points(mounts: Sequence[Mapping[str, Any]]) -> tuple[MountPoint, ...]:
     """Read the top-level `Mounts` of an inspect document."""
     return tuple(
         MountPoint(
@@ -470,7 +474,7 @@ def read_mount_points(mounts: Sequence[Mapping[str, Any]]) -> tuple[MountPoint, 
     )
 
 
-def _anonymous_binds(spec: ContainerSpec) -> ContainerSpec:
+def _move_bare_binds_to_volumes(spec: ContainerSpec) -> ContainerSpec:
     """A bind of a single path is an anonymous volume that came through the API; `--volume` says the same."""
     single = tuple(bind for bind in spec.binds if ":" not in bind)
     if not single:
@@ -479,7 +483,7 @@ def _anonymous_binds(spec: ContainerSpec) -> ContainerSpec:
     return replace(spec, binds=tuple(bind for bind in spec.binds if ":" in bind), volumes=volumes)
 
 
-def check_mounts(spec: ContainerSpec) -> None:
+def require_consistent_mounts(spec: ContainerSpec) -> None:
     """Refused when what was asked to be mounted and what is mounted (`Mounts`) are not the same."""
     seen = {point.destination: point for point in spec.mount_points}
     wanted: dict[str, tuple[str, str, bool]] = {}
@@ -490,7 +494,7 @@ def check_mounts(spec: ContainerSpec) -> None:
         source = clean_path(mount.source) if mount.kind == "bind" else mount.source
         wanted[clean_path(mount.target)] = ("HostConfig.Mounts", source, not mount.read_only)
     for destination, (field_name, source, writable) in wanted.items():
-        _check_mount(seen.get(destination), destination, field_name, source, writable=writable)
+        _require_matching_mount(seen.get(destination), destination, field_name, source, writable=writable)
     anonymous = {clean_path(path) for path in spec.volumes}
     tmpfs = {clean_path(path) for path, __ in spec.tmpfs}
     missing = anonymous - seen.keys() - tmpfs
@@ -503,7 +507,9 @@ def check_mounts(spec: ContainerSpec) -> None:
         )
 
 
-def _check_mount(point: MountPoint | None, destination: str, field_name: str, source: str, *, writable: bool) -> None:
+def _require_matching_mount(
+    point: MountPoint | None, destination: str, field_name: str, source: str, *, writable: bool
+) -> None:
     if point is None:
         raise Refused(
             _(
@@ -539,11 +545,11 @@ def _check_mount(point: MountPoint | None, destination: str, field_name: str, so
         )
 
 
-def _networks(
+def _apply_network_settings(
     spec: ContainerSpec, mode: str, networks: Mapping[str, Any], container: Mapping[str, Any]
 ) -> ContainerSpec:
     short_id = str(container.get("Id") or "")[:12]
-    endpoints = {name: _endpoint(name, document or {}, short_id) for name, document in networks.items()}
+    endpoints = {name: _parse_network_endpoint(name, document or {}, short_id) for name, document in networks.items()}
     main = "bridge" if mode in ("", "default") else mode
     first = endpoints.pop(main, Endpoint())
     if mode in ("host", "none") and (first != Endpoint() or endpoints):
@@ -558,7 +564,7 @@ def _networks(
     return replace(spec, network="" if mode == "default" else mode, endpoint=first, more_networks=more)
 
 
-def _endpoint(name: str, document: Mapping[str, Any], short_id: str) -> Endpoint:
+def _parse_network_endpoint(name: str, document: Mapping[str, Any], short_id: str) -> Endpoint:
     ipam = document.get("IPAMConfig") or {}
     for key, value in ipam.items():
         if key not in ("IPv4Address", "IPv6Address", "LinkLocalIPs") and value:
@@ -606,7 +612,7 @@ def _without_daemon_defaults(
 # --- the image ---
 
 
-def read_image(document: Mapping[str, Any]) -> ImageConfig:
+def parse_image_inspect(document: Mapping[str, Any]) -> ImageConfig:
     """Read one element of `docker image inspect`. Raises FormatError for anything else."""
     config = document.get("Config")
     if config is None:
@@ -618,8 +624,8 @@ def read_image(document: Mapping[str, Any]) -> ImageConfig:
     return ImageConfig(
         id=str(document["Id"]),
         names=(*(document.get("RepoTags") or ()), *(document.get("RepoDigests") or ())),
-        entrypoint=_words(config, "Entrypoint"),
-        command=_words(config, "Cmd"),
+        entrypoint=_parse_word_list(config, "Entrypoint"),
+        command=_parse_word_list(config, "Cmd"),
         env=tuple(config.get("Env") or ()),
         labels=tuple(sorted((config.get("Labels") or {}).items())),
         user=str(config.get("User") or ""),
@@ -627,12 +633,12 @@ def read_image(document: Mapping[str, Any]) -> ImageConfig:
         expose=tuple(config.get("ExposedPorts") or ()),
         volumes=tuple(config.get("Volumes") or ()),
         stop_signal=str(config.get("StopSignal") or ""),
-        healthcheck=_healthcheck(config.get("Healthcheck")),
+        healthcheck=_parse_healthcheck(config.get("Healthcheck")),
         shell=tuple(config.get("Shell") or ()),
     )
 
 
-def normal_reference(reference: str) -> str:
+def normalize_image_reference(reference: str) -> str:
     """An image's name in full: `etcd` → `docker.io/library/etcd:latest`; an id stays as it is."""
     if re.fullmatch(r"(sha256:)?[0-9a-f]{64}", reference):
         return reference
@@ -651,7 +657,7 @@ def normal_reference(reference: str) -> str:
     return f"{head}/{name.lstrip('/')}{at}{digest}"
 
 
-def pinned(reference: str, image_id: str, image: ImageConfig | None) -> tuple[str, ImageConfig | None]:
+def choose_image_reference(reference: str, image_id: str, image: ImageConfig | None) -> tuple[str, ImageConfig | None]:
     """Choose the image for a new command: the reference if it still names the image that ran, else that image's id.
 
     An inspected image that is not the one that ran says only that the tag has moved; nothing is taken from it.
@@ -660,38 +666,40 @@ def pinned(reference: str, image_id: str, image: ImageConfig | None) -> tuple[st
         return reference, None
     if image.id and image_id and image.id != image_id:
         return image_id, None
-    return (reference if _still_names(reference, image) else image_id), image
+    return (reference if _still_refers_to_image(reference, image) else image_id), image
 
 
-def _still_names(reference: str, image: ImageConfig) -> bool:
+def _still_refers_to_image(reference: str, image: ImageConfig) -> bool:
     """Whether a reference still means the image with this id. A digest, or a prefix of the id, cannot move."""
     if re.fullmatch(r"[0-9a-f]{6,64}", reference.removeprefix("sha256:")):
         return image.id.removeprefix("sha256:").startswith(reference.removeprefix("sha256:"))
     if "@" in reference and not image.names:
         return True
-    return normal_reference(reference) in {normal_reference(name) for name in image.names}
+    return normalize_image_reference(reference) in {normalize_image_reference(name) for name in image.names}
 
 
-def _without_image(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
+def _without_image_defaults(spec: ContainerSpec, image: ImageConfig) -> ContainerSpec:
     """Remove the values that the image provides."""
     labels = dict(image.labels)
-    entrypoint, command = _given_words(spec, image)
+    entrypoint, command = _entrypoint_command_overrides(spec, image)
     return replace(
         spec,
         entrypoint=entrypoint,
         command=command,
-        env=_given_env(spec.env, image.env),
+        env=_env_overrides(spec.env, image.env),
         labels=tuple(pair for pair in spec.labels if labels.get(pair[0]) != pair[1]),
         user="" if spec.user == image.user else spec.user,
         workdir="" if clean_path(spec.workdir) == clean_path(image.workdir) else spec.workdir,
         stop_signal="" if spec.stop_signal == image.stop_signal else spec.stop_signal,
         expose=tuple(port for port in spec.expose if port not in image.expose),
         volumes=tuple(path for path in spec.volumes if path not in image.volumes),
-        healthcheck=_given_healthcheck(spec.healthcheck, image.healthcheck),
+        healthcheck=_healthcheck_overrides(spec.healthcheck, image.healthcheck),
     )
 
 
-def _given_words(spec: ContainerSpec, image: ImageConfig) -> tuple[tuple[str, ...] | None, tuple[str, ...] | None]:
+def _entrypoint_command_overrides(
+    spec: ContainerSpec, image: ImageConfig
+) -> tuple[tuple[str, ...] | None, tuple[str, ...] | None]:
     """Return the minimal entrypoint and command that, merged with the image's, give the container's."""
     actual = (spec.entrypoint or (), spec.command or ())
     if actual == (image.entrypoint, image.command):
@@ -701,7 +709,7 @@ def _given_words(spec: ContainerSpec, image: ImageConfig) -> tuple[tuple[str, ..
     return actual[0], actual[1] or None
 
 
-def _given_env(actual: tuple[str, ...], image: tuple[str, ...]) -> tuple[str, ...]:
+def _env_overrides(actual: tuple[str, ...], image: tuple[str, ...]) -> tuple[str, ...]:
     """The shortest beginning of the list to which the merge would append exactly the rest."""
     for length in range(len(actual) + 1):
         given = actual[:length]
@@ -711,7 +719,7 @@ def _given_env(actual: tuple[str, ...], image: tuple[str, ...]) -> tuple[str, ..
     return tuple(entry for entry in actual if entry not in image)
 
 
-def _given_healthcheck(actual: Healthcheck | None, image: Healthcheck | None) -> Healthcheck | None:
+def _healthcheck_overrides(actual: Healthcheck | None, image: Healthcheck | None) -> Healthcheck | None:
     if actual is None or image is None:
         return actual
     given = Healthcheck(
@@ -725,7 +733,7 @@ def _given_healthcheck(actual: Healthcheck | None, image: Healthcheck | None) ->
     return None if given == Healthcheck() else given
 
 
-def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
+def find_mount_for_path(spec: ContainerSpec, path: str) -> MountPoint | None:
     """Return the innermost bind, mount or volume that contains a container path, or None.
 
     A volume has a host path only if the spec came from inspecting the container.
@@ -735,7 +743,7 @@ def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
     for text in spec.binds:
         bind = Bind.parse(text)
         old = points.get(bind.destination)
-        if bind.is_path:
+        if bind.has_host_path:
             points[bind.destination] = MountPoint("bind", bind.source, bind.destination, "", not bind.read_only)
         elif old is None or old.name != bind.source:
             points[bind.destination] = MountPoint("volume", "", bind.destination, bind.source, not bind.read_only)
@@ -747,13 +755,13 @@ def mounted_at(spec: ContainerSpec, path: str) -> MountPoint | None:
             points[target] = MountPoint("tmpfs", "", target)
     for target, __ in spec.tmpfs:
         points[clean_path(target)] = MountPoint("tmpfs", "", clean_path(target))
-    covering = [point for point in points.values() if inside(path, point.destination)]
+    covering = [point for point in points.values() if is_path_inside(path, point.destination)]
     return max(covering, key=lambda point: len(point.destination)) if covering else None
 
 
-def host_path(spec: ContainerSpec, container_path: str) -> str | None:
+def container_to_host_path(spec: ContainerSpec, container_path: str) -> str | None:
     """Return the host path of a container path, or None if it is not in a mount with a host path."""
-    point = mounted_at(spec, container_path)
+    point = find_mount_for_path(spec, container_path)
     if point is None or not point.source or point.kind not in ("bind", "volume"):
         return None
     rest = clean_path(container_path)[len(point.destination.rstrip("/")) :]

@@ -25,7 +25,7 @@ _DURATIONS = (
 _DURATION = re.compile(r"(\d+(?:\.\d*)?|\.\d+)(h|ms|m|s|us|µs|μs|ns)")
 
 
-def show_size(size: int) -> str:
+def format_docker_size(size: int) -> str:
     """Bytes as docker reads them, in the largest unit that is exact: 1073741824 → `1g`, 100 → `100`."""
     for unit in ("g", "m", "k"):
         if size and size % _SIZES[unit] == 0:
@@ -33,7 +33,7 @@ def show_size(size: int) -> str:
     return str(size)
 
 
-def parse_size(text: str) -> int:
+def parse_docker_size(text: str) -> int:
     """`64m`, `1.5GiB`, `512` → bytes. UsageError on anything else."""
     found = re.fullmatch(r"(-?\d+(?:\.\d+)?) ?([kmgtpKMGTP]?)(?:[iI]?[bB])?", text.strip())
     if not found:
@@ -41,7 +41,7 @@ def parse_size(text: str) -> int:
     return int(Decimal(found[1]) * _SIZES[found[2].lower()])
 
 
-def show_duration(nanoseconds: int) -> str:
+def format_go_duration(nanoseconds: int) -> str:
     """Nanoseconds as Go reads them, in the largest unit that is exact: 90000000000 → `90s`."""
     for unit, length in _DURATIONS[2:]:
         if nanoseconds % length == 0:
@@ -49,7 +49,7 @@ def show_duration(nanoseconds: int) -> str:
     raise AssertionError("every number is a multiple of one")
 
 
-def parse_duration(text: str) -> int:
+def parse_duration_ns(text: str) -> int:
     """`1m30s`, `1.5h`, `0` → nanoseconds. UsageError on anything else."""
     if text == "0":
         return 0
@@ -60,7 +60,7 @@ def parse_duration(text: str) -> int:
     return int(sum(Decimal(number) * lengths[unit] for number, unit in parts))
 
 
-def show_cpus(nano: int) -> str:
+def format_cpus(nano: int) -> str:
     """Billionths of a CPU as a decimal: 1500000000 → `1.5`."""
     text = f"{Decimal(nano) / 1_000_000_000:f}"
     return text.rstrip("0").rstrip(".") if "." in text else text
@@ -77,13 +77,13 @@ def parse_cpus(text: str) -> int:
     return int(nano)
 
 
-def show_csv(fields: list[str]) -> str:
+def format_csv_line(fields: list[str]) -> str:
     """One line of comma-separated values, quoted as Go's `encoding/csv` reads it."""
     out = io.StringIO()
     csv.writer(out, lineterminator="").writerow(fields)
     return out.getvalue()
 
 
-def parse_csv(text: str) -> list[str]:
+def parse_csv_line(text: str) -> list[str]:
     """The fields of one line of comma-separated values."""
     return next(csv.reader(io.StringIO(text)), [])

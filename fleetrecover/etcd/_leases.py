@@ -32,29 +32,33 @@ class LeasedKeys:
 def read_leased_keys(read: bbolt.ReadPages, source: str) -> LeasedKeys:
     """Read a database's leased keys. Raises FormatError."""
     ttls = {}
-    for row in bbolt.drive(bbolt.buckets_plan(b"lease"), read)[b"lease"].values():
-        lease = _fields(row, source)
-        ttls[protobuf.number(lease, 1)] = protobuf.number(lease, 2)
+    for row in bbolt.run_read_plan(bbolt.plan_buckets_read(b"lease"), read)[b"lease"].values():
+        lease = _parse_row_fields(row, source)
+        ttls[protobuf.number_in_field(lease, 1)] = protobuf.number_in_field(lease, 2)
     if not ttls:
         return LeasedKeys()
     leased: dict[bytes, int] = {}
     for bucket, rows in bbolt.walk_buckets(read, source):
         for __, row in rows if bucket == b"key" else ():
-            write = _fields(row, source)
-            key, ttl = protobuf.content(write, 1), ttls.get(protobuf.number(write, 6))
-            if ttl is None or key.startswith(_REGISTRY) or protobuf.content(write, 5).startswith(_KUBERNETES_VALUES):
+            write = _parse_row_fields(row, source)
+            key, ttl = protobuf.bytes_in_field(write, 1), ttls.get(protobuf.number_in_field(write, 6))
+            if (
+                ttl is None
+                or key.startswith(_REGISTRY)
+                or protobuf.bytes_in_field(write, 5).startswith(_KUBERNETES_VALUES)
+            ):
                 leased.pop(key, None)  # the rows are in the order of their revisions, and a deletion has no lease
             else:
                 leased[key] = ttl
     return LeasedKeys(frozenset(leased), max(leased.values(), default=0))
 
 
-def with_requests(found: LeasedKeys, requests: Iterable[Request]) -> LeasedKeys:
+def add_leased_keys_from_wal(found: LeasedKeys, requests: Iterable[Request]) -> LeasedKeys:
     """Add the keys that WAL entries may put with a lease. Whether their comparisons hold is not known."""
     puts = (each.key for request in requests for each in request.operations if each.lease)
     more = {key for key in puts if key is not None and not key.startswith(_REGISTRY)} - found.keys
     return LeasedKeys(found.keys | more, 0 if more else found.ttl, found.problem)
 
 
-def _fields(row: bytes, source: str) -> dict[int, protobuf.Field]:
-    return {field.number: field for field in protobuf.fields(row, source=source)}
+def _parse_row_fields(row: bytes, source: str) -> dict[int, protobuf.Field]:
+    return {field.number: field for field in protobuf.iter_fields(row, source=source)}

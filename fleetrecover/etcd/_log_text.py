@@ -3,15 +3,15 @@
 from __future__ import annotations
 
 
-def shortened(text: str, most: int) -> str:
+def truncate_middle(text: str, max_length: int) -> str:
     """Cut the middle out of a long text. Go wraps errors, so the cause comes last.
 
-    >>> shortened("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
+    >>> truncate_middle("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
     'error validating peerURLs … member count is unequal'
     """
-    if len(text) <= most:
+    if len(text) <= max_length:
         return text
-    half = (most - 3) // 2
+    half = (max_length - 3) // 2
     return f"{text[:half].rstrip()} … {text[-half:].lstrip(' :')}"
 
 

@@ -125,7 +125,7 @@ def parse_meta(data: bytes, *, source: str, offset: int) -> MetaPage:
     return MetaPage(page_size, root, high_water, txid)
 
 
-def read_metas(source: str) -> Plan[MetaPage]:
+def plan_current_meta_read(source: str) -> Plan[MetaPage]:
     """Find the current meta page: the valid one with the higher transaction id."""
     size = PAGE_HEADER.size + META_FIELDS.size
     offsets = (0, *PAGE_SIZES)
@@ -153,19 +153,19 @@ class PageTree:
         self.source = source
         self.loaded = 0
 
-    def fail(self, message: str, offset: int) -> FormatError:
+    def format_error(self, message: str, offset: int) -> FormatError:
         """Build a FormatError. No tree page is at offset 0, so 0 means an unknown position, as in an inline bucket."""
         return FormatError(message, source=self.source, offset=offset or None)
 
-    def load(self, ids: Sequence[int], most: int | None = None) -> Plan[list[Page]]:
+    def load_pages(self, ids: Sequence[int], max_bytes: int | None = None) -> Plan[list[Page]]:
         """Read pages by id, with their overflow. No page is part of two trees, so all of them fit in the file.
 
-        With `most`, in bytes, the first ones are left out whose overflow would make it more.
+        With `max_bytes`, in bytes, the first ones are left out whose overflow would make it more.
         """
         size = self.meta.page_size
         for page_id in ids:
             if not 2 <= page_id < self.meta.high_water:
-                raise self.fail(
+                raise self.format_error(
                     _(
                         "page {page_id} is outside of the file's {high_water} pages",
                         page_id=page_id,
@@ -180,18 +180,18 @@ class PageTree:
         more: list[tuple[int, int]] = []
         for page_id, data in zip(ids, heads, strict=True):
             offset = page_id * size
-            flags, count, overflow = self._header(page_id, data)
+            flags, count, overflow = self._parse_page_header(page_id, data)
             if overflow:
                 if page_id + overflow >= self.meta.high_water or overflow * size > MAX_NODE:
-                    raise self.fail(
+                    raise self.format_error(
                         _("page {page_id} claims {overflow} overflow pages", page_id=page_id, overflow=overflow), offset
                     )
                 more.append((offset + size, overflow * size))
             self.loaded += (1 + overflow) * size
             pages.append(Page(data, offset, flags & 0x1F, count))
         if self.loaded > self.meta.high_water * size:
-            raise self.fail(_("pages overlap"), pages[0].offset)
-        while most is not None and sum(length for __, length in more) > most:
+            raise self.format_error(_("pages overlap"), pages[0].offset)
+        while max_bytes is not None and sum(length for __, length in more) > max_bytes:
             left_out = more.pop(0)[0] - size
             pages = [page for page in pages if page.offset != left_out]
         if more:
@@ -201,23 +201,23 @@ class PageTree:
                 if page.offset in by_offset:
                     length, rest = by_offset[page.offset]
                     if len(rest) < length:
-                        raise self.fail(_("overflow pages are cut off by the end of the file"), page.offset)
+                        raise self.format_error(_("overflow pages are cut off by the end of the file"), page.offset)
                     pages[position] = Page(page.data + rest, page.offset, page.flags, page.count)
         return pages
 
-    def _header(self, page_id: int, data: bytes) -> tuple[int, int, int]:
+    def _parse_page_header(self, page_id: int, data: bytes) -> tuple[int, int, int]:
         """Return the flags, the number of elements and the number of overflow pages of a branch or leaf page."""
         size = self.meta.page_size
         offset = page_id * size
         if len(data) < size:
-            raise self.fail(_("page {page_id} is cut off by the end of the file", page_id=page_id), offset)
+            raise self.format_error(_("page {page_id} is cut off by the end of the file", page_id=page_id), offset)
         own, flags, count, overflow = PAGE_HEADER.unpack_from(data)
         if own != page_id:
-            raise self.fail(
+            raise self.format_error(
                 _("page {page_id} identifies itself as page {stored_id}", page_id=page_id, stored_id=own), offset
             )
         if flags & 0x1F not in (BRANCH, LEAF):
-            raise self.fail(
+            raise self.format_error(
                 _(
                     "page {page_id} is neither branch nor leaf, its flags are {flags:#x}",
                     page_id=page_id,
@@ -227,12 +227,12 @@ class PageTree:
             )
         return flags, count, overflow
 
-    def children(self, page: Page) -> list[int]:
+    def child_page_ids(self, page: Page) -> list[int]:
         """The page ids below a branch page."""
-        self._check_count(page)
+        self._check_element_count(page)
         return [_ELEMENT.unpack_from(page.data, 16 + 16 * position)[2] for position in range(page.count)]
 
-    def pair(self, page: Page, position: int) -> tuple[int, bytes, bytes]:
+    def parse_leaf_element(self, page: Page, position: int) -> tuple[int, bytes, bytes]:
         """The element at `position` of a leaf page: (flags, key, value)."""
         at = 16 + 16 * position
         flags, start, key_size, value_size = LEAF_ELEMENT.unpack_from(page.data, at)
@@ -240,40 +240,42 @@ class PageTree:
         middle = start + key_size
         end = middle + value_size
         if end > len(page.data):
-            raise self.fail(_("an element reaches over the end of its page"), page.offset + at if page.offset else 0)
+            raise self.format_error(
+                _("an element reaches over the end of its page"), page.offset + at if page.offset else 0
+            )
         return flags, page.data[start:middle], page.data[middle:end]
 
-    def pairs(self, page: Page) -> Iterator[tuple[int, bytes, bytes]]:
+    def iter_leaf_elements(self, page: Page) -> Iterator[tuple[int, bytes, bytes]]:
         """All elements of a leaf page."""
-        self._check_count(page)
+        self._check_element_count(page)
         for position in range(page.count):
-            yield self.pair(page, position)
+            yield self.parse_leaf_element(page, position)
 
-    def _check_count(self, page: Page) -> None:
+    def _check_element_count(self, page: Page) -> None:
         if 16 + 16 * page.count > len(page.data):
-            raise self.fail(_("the page claims {count} elements, more than fit", count=page.count), page.offset)
+            raise self.format_error(_("the page claims {count} elements, more than fit", count=page.count), page.offset)
         if page.flags == BRANCH and not page.count:
-            raise self.fail(_("a branch page without children"), page.offset)
+            raise self.format_error(_("a branch page without children"), page.offset)
 
-    def bucket(self, value: bytes) -> Bucket:
+    def parse_bucket(self, value: bytes) -> Bucket:
         """A bucket from its value in the parent."""
         if len(value) < BUCKET_HEADER.size:
-            raise self.fail(_("a bucket's header is cut off"), 0)
+            raise self.format_error(_("a bucket's header is cut off"), 0)
         root, __ = BUCKET_HEADER.unpack_from(value)
         if root:
             return Bucket(root)
         inline = value[BUCKET_HEADER.size :]
         if len(inline) < PAGE_HEADER.size:
-            raise self.fail(_("an inline bucket is cut off"), 0)
+            raise self.format_error(_("an inline bucket is cut off"), 0)
         __, flags, count, __ = PAGE_HEADER.unpack_from(inline)
         if flags & 0x1F != LEAF:
-            raise self.fail(_("an inline bucket is not a leaf"), 0)
+            raise self.format_error(_("an inline bucket is not a leaf"), 0)
         return Bucket(0, Page(inline, 0, LEAF, count))
 
-    def contents(self, bucket: Bucket) -> Plan[list[tuple[int, bytes, bytes]]]:
+    def read_small_bucket(self, bucket: Bucket) -> Plan[list[tuple[int, bytes, bytes]]]:
         """All of a small bucket, level by level: (flags, key, value) in order."""
         if bucket.inline is not None:
-            return list(self.pairs(bucket.inline))
+            return list(self.iter_leaf_elements(bucket.inline))
         found: list[tuple[int, bytes, bytes]] = []
         total = 0
         seen: set[int] = set()
@@ -281,88 +283,90 @@ class PageTree:
         while ids:
             seen.update(ids)
             if len(seen) > MAX_PAGES:
-                raise self.fail(
+                raise self.format_error(
                     _("a bucket of more than {max_pages} pages that should be small", max_pages=MAX_PAGES), 0
                 )
             below: list[int] = []
-            for page in (yield from self.load(ids)):
+            for page in (yield from self.load_pages(ids)):
                 if page.flags == BRANCH:
-                    below.extend(self.children(page))
+                    below.extend(self.child_page_ids(page))
                 else:
-                    found.extend(self.pairs(page))
+                    found.extend(self.iter_leaf_elements(page))
                     total += len(page.data)
             if total > MAX_NODE:
-                raise self.fail(_("a bucket of more than {max_node} bytes that should be small", max_node=MAX_NODE), 0)
+                raise self.format_error(
+                    _("a bucket of more than {max_node} bytes that should be small", max_node=MAX_NODE), 0
+                )
             if len(set(below)) != len(below) or seen.intersection(below):
-                raise self.fail(_("the page references form a cycle"), bucket.root * self.meta.page_size)
+                raise self.format_error(_("the page references form a cycle"), bucket.root * self.meta.page_size)
             ids = below
         return found
 
-    def last_key(self, bucket: Bucket) -> Plan[bytes | None]:
+    def read_last_key(self, bucket: Bucket) -> Plan[bytes | None]:
         """The last key of a bucket of any size; None when it is empty."""
         page = bucket.inline
         page_id = bucket.root
         for __ in range(MAX_DEPTH):
             if page is None:
-                (page,) = yield from self.load([page_id])
-            self._check_count(page)
+                (page,) = yield from self.load_pages([page_id])
+            self._check_element_count(page)
             if page.flags == LEAF:
-                return self.pair(page, page.count - 1)[1] if page.count else None
+                return self.parse_leaf_element(page, page.count - 1)[1] if page.count else None
             page_id = _ELEMENT.unpack_from(page.data, 16 * page.count)[2]
             page = None
-        raise self.fail(
+        raise self.format_error(
             _("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), page_id * self.meta.page_size
         )
 
-    def leaves_between(self, bucket: Bucket, first: bytes, last: bytes, most: int) -> Plan[list[Page]]:
-        """Read the last `most` leaf pages of a bucket that may hold keys from `first` to `last`."""
-        pages = [bucket.inline] if bucket.inline is not None else (yield from self.load([bucket.root]))
+    def read_leaves_between(self, bucket: Bucket, first: bytes, last: bytes, max_pages: int) -> Plan[list[Page]]:
+        """Read the last `max_pages` leaf pages of a bucket that may hold keys from `first` to `last`."""
+        pages = [bucket.inline] if bucket.inline is not None else (yield from self.load_pages([bucket.root]))
         for __ in range(MAX_DEPTH):
             if all(page.flags == LEAF for page in pages):
                 return pages
-            below = [child for page in pages if page.flags == BRANCH for child in self.ranges(page)]
+            below = [child for page in pages if page.flags == BRANCH for child in self.iter_child_key_ranges(page)]
             ids = [page_id for page_id, begins, ends in below if begins <= last and (ends is None or ends > first)]
-            pages = yield from self.load(ids[-most:], MAX_NODE)
-        raise self.fail(_("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), 0)
+            pages = yield from self.load_pages(ids[-max_pages:], MAX_NODE)
+        raise self.format_error(_("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), 0)
 
-    def ranges(self, page: Page) -> Iterator[tuple[int, bytes, bytes | None]]:
+    def iter_child_key_ranges(self, page: Page) -> Iterator[tuple[int, bytes, bytes | None]]:
         """Yield each child of a branch page: its id, its first key, and the next child's first key or None."""
-        self._check_count(page)
+        self._check_element_count(page)
         starts = []
         for at in range(16, 16 + 16 * page.count, 16):
             start, size, page_id = _ELEMENT.unpack_from(page.data, at)
             if at + start + size > len(page.data):
-                raise self.fail(_("an element reaches over the end of its page"), page.offset + at)
+                raise self.format_error(_("an element reaches over the end of its page"), page.offset + at)
             starts.append((page_id, page.data[at + start : at + start + size]))
         for (page_id, begins), following in zip_longest(starts, starts[1:]):
             yield page_id, begins, following[1] if following else None
 
-    def leaves(self, read: ReadPages, bucket: Bucket) -> Iterator[Page]:
+    def iter_leaf_pages(self, read: ReadPages, bucket: Bucket) -> Iterator[Page]:
         """The leaf pages of a bucket of any size, in order, a batch of pages at a time."""
         if bucket.inline is not None:
             yield bucket.inline
         else:
-            yield from self._descend(read, [bucket.root], set(), 1)
+            yield from self._descend_to_leaves(read, [bucket.root], set(), 1)
 
-    def _descend(self, read: ReadPages, ids: list[int], seen: set[int], depth: int) -> Iterator[Page]:
+    def _descend_to_leaves(self, read: ReadPages, ids: list[int], seen: set[int], depth: int) -> Iterator[Page]:
         if depth > MAX_DEPTH:
-            raise self.fail(
+            raise self.format_error(
                 _("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), ids[0] * self.meta.page_size
             )
         for start in range(0, len(ids), _BATCH):
             batch = ids[start : start + _BATCH]
             for page_id in batch:
                 if page_id in seen:
-                    raise self.fail(_("the page references form a cycle"), page_id * self.meta.page_size)
+                    raise self.format_error(_("the page references form a cycle"), page_id * self.meta.page_size)
                 seen.add(page_id)
-            for page in drive(self.load(batch), read):
+            for page in run_read_plan(self.load_pages(batch), read):
                 if page.flags == BRANCH:
-                    yield from self._descend(read, self.children(page), seen, depth + 1)
+                    yield from self._descend_to_leaves(read, self.child_page_ids(page), seen, depth + 1)
                 else:
                     yield page
 
 
-def drive(plan: Plan[T], read: ReadPages) -> T:
+def run_read_plan(plan: Plan[T], read: ReadPages) -> T:
     """Run a plan to its end. Raises FormatError when `read` does not return one answer for each range."""
     try:
         wanted = next(plan)
@@ -384,32 +388,32 @@ def drive(plan: Plan[T], read: ReadPages) -> T:
 
 def count_key_rows(read: ReadPages, source: str) -> int:
     tree = PageTree(read_meta(read, source), source)
-    for __, name, value in drive(tree.contents(Bucket(tree.meta.root)), read):
+    for __, name, value in run_read_plan(tree.read_small_bucket(Bucket(tree.meta.root)), read):
         if name == b"key":
-            return sum(page.count for page in tree.leaves(read, tree.bucket(value)))
+            return sum(page.count for page in tree.iter_leaf_pages(read, tree.parse_bucket(value)))
     return 0
 
 
-def rows_plan(source: str, first: bytes, last: bytes) -> Plan[list[tuple[bytes, bytes]]]:
+def plan_key_rows_read(source: str, first: bytes, last: bytes) -> Plan[list[tuple[bytes, bytes]]]:
     """Plan a read of the last rows of the bucket `key` between two of its keys, oldest first."""
-    tree = PageTree((yield from read_metas(source)), source)
-    root = yield from tree.contents(Bucket(tree.meta.root))
-    buckets = [tree.bucket(value) for _, name, value in root if name == b"key"]
-    pages = (yield from tree.leaves_between(buckets[0], first, last, _LAST_PAGES)) if buckets else []
+    tree = PageTree((yield from plan_current_meta_read(source)), source)
+    root = yield from tree.read_small_bucket(Bucket(tree.meta.root))
+    buckets = [tree.parse_bucket(value) for _, name, value in root if name == b"key"]
+    pages = (yield from tree.read_leaves_between(buckets[0], first, last, _LAST_PAGES)) if buckets else []
     return [
         (key, value)
         for page in pages
-        for _, key, value in tree.pairs(page)
+        for _, key, value in tree.iter_leaf_elements(page)
         if len(key) in (17, 18) and key[8:9] == b"_" and first <= key[:17] <= last
     ]
 
 
 def read_meta(read: ReadPages, source: str = "db") -> MetaPage:
     """Read the current meta page. Raises FormatError if neither is valid."""
-    return drive(read_metas(source), read)
+    return run_read_plan(plan_current_meta_read(source), read)
 
 
-def leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
+def encode_leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
     elements, body = b"", b""
     for position, (key, value) in enumerate(sorted(pairs.items())):
         start = (len(pairs) - position) * LEAF_ELEMENT.size + len(body)  # relative to the element
@@ -418,7 +422,7 @@ def leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
     return PAGE_HEADER.pack(page_id, LEAF, len(pairs), 0) + elements + body
 
 
-def valid_metas(read: ReadPages) -> list[MetaPage]:
+def read_valid_meta_pages(read: ReadPages) -> list[MetaPage]:
     offsets, found = (0, *PAGE_SIZES), []
     for offset, data in zip(offsets, read([(offset, 80) for offset in offsets]), strict=True):
         with suppress(FormatError):

@@ -24,10 +24,12 @@ Element = tuple[int, bytes, bytes]
 """Flags, key and value of a leaf's element."""
 
 
-def parse_version(row: Element) -> KeyVersion:
+def parse_key_version(row: Element) -> KeyVersion:
     """Parse mvccpb.KeyValue {1 key, 2 create revision, 3 mod revision, 4 version, 5 value, 6 lease}."""
     _, revision, value = row
-    found = protobuf.message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES, 6: VARINT}, source="db")
-    content = protobuf.content(found, 5) if len(revision) == 17 else None
+    found = protobuf.parse_message(value, {1: BYTES, 2: VARINT, 4: VARINT, 5: BYTES, 6: VARINT}, source="db")
+    content = protobuf.bytes_in_field(found, 5) if len(revision) == 17 else None
     main = int.from_bytes(revision[:8], "big")
-    return KeyVersion(protobuf.content(found, 1), main, content, *(protobuf.number(found, each) for each in (2, 4, 6)))
+    return KeyVersion(
+        protobuf.bytes_in_field(found, 1), main, content, *(protobuf.number_in_field(found, each) for each in (2, 4, 6))
+    )

@@ -10,10 +10,10 @@ from fleetrecover.etcd import protobuf
 from fleetrecover.etcd._pages import (
     ReadPages,
     count_key_rows,
-    drive,
-    rows_plan,
+    plan_key_rows_read,
+    run_read_plan,
 )
-from fleetrecover.etcd.bbolt import key_revisions
+from fleetrecover.etcd.bbolt import iter_key_revisions
 
 
 def count_existing_keys(read: ReadPages, source: str) -> int | None:
@@ -23,7 +23,7 @@ def count_existing_keys(read: ReadPages, source: str) -> int | None:
     """
     existing: set[int] = set()
     try:
-        for key, revision in key_revisions(read, source):
+        for key, revision in iter_key_revisions(read, source):
             if revision is None:
                 existing.discard(hash(key))
             else:
@@ -43,17 +43,17 @@ class Write:
     value: bytes | None
 
 
-def latest_writes(read: ReadPages, source: str) -> Iterator[list[Write]]:
+def iter_writes_newest_first(read: ReadPages, source: str) -> Iterator[list[Write]]:
     """Yield all stored writes, the latest first, a few pages at a time. Raises FormatError."""
     last = b"\xff"
-    while rows := drive(rows_plan(source, b"", last), read):
-        yield [write_of(position, row, source) for position, row in reversed(rows)]
+    while rows := run_read_plan(plan_key_rows_read(source, b"", last), read):
+        yield [parse_write_row(position, row, source) for position, row in reversed(rows)]
         earliest = int.from_bytes(rows[0][0][:17], "big")
         last = (earliest - 1).to_bytes(17, "big")
 
 
-def write_of(position: bytes, row: bytes, source: str) -> Write:
+def parse_write_row(position: bytes, row: bytes, source: str) -> Write:
     """Parse a row of the bucket `key`, which is mvccpb.KeyValue {1 key, 5 value, …}."""
-    found = {field.number: field for field in protobuf.fields(row, source=source)}
-    value = None if len(position) == 18 else protobuf.content(found, 5)
-    return Write(protobuf.content(found, 1), int.from_bytes(position[:8], "big"), value)
+    found = {field.number: field for field in protobuf.iter_fields(row, source=source)}
+    value = None if len(position) == 18 else protobuf.bytes_in_field(found, 5)
+    return Write(protobuf.bytes_in_field(found, 1), int.from_bytes(position[:8], "big"), value)

@@ -15,7 +15,7 @@ What etcd keeps in it: server/mvcc/buckets and server/storage/schema of v3.5.16 
 endian.
 
 Nothing is read but through a callable that is given a batch of ranges, so a remote reader can fetch each batch in one
-round trip; `read_facts` needs about five batches whatever the size of the database.
+round trip; `read_db_facts` needs about five batches whatever the size of the database.
 """
 
 from __future__ import annotations
@@ -45,18 +45,18 @@ from fleetrecover.etcd._pages import (
     ReadPages as ReadPages,
     T as T,
     count_key_rows,
-    drive as drive,
     fnv64a as fnv64a,
     parse_meta as parse_meta,
+    plan_current_meta_read,
+    plan_key_rows_read,
     read_meta as read_meta,
-    read_metas,
-    rows_plan,
+    run_read_plan as run_read_plan,
 )
 from fleetrecover.etcd.membership import (
     ConfState,
     Member,
     member_from_json,
-    parse_json,
+    parse_bounded_json,
     parse_member_id,
 )
 from fleetrecover.etcd.protobuf import VARINT
@@ -127,7 +127,7 @@ class DbFacts:
 # Driving plans
 
 
-def together(plans: Sequence[Plan[Any]]) -> Plan[list[Any]]:
+def merge_read_plans(plans: Sequence[Plan[Any]]) -> Plan[list[Any]]:
     """Run several plans side by side, so that each level of all of them is one batch."""
     results: list[Any] = [None] * len(plans)
     wanted: dict[int, list[tuple[int, int]]] = {}
@@ -161,9 +161,9 @@ _SMALL = ("meta", "cluster", "members", "members_removed", "alarm", "auth", "aut
 _FEW = 16  # pages in one level of the small buckets, unless they have hundreds of users or removed members
 
 
-def facts_plan(source: str = "db", size: int | None = None, *, last_key: bool = True) -> Plan[DbFacts]:
-    """Plan the reading of DbFacts without `keys`; see `read_facts`. Without `last_key` the revision is only a lower bound."""
-    meta = yield from read_metas(source)
+def plan_db_facts_read(source: str = "db", size: int | None = None, *, last_key: bool = True) -> Plan[DbFacts]:
+    """Plan the reading of DbFacts without `keys`; see `read_db_facts`. Without `last_key` the revision is only a lower bound."""
+    meta = yield from plan_current_meta_read(source)
     if size is not None and meta.high_water * meta.page_size > size:
         raise FormatError(
             _(
@@ -175,8 +175,8 @@ def facts_plan(source: str = "db", size: int | None = None, *, last_key: bool = 
             offset=size,
         )
     tree = PageTree(meta, source)
-    root = yield from tree.contents(Bucket(meta.root))
-    buckets = {key: tree.bucket(value) for flags, key, value in root if flags & BUCKET_LEAF}
+    root = yield from tree.read_small_bucket(Bucket(meta.root))
+    buckets = {key: tree.parse_bucket(value) for flags, key, value in root if flags & BUCKET_LEAF}
     if b"meta" not in buckets or b"key" not in buckets:
         raise FormatError(
             _("a bbolt database, but not etcd's: it has no buckets `meta` and `key`"),
@@ -184,18 +184,20 @@ def facts_plan(source: str = "db", size: int | None = None, *, last_key: bool = 
             offset=meta.root * meta.page_size,
         )
     small = [name for name in _SMALL if name.encode() in buckets]
-    plans: list[Plan[Any]] = [tree.contents(buckets[name.encode()]) for name in small]
+    plans: list[Plan[Any]] = [tree.read_small_bucket(buckets[name.encode()]) for name in small]
     if last_key:
-        *contents, last = yield from together([*plans, tree.last_key(buckets[b"key"])])
+        *contents, last = yield from merge_read_plans([*plans, tree.read_last_key(buckets[b"key"])])
     else:
-        contents, last = (yield from together(plans)), None
+        contents, last = (yield from merge_read_plans(plans)), None
     found: dict[str, dict[bytes, bytes]] = {
         name: {key: value for __, key, value in pairs} for name, pairs in zip(small, contents, strict=True)
     }
-    return _facts(meta, source, found, last, tuple(sorted(name.decode("utf-8", "replace") for name in buckets)))
+    return _build_db_facts(
+        meta, source, found, last, tuple(sorted(name.decode("utf-8", "replace") for name in buckets))
+    )
 
 
-def read_facts(
+def read_db_facts(
     read: ReadPages, *, source: str = "db", size: int | None = None, count_keys: bool = False, attempts: int = 3
 ) -> DbFacts:
     """Read an etcd database's facts through `read`, which is given a batch of (offset, size) at a time.
@@ -206,7 +208,9 @@ def read_facts(
     """
     for left in reversed(range(attempts)):
         try:
-            facts = drive(facts_plan(source, size), _until_a_commit(read, source) if left else read)
+            facts = run_read_plan(
+                plan_db_facts_read(source, size), _abort_reads_after_commit(read, source) if left else read
+            )
             if count_keys:
                 facts = replace(facts, keys=count_key_rows(read, source))
         except FormatError:
@@ -219,14 +223,14 @@ def read_facts(
     raise ValueError(_("attempts must be at least 1"))
 
 
-def _until_a_commit(read: ReadPages, source: str) -> ReadPages:
+def _abort_reads_after_commit(read: ReadPages, source: str) -> ReadPages:
     """Return `read`, but refuse many pages at once after etcd has committed.
 
     It may have reused a page of a small bucket for a branch of the keys, which would lead through all of them.
     """
     metas: list[tuple[Ranges, Sequence[bytes]]] = []  # the first request and its answer
 
-    def reading(wanted: Ranges) -> Sequence[bytes]:
+    def read_unless_changed(wanted: Ranges) -> Sequence[bytes]:
         if not metas:
             metas.append((wanted, read(wanted)))
             return metas[0][1]
@@ -234,25 +238,29 @@ def _until_a_commit(read: ReadPages, source: str) -> ReadPages:
             raise FormatError(_("the database changed while it was read"), source=source)
         return read(wanted)
 
-    return reading
+    return read_unless_changed
 
 
-def writes_plan(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[dict[bytes, bytes]]:
+def plan_write_digests_read(source: str, first: bytes = b"", last: bytes = b"\xff") -> Plan[dict[bytes, bytes]]:
     """Plan a read of the last writes between two revisions, given as keys of the bucket `key`.
 
     The result maps each 17-byte revision to a digest. A revision's content is the same on every member until it is
     compacted, so concurrent writes by etcd can make entries missing, but not wrong.
     """
-    rows = yield from rows_plan(source, first, last)
+    rows = yield from plan_key_rows_read(source, first, last)
     return {key[:17]: hashlib.sha256(key + value).digest() for key, value in rows}
 
 
-def buckets_plan(*names: bytes) -> Plan[dict[bytes, dict[bytes, bytes]]]:
+def plan_buckets_read(*names: bytes) -> Plan[dict[bytes, dict[bytes, bytes]]]:
     """Plan a read of these small buckets. One that does not exist is empty."""
-    tree = PageTree((yield from read_metas("db")), "db")
-    root = yield from tree.contents(Bucket(tree.meta.root))
-    there = {name: tree.bucket(value) for __, name, value in root if name in names}
-    found = dict(zip(there, (yield from together([tree.contents(each) for each in there.values()])), strict=True))
+    tree = PageTree((yield from plan_current_meta_read("db")), "db")
+    root = yield from tree.read_small_bucket(Bucket(tree.meta.root))
+    there = {name: tree.parse_bucket(value) for __, name, value in root if name in names}
+    found = dict(
+        zip(
+            there, (yield from merge_read_plans([tree.read_small_bucket(each) for each in there.values()])), strict=True
+        )
+    )
     return {name: {key: value for __, key, value in found.get(name, ())} for name in names}
 
 
@@ -262,13 +270,13 @@ def walk_buckets(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, I
     Raises FormatError on a damaged page, in the middle of the walk.
     """
     tree = PageTree(read_meta(read, source), source)
-    for flags, name, value in drive(tree.contents(Bucket(tree.meta.root)), read):
+    for flags, name, value in run_read_plan(tree.read_small_bucket(Bucket(tree.meta.root)), read):
         if not flags & BUCKET_LEAF:
-            raise tree.fail(_("a key is outside any bucket"), tree.meta.root * tree.meta.page_size)
-        yield name, _contents(tree, read, tree.bucket(value))
+            raise tree.format_error(_("a key is outside any bucket"), tree.meta.root * tree.meta.page_size)
+        yield name, _iter_bucket_rows(tree, read, tree.parse_bucket(value))
 
 
-def key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, int | None]]:
+def iter_key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, int | None]]:
     """Yield the key and the revision of every stored write, oldest first. A deletion has the revision None.
 
     The values of the bucket `key` are mvccpb.KeyValue {1 key, …}. Raises FormatError.
@@ -276,18 +284,18 @@ def key_revisions(read: ReadPages, source: str = "db") -> Iterator[tuple[bytes, 
     subject = _("a key of the bucket `key`")
     for name, rows in walk_buckets(read, source):
         for revision, value in rows if name == b"key" else ():
-            key = next((field.data for field in protobuf.fields(value, source=source) if field.number == 1), b"")
-            main = _revision(revision, subject, source)
+            key = next((field.data for field in protobuf.iter_fields(value, source=source) if field.number == 1), b"")
+            main = _parse_main_revision(revision, subject, source)
             yield key, None if len(revision) == 18 else main
 
 
-def _contents(tree: PageTree, read: ReadPages, bucket: Bucket) -> Iterator[tuple[bytes, bytes]]:
-    for page in tree.leaves(read, bucket):
-        for flags, key, value in tree.pairs(page):
+def _iter_bucket_rows(tree: PageTree, read: ReadPages, bucket: Bucket) -> Iterator[tuple[bytes, bytes]]:
+    for page in tree.iter_leaf_pages(read, bucket):
+        for flags, key, value in tree.iter_leaf_elements(page):
             yield key, b"" if flags & BUCKET_LEAF else value
 
 
-def _number(value: bytes | None, what: str, source: str) -> int | None:
+def _parse_uint64(value: bytes | None, what: str, source: str) -> int | None:
     if value is None:
         return None
     if len(value) != 8:
@@ -295,7 +303,7 @@ def _number(value: bytes | None, what: str, source: str) -> int | None:
     return int.from_bytes(value, "big")
 
 
-def _revision(value: bytes | None, what: str, source: str) -> int | None:
+def _parse_main_revision(value: bytes | None, what: str, source: str) -> int | None:
     """Read the main part of a revision: 8 bytes, `_`, 8 bytes, and `t` for a deletion."""
     if value is None:
         return None
@@ -304,85 +312,85 @@ def _revision(value: bytes | None, what: str, source: str) -> int | None:
     return int.from_bytes(value[:8], "big")
 
 
-def _facts(
+def _build_db_facts(
     meta: MetaPage, source: str, found: dict[str, dict[bytes, bytes]], last_key: bytes | None, buckets: tuple[str, ...]
 ) -> DbFacts:
     kept, auth = found.get("meta", {}), found.get("auth", {}).get(b"authEnabled") == b"\x01"
     cluster = found.get("cluster", {})
-    last = _revision(last_key, _("the last key"), source)
-    finished = _revision(kept.get(b"finishedCompactRev"), "finishedCompactRev", source)
-    scheduled = _revision(kept.get(b"scheduledCompactRev"), "scheduledCompactRev", source)
+    last = _parse_main_revision(last_key, _("the last key"), source)
+    finished = _parse_main_revision(kept.get(b"finishedCompactRev"), "finishedCompactRev", source)
+    scheduled = _parse_main_revision(kept.get(b"scheduledCompactRev"), "scheduledCompactRev", source)
     removed = found.get("members_removed", {})
     return DbFacts(
         page_size=meta.page_size,
         txid=meta.txid,
         size=meta.high_water * meta.page_size,
-        consistent_index=_number(kept.get(b"consistent_index"), "consistent_index", source) or 0,
-        term=_number(kept.get(b"term"), "term", source),
+        consistent_index=_parse_uint64(kept.get(b"consistent_index"), "consistent_index", source) or 0,
+        term=_parse_uint64(kept.get(b"term"), "term", source),
         revision=max(last or 1, finished or 1),
         compact_revision=-1 if finished is None else finished,
         scheduled_compact_revision=-1 if scheduled is None else scheduled,
-        conf_state=_conf_state(kept.get(b"confState"), source),
-        members=tuple(sorted(_members(found.get("members", {}), source), key=lambda member: member.id)),
-        removed=frozenset(_id(key, source) for key in removed),
-        cluster_version=protobuf.text(cluster.get(b"clusterVersion", b""), source=source),
-        storage_version=protobuf.text(kept.get(b"storageVersion", b""), source=source),
-        alarms=tuple(_alarm(key, source) for key in found.get("alarm", {})),
+        conf_state=_parse_conf_state_json(kept.get(b"confState"), source),
+        members=tuple(sorted(_parse_members_bucket(found.get("members", {}), source), key=lambda member: member.id)),
+        removed=frozenset(_parse_member_id_key(key, source) for key in removed),
+        cluster_version=protobuf.decode_utf8(cluster.get(b"clusterVersion", b""), source=source),
+        storage_version=protobuf.decode_utf8(kept.get(b"storageVersion", b""), source=source),
+        alarms=tuple(_parse_alarm_key(key, source) for key in found.get("alarm", {})),
         auth_enabled=auth,
         buckets=buckets,
-        downgrade=_downgrade(cluster.get(b"downgrade"), source),
-        admins=_admins(found.get("authUsers", {}), source) if auth else (),
+        downgrade=_parse_downgrade_target(cluster.get(b"downgrade"), source),
+        admins=_list_root_users(found.get("authUsers", {}), source) if auth else (),
     )
 
 
-def _admins(users: dict[bytes, bytes], source: str) -> tuple[str, ...]:
+def _list_root_users(users: dict[bytes, bytes], source: str) -> tuple[str, ...]:
     """Return the users with the root role. In authpb.User, field 3 is a role; field 2, the password's hash, is not kept."""
     return tuple(
         name.decode("utf-8", "replace")
         for name, user in users.items()
-        if any(field.number == 3 and field.data == b"root" for field in protobuf.fields(user, source=source))
+        if any(field.number == 3 and field.data == b"root" for field in protobuf.iter_fields(user, source=source))
     )
 
 
-def _downgrade(value: bytes | None, source: str) -> str:
+def _parse_downgrade_target(value: bytes | None, source: str) -> str:
     """Parse `cluster/downgrade`: JSON {"target-version": "3.5.0", "enabled": true} (3.5 on)."""
-    parsed = parse_json(value, source=source) if value else {}
+    parsed = parse_bounded_json(value, source=source) if value else {}
     if not isinstance(parsed, dict):
         raise FormatError(_("the downgrade is not an object"), source=source)
     return str(parsed.get("target-version") or "unknown") if parsed.get("enabled") else ""
 
 
-def _id(key: bytes, source: str) -> int:
-    return parse_member_id(protobuf.text(key, source=source), source=source)
+def _parse_member_id_key(key: bytes, source: str) -> int:
+    return parse_member_id(protobuf.decode_utf8(key, source=source), source=source)
 
 
-def _members(found: dict[bytes, bytes], source: str) -> Iterator[Member]:
+def _parse_members_bucket(found: dict[bytes, bytes], source: str) -> Iterator[Member]:
     for key, value in found.items():
-        parsed = parse_json(value, source=source)
+        parsed = parse_bounded_json(value, source=source)
         if not isinstance(parsed, dict):
             raise FormatError(_("a member is not an object"), source=source)
-        yield member_from_json(parsed, _id(key, source), source=source)
+        yield member_from_json(parsed, _parse_member_id_key(key, source), source=source)
 
 
-def _conf_state(value: bytes | None, source: str) -> ConfState | None:
+def _parse_conf_state_json(value: bytes | None, source: str) -> ConfState | None:
     """Parse `meta/confState`: JSON of raftpb.ConfState, {"voters": […], "learners": […], …}."""
     if value is None:
         return None
-    parsed = parse_json(value, source=source)
+    parsed = parse_bounded_json(value, source=source)
     if not isinstance(parsed, dict):
         raise FormatError(_("confState is not an object"), source=source)
 
-    def ids(name: str) -> tuple[int, ...]:
+    def parse_id_list(name: str) -> tuple[int, ...]:
         listed = parsed.get(name) or []
         if not isinstance(listed, list) or not all(type(item) is int for item in listed):
             raise FormatError(_("confState's {name} is not a list of ids", name=name), source=source)
         return tuple(listed)
 
-    return ConfState(ids("voters"), ids("learners"))
+    return ConfState(parse_id_list("voters"), parse_id_list("learners"))
 
 
-def _alarm(key: bytes, source: str) -> Alarm:
+def _parse_alarm_key(key: bytes, source: str) -> Alarm:
     """Parse an alarm, which is a key: etcdserverpb.AlarmMember {1 member id, 2 alarm}."""
-    found = protobuf.message(key, {1: VARINT, 2: VARINT}, source=source)
-    kind = protobuf.number(found, 2)
-    return Alarm(protobuf.number(found, 1), ALARMS.get(kind, str(kind)))
+    found = protobuf.parse_message(key, {1: VARINT, 2: VARINT}, source=source)
+    kind = protobuf.number_in_field(found, 2)
+    return Alarm(protobuf.number_in_field(found, 1), ALARMS.get(kind, str(kind)))

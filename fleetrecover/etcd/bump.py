@@ -21,8 +21,8 @@ from fleetrecover.etcd._pages import (
     PAGE_HEADER,
     Page,
     PageTree,
-    leaf_page,
-    read_metas,
+    encode_leaf_page,
+    plan_current_meta_read,
 )
 from fleetrecover.etcd.bbolt import MetaPage, Plan
 from fleetrecover.language import _
@@ -38,17 +38,17 @@ class Patch:
     data: bytes
 
 
-def bump_plan(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
+def plan_revision_bump(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
     """Plan the reading of the few pages that are needed, and return the patches that set the revision. Raises FormatError."""
-    meta = yield from read_metas(source)
+    meta = yield from plan_current_meta_read(source)
     tree = PageTree(meta, source)
     pointer, value = yield from _find_meta_bucket(tree)
-    bucket = tree.bucket(value)
-    (leaf,) = [bucket.inline] if bucket.inline is not None else (yield from tree.load([bucket.root]))
-    stored = {key: each for __, key, each in tree.pairs(leaf)} if leaf.flags == bbolt.LEAF else {}
+    bucket = tree.parse_bucket(value)
+    (leaf,) = [bucket.inline] if bucket.inline is not None else (yield from tree.load_pages([bucket.root]))
+    stored = {key: each for __, key, each in tree.iter_leaf_elements(leaf)} if leaf.flags == bbolt.LEAF else {}
     stored |= dict.fromkeys(COMPACTION_KEYS, revision.to_bytes(8, "big") + b"_" + bytes(8))
     page_id = bucket.root or meta.high_water
-    page = leaf_page(page_id, stored)
+    page = encode_leaf_page(page_id, stored)
     if leaf.flags != bbolt.LEAF or max(len(leaf.data), len(page)) > meta.page_size:
         raise FormatError(_("the bucket `meta` is larger than one page"), source=source)
     written = Patch(page_id * meta.page_size, page.ljust(meta.page_size, b"\0"))
@@ -56,31 +56,31 @@ def bump_plan(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
         return (written,)
     # bbolt ignores the old inline page behind the bucket's header once the header names a root page.
     header = Patch(pointer, BUCKET_HEADER.pack(page_id, BUCKET_HEADER.unpack_from(value)[1]))
-    return written, (yield from _one_more_page(meta, source)), header
+    return written, (yield from _patch_high_water_mark(meta, source)), header
 
 
 def _find_meta_bucket(tree: PageTree) -> Plan[tuple[int, bytes]]:
     """Return the file offset and the value of the root bucket's entry for `meta`."""
     page_id = tree.meta.root
     for __ in range(bbolt.MAX_DEPTH):
-        (page,) = yield from tree.load([page_id])
+        (page,) = yield from tree.load_pages([page_id])
         if page.flags == bbolt.LEAF:
-            return _entry(tree, page)
-        children = list(tree.ranges(page))
+            return _find_meta_element(tree, page)
+        children = list(tree.iter_child_key_ranges(page))
         page_id = next((child for child, first, __ in reversed(children) if first <= b"meta"), children[0][0])
-    raise tree.fail(_("the tree is more than {max_depth} levels deep", max_depth=bbolt.MAX_DEPTH), 0)
+    raise tree.format_error(_("the tree is more than {max_depth} levels deep", max_depth=bbolt.MAX_DEPTH), 0)
 
 
-def _entry(tree: PageTree, page: Page) -> tuple[int, bytes]:
-    for position, (flags, key, value) in enumerate(tree.pairs(page)):
+def _find_meta_element(tree: PageTree, page: Page) -> tuple[int, bytes]:
+    for position, (flags, key, value) in enumerate(tree.iter_leaf_elements(page)):
         if key == b"meta" and flags & bbolt.BUCKET_LEAF:
             element = PAGE_HEADER.size + position * LEAF_ELEMENT.size
             start = LEAF_ELEMENT.unpack_from(page.data, element)[1]
             return page.offset + element + start + len(key), value
-    raise tree.fail(_("the database has no bucket `meta`"), page.offset)
+    raise tree.format_error(_("the database has no bucket `meta`"), page.offset)
 
 
-def _one_more_page(meta: MetaPage, source: str) -> Plan[Patch]:
+def _patch_high_water_mark(meta: MetaPage, source: str) -> Plan[Patch]:
     """Return the patch that raises the high-water mark in the current meta page."""
     offsets = (PAGE_HEADER.size, meta.page_size + PAGE_HEADER.size)
     stored = yield [(offset, META_FIELDS.size) for offset in offsets]

@@ -45,35 +45,37 @@ class Renewal(NamedTuple):
     revision: int = 0
 
 
-def read_renewal(key: bytes, value: bytes, revision: int = 0) -> Renewal | None:
+def parse_lease_renewal(key: bytes, value: bytes, revision: int = 0) -> Renewal | None:
     """Parse a Lease; None for any other key, and for a value that is encrypted."""
     if not key.startswith(LEASES) or not value.startswith(_MAGIC):
         return None
     part = value[len(_MAGIC) :]
     try:
         for number in (_RAW, _SPEC):
-            part = protobuf.content(protobuf.message(part, {number: BYTES}), number)
-        spec = protobuf.message(part, {_HOLDER: BYTES, _RENEW_TIME: BYTES})
-        stamp = protobuf.message(protobuf.content(spec, _RENEW_TIME), {_SECONDS: VARINT, _NANOSECONDS: VARINT})
+            part = protobuf.bytes_in_field(protobuf.parse_message(part, {number: BYTES}), number)
+        spec = protobuf.parse_message(part, {_HOLDER: BYTES, _RENEW_TIME: BYTES})
+        stamp = protobuf.parse_message(
+            protobuf.bytes_in_field(spec, _RENEW_TIME), {_SECONDS: VARINT, _NANOSECONDS: VARINT}
+        )
     except FormatError:
         return None
-    moment = protobuf.number(stamp, _SECONDS) + protobuf.number(stamp, _NANOSECONDS) / 1e9
+    moment = protobuf.number_in_field(stamp, _SECONDS) + protobuf.number_in_field(stamp, _NANOSECONDS) / 1e9
     if not 0 < moment < _YEAR_10000:
         return None
     # A control plane node holds several Leases, as NODE or NODE_UUID. Its clock must have only one vote.
-    writer = protobuf.content(spec, _HOLDER).partition(b"_")[0] or key.rpartition(b"/")[2]
+    writer = protobuf.bytes_in_field(spec, _HOLDER).partition(b"_")[0] or key.rpartition(b"/")[2]
     if label := _HOST_LABEL.search(value):
         writer = value[label.end() : label.end() + ord(label[1])]
     return Renewal(moment, sys.intern(writer[:253].decode("utf-8", "replace")), revision)
 
 
-def renew_time(key: bytes, value: bytes) -> float | None:
+def parse_lease_renew_time(key: bytes, value: bytes) -> float | None:
     """Return the `renewTime` of a Lease in Unix seconds; None for any other key, and for a value that is encrypted."""
-    found = read_renewal(key, value)
+    found = parse_lease_renewal(key, value)
     return found.time if found else None
 
 
-def without_fast_clocks(renewals: Sequence[Renewal]) -> Iterator[Renewal]:
+def drop_fast_clock_renewals(renewals: Sequence[Renewal]) -> Iterator[Renewal]:
     """Yield the renewals in their order, except those after which most nodes still wrote an earlier time."""
     is_fast: dict[str, bool] = {}
     for position, renewal in enumerate(renewals):
@@ -90,7 +92,7 @@ def without_fast_clocks(renewals: Sequence[Renewal]) -> Iterator[Renewal]:
             yield renewal
 
 
-def disagreement(renewals: Iterable[Renewal]) -> tuple[Renewal, Renewal] | None:
+def find_worst_clock_skew(renewals: Iterable[Renewal]) -> tuple[Renewal, Renewal] | None:
     """Return the successive renewals of two nodes between which the time falls most; None if the clocks agree."""
     worst, most = None, _NOTABLE
     for ahead, behind in pairwise(renewals):
@@ -99,7 +101,7 @@ def disagreement(renewals: Iterable[Renewal]) -> tuple[Renewal, Renewal] | None:
     return worst
 
 
-def last_certain_time(newest_first: Iterable[Renewal]) -> float | None:
+def safe_last_renewal_time(newest_first: Iterable[Renewal]) -> float | None:
     """Return a time that had passed at the last renewal, even if one node's clock is fast."""
     nearby = list(islice(newest_first, _NEARBY))
     witnesses = nearby[:_LAST_RENEWALS]
@@ -111,8 +113,8 @@ def last_certain_time(newest_first: Iterable[Renewal]) -> float | None:
 class RevisionClock:
     """Dates revisions by the Lease renewals among them, given as (revision, Unix seconds) in the order of revisions.
 
-    Only renewals that advance the time count, so a slow clock has no effect. A fast one that `without_fast_clocks` could not
-    outvote makes `before` choose an earlier revision, never a later one. Times after `latest` are ignored.
+    Only renewals that advance the time count, so a slow clock has no effect. A fast one that `drop_fast_clock_renewals` could not
+    outvote makes `last_revision_before` choose an earlier revision, never a later one. Times after `latest` are ignored.
     """
 
     def __init__(self, renewals: Iterable[tuple[int, float]], latest: float) -> None:
@@ -125,20 +127,20 @@ class RevisionClock:
     def __bool__(self) -> bool:
         return bool(self._times)
 
-    def time_of(self, revision: int) -> float | None:
+    def time_of_revision(self, revision: int) -> float | None:
         """Return the time of the last renewal up to a revision, which was written then or a few seconds later."""
         count = bisect_right(self._revisions, revision)
         return self._times[count - 1] if count else None
 
-    def before(self, moment: float) -> int | None:
+    def last_revision_before(self, moment: float) -> int | None:
         """Return the last revision that is known to be before a time. Those up to the next renewal may be after it."""
         count = bisect_left(self._times, moment)
         return self._revisions[count - 1] if count else None
 
-    def second_for(self, revision: int) -> int | None:
-        """Return a whole second close to a revision that `before` never turns into a later revision."""
-        moment = self.time_of(revision)
+    def whole_second_for_revision(self, revision: int) -> int | None:
+        """Return a whole second close to a revision that `last_revision_before` never turns into a later revision."""
+        moment = self.time_of_revision(revision)
         if moment is None:
             return None
         following = int(moment) + 1
-        return following if (self.before(following) or 0) <= revision else int(moment)
+        return following if (self.last_revision_before(following) or 0) <= revision else int(moment)

@@ -14,8 +14,8 @@ from typing import NamedTuple
 
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt, integrity
-from fleetrecover.etcd._pages import Bucket, Page, PageTree, valid_metas
-from fleetrecover.etcd._versions import parse_version
+from fleetrecover.etcd._pages import Bucket, Page, PageTree, read_valid_meta_pages
+from fleetrecover.etcd._versions import parse_key_version
 from fleetrecover.etcd.bbolt import DbFacts, Plan, Ranges, ReadPages
 from fleetrecover.etcd.integrity import KeyVersion
 
@@ -44,11 +44,11 @@ class LastCommit:
     altered: tuple[KeyVersion, ...] = ()
 
     @property
-    def keys(self) -> set[bytes]:
-        """The keys whose newest rows `changed_revision` needs, and those that the database may have lost a write to."""
+    def changed_keys(self) -> set[bytes]:
+        """The keys whose newest rows `find_damaged_revision` needs, and those that the database may have lost a write to."""
         return {*self.removed, *(row.key for row in (*self.added, *self.beyond))}
 
-    def changed_revision(self, newest: Mapping[bytes, KeyVersion]) -> int:
+    def find_damaged_revision(self, newest: Mapping[bytes, KeyVersion]) -> int:
         """Return a revision whose key differs from the previous transaction's by more than a compaction, or 0."""
         for row in self.removed.values():
             now = newest.get(row.key)
@@ -64,7 +64,7 @@ class LastCommit:
         return 0
 
 
-def cached(read: ReadPages) -> ReadPages:
+def caching_page_reader(read: ReadPages) -> ReadPages:
     """Return a reader that fetches each range once."""
     known: dict[tuple[int, int], bytes] = {}
 
@@ -76,15 +76,15 @@ def cached(read: ReadPages) -> ReadPages:
     return read_once
 
 
-def last_commit(read: ReadPages, db: DbFacts) -> LastCommit | None:
+def diff_last_transaction(read: ReadPages, db: DbFacts) -> LastCommit | None:
     """Compare the two transactions; None if the previous one is unreadable. Raises FormatError for a row that is not etcd's."""
-    metas = sorted(valid_metas(read), key=lambda meta: meta.txid, reverse=True)
+    metas = sorted(read_valid_meta_pages(read), key=lambda meta: meta.txid, reverse=True)
     if len({meta.root for meta in metas}) != 2:  # one meta page is lost, or both name the same tree
         return None
     now = _Side(PageTree(metas[0], "db"))
     before = _Side(PageTree(metas[1], "db"))
     try:
-        commit, complete_until = bbolt.drive(_compared(now, before, db), read)
+        commit, complete_until = bbolt.run_read_plan(_diff_page_trees(now, before, db), read)
     except OddAnswer:  # the host failed, which says nothing about the file
         raise
     except FormatError:
@@ -98,18 +98,20 @@ def last_commit(read: ReadPages, db: DbFacts) -> LastCommit | None:
             written.append(position)
         elif position <= complete_until:
             added.append(position)
-    return replace(commit, added=now.parsed(added), written=now.parsed(written), altered=now.parsed(altered))
+    return replace(
+        commit, added=now.parse_rows(added), written=now.parse_rows(written), altered=now.parse_rows(altered)
+    )
 
 
-def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, bytes]]:
+def _diff_page_trees(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, bytes]]:
     """Read the pages that differ. Returns what only the previous tree has, and the last row up to which it has them all."""
-    buckets, old_buckets = yield from bbolt.together([now.read_buckets(), before.read_buckets()])
-    __, __, index, leases = yield from bbolt.together(
+    buckets, old_buckets = yield from bbolt.merge_read_plans([now.read_buckets(), before.read_buckets()])
+    __, __, index, leases = yield from bbolt.merge_read_plans(
         [
-            now.measure(buckets[_KEY]),
-            before.measure(old_buckets[_KEY]),
-            _consistent_index(before.tree, old_buckets[_META]),
-            _rewritten_leases(before.tree, old_buckets[_LEASE], buckets[_LEASE]),
+            now.find_height_and_last_key(buckets[_KEY]),
+            before.find_height_and_last_key(old_buckets[_KEY]),
+            _read_consistent_index(before.tree, old_buckets[_META]),
+            _read_previous_lease_ids(before.tree, old_buckets[_LEASE], buckets[_LEASE]),
         ]
     )
     # A tree of another height may be one page of an interrupted transaction, and lack every older row.
@@ -119,7 +121,7 @@ def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, 
     revision = max(db.revision, db.scheduled_compact_revision)
     beyond = []
     removed = {}
-    for row in before.parsed(before.rows.keys() - now.rows.keys()):
+    for row in before.parse_rows(before.rows.keys() - now.rows.keys()):
         if row.revision > revision:
             beyond.append(row)
         else:
@@ -127,20 +129,20 @@ def _compared(now: _Side, before: _Side, db: DbFacts) -> Plan[tuple[LastCommit, 
     return LastCommit(index, tuple(beyond), removed, leases=leases), complete_until
 
 
-def _consistent_index(tree: PageTree, meta: Bucket) -> Plan[int]:
-    for __, key, value in (yield from tree.contents(meta)):
+def _read_consistent_index(tree: PageTree, meta: Bucket) -> Plan[int]:
+    for __, key, value in (yield from tree.read_small_bucket(meta)):
         if key == b"consistent_index":
             return int.from_bytes(value, "big")
     return 0
 
 
-def _rewritten_leases(tree: PageTree, old: Bucket, new: Bucket) -> Plan[frozenset[int] | None]:
+def _read_previous_lease_ids(tree: PageTree, old: Bucket, new: Bucket) -> Plan[frozenset[int] | None]:
     """Read the previous transaction's lease ids; None unless the last one wrote pages of their own for them."""
     if new.root in (0, old.root):  # an inline bucket is part of the root page, and cannot be lost alone
         return None
     ids = set()
-    for _flags, key, _value in (yield from tree.contents(old)):
-        _require(len(key) == _LEASE_ID_BYTES)
+    for _flags, key, _value in (yield from tree.read_small_bucket(old)):
+        _require_valid_page(len(key) == _LEASE_ID_BYTES)
         ids.add(int.from_bytes(key, "big"))
     return frozenset(ids)
 
@@ -157,16 +159,16 @@ def _read_differing_pages(now: _Side, before: _Side) -> Plan[None]:
                 # Both skip the earlier rows, or those would seem to be missing from this side.
                 now.since = before.since = max(now.since, side.level[0].first or b"")
             if side.height == height:
-                descents.append(side.descend())
-        yield from bbolt.together(descents)
+                descents.append(side.descend_one_level())
+        yield from bbolt.merge_read_plans(descents)
 
 
-def _require(holds: bool) -> None:
-    if not holds:
+def _require_valid_page(condition: bool) -> None:
+    if not condition:
         raise FormatError(integrity.FOREIGN_PAGE, source="db")
 
 
-def _is_position(key: bytes) -> bool:
+def _is_revision_key(key: bytes) -> bool:
     """Return whether a key is a revision: 8 bytes, `_`, 8 bytes, and `t` for a deletion."""
     return len(key) in (17, 18) and key[8:9] == b"_"
 
@@ -194,61 +196,63 @@ class _Side:
     since: bytes = b""  # rows before this one were not compared
     rows: dict[bytes, bytes] = field(default_factory=dict)
 
-    def parsed(self, positions: Iterable[bytes]) -> tuple[KeyVersion, ...]:
+    def parse_rows(self, positions: Iterable[bytes]) -> tuple[KeyVersion, ...]:
         versions = []
         for position in sorted(positions):
             if position < self.since:
                 continue
-            version = parse_version((0, position, self.rows[position]))
+            version = parse_key_version((0, position, self.rows[position]))
             if version.key:  # a revision bump writes a row without one
                 versions.append(version)
         return tuple(versions)
 
     def read_buckets(self) -> Plan[dict[bytes, Bucket]]:
         buckets = {}
-        for flags, name, value in (yield from self.tree.contents(Bucket(self.tree.meta.root))):
+        for flags, name, value in (yield from self.tree.read_small_bucket(Bucket(self.tree.meta.root))):
             if flags & bbolt.BUCKET_LEAF:
-                buckets[name] = self.tree.bucket(value)
-        _require({_KEY, _META, _LEASE} <= buckets.keys())
+                buckets[name] = self.tree.parse_bucket(value)
+        _require_valid_page({_KEY, _META, _LEASE} <= buckets.keys())
         return buckets
 
-    def measure(self, bucket: Bucket) -> Plan[None]:
+    def find_height_and_last_key(self, bucket: Bucket) -> Plan[None]:
         """Find `height` and `last`, along the tree's right edge."""
         if bucket.inline is not None:
-            self.take(bucket.inline, _Link(0))
+            self.collect_page(bucket.inline, _Link(0))
             self.last = max(self.rows, default=b"")
             return
         self.level = [_Link(bucket.root)]
         page_id = bucket.root
         while self.height < bbolt.MAX_DEPTH:  # overwritten pages can form a cycle
             self.height += 1
-            [page] = yield from self.tree.load([page_id])
+            [page] = yield from self.tree.load_pages([page_id])
             if page.flags == bbolt.LEAF:
-                self.last = max((key for _flags, key, _value in self.tree.pairs(page)), default=b"")
+                self.last = max((key for _flags, key, _value in self.tree.iter_leaf_elements(page)), default=b"")
                 return
-            page_id = self.tree.children(page)[-1]
+            page_id = self.tree.child_page_ids(page)[-1]
 
-    def descend(self) -> Plan[None]:
+    def descend_one_level(self) -> Plan[None]:
         links, self.level = self.level, []
-        pages = yield from self.tree.load([link.page for link in links], bbolt.MAX_NODE)
-        _require(len(pages) == len(links))
+        pages = yield from self.tree.load_pages([link.page for link in links], bbolt.MAX_NODE)
+        _require_valid_page(len(pages) == len(links))
         self.height -= 1
         for page, link in zip(pages, links, strict=True):
-            _require((page.flags == bbolt.LEAF) == (self.height == 0))  # all leaves of a B+ tree are at one depth
-            self.take(page, link)
+            _require_valid_page(
+                (page.flags == bbolt.LEAF) == (self.height == 0)
+            )  # all leaves of a B+ tree are at one depth
+            self.collect_page(page, link)
 
-    def take(self, page: Page, link: _Link) -> None:
+    def collect_page(self, page: Page, link: _Link) -> None:
         """Collect a leaf's rows, or a branch's children."""
         keys = []
         if page.flags == bbolt.LEAF:
-            for __, key, value in self.tree.pairs(page):
+            for __, key, value in self.tree.iter_leaf_elements(page):
                 self.rows[key] = value
                 keys.append(key)
         else:
-            for child, first, following in self.tree.ranges(page):
+            for child, first, following in self.tree.iter_child_key_ranges(page):
                 self.level.append(_Link(child, first, following or link.end))
                 keys.append(first)
         # A page that was reused has another bucket's keys, or keys outside of the range that its parent gives.
-        _require(all(map(_is_position, keys)))
-        _require(link.first is None or keys[:1] == [link.first])
-        _require(all(one < other for one, other in pairwise([*keys, link.end or b"\xff"])))
+        _require_valid_page(all(map(_is_revision_key, keys)))
+        _require_valid_page(link.first is None or keys[:1] == [link.first])
+        _require_valid_page(all(one < other for one, other in pairwise([*keys, link.end or b"\xff"])))

@@ -6,7 +6,7 @@ Sources: etcd `etcdmain/config.go` (3.2 to 3.6), Go's `flag` package, etcd `pkg/
   newer refuse to start, so a change never leaves both;
 - `--config-file` (or `ETCD_CONFIG_FILE`) makes etcd ignore every other flag and variable: `config_file.py` reads it.
 
-`EtcdConfig.of` is for a command that is going to be changed, and refuses what it cannot take apart; `EtcdConfig.read` is for
+`EtcdConfig.from_spec` is for a command that is going to be changed, and refuses what it cannot take apart; `EtcdConfig.parse_for_reading` is for
 knowing what runs, and sees through wrappers and files.
 """
 
@@ -20,13 +20,13 @@ from typing import Protocol
 from urllib.parse import urlsplit
 
 from fleetrecover.errors import Unsupported
-from fleetrecover.etcd.config_file import flags_of
-from fleetrecover.etcd.wrappers import SHELLS, script_defaults, unwrap
+from fleetrecover.etcd.config_file import parse_config_file_flags
+from fleetrecover.etcd.wrappers import SHELLS, image_script_defaults, unwrap_etcd_command
 from fleetrecover.language import _
-from fleetrecover.util.text import clean_path, words
+from fleetrecover.util.text import clean_path, split_words
 
 _BOOLEANS = frozenset(
-    words(
+    split_words(
         "auto-tls client-cert-auth debug discovery-insecure-skip-tls-verify discovery-insecure-transport"
         " enable-distributed-tracing enable-grpc-gateway enable-log-rotation enable-pprof enable-v2"
         " experimental-compact-hash-check-enabled experimental-enable-distributed-tracing"
@@ -38,7 +38,7 @@ _BOOLEANS = frozenset(
         " socket-reuse-port strict-reconfig-check unsafe-no-fsync version"
     )
 )
-RUNNERS = dict.fromkeys(words("tini tini-static docker-init dumb-init catatonit env nice ionice setpriv"), 1) | {
+RUNNERS = dict.fromkeys(split_words("tini tini-static docker-init dumb-init catatonit env nice ionice setpriv"), 1) | {
     "gosu": 2,
     "su-exec": 2,
 }
@@ -97,16 +97,16 @@ class EtcdCommand:
         """The complete argv."""
         return (*self.prefix, *(word for flag in self.flags for word in flag.words))
 
-    def get(self, name: str) -> str | None:
+    def flag_value(self, name: str) -> str | None:
         """The value etcd takes from the command line for a flag; `true` for a bare one; None if it is not there."""
         values = [flag.value for flag in self.flags if flag.name == name]
         return ("true" if values[-1] is None else values[-1]) if values else None
 
     @classmethod
-    def of(cls, started: Started) -> EtcdCommand:
+    def from_spec(cls, started: Started) -> EtcdCommand:
         """Parse the command. Raises Unsupported if it is not simply etcd and its flags."""
         argv = started.argv
-        at = binary_at(argv)
+        at = find_etcd_binary_index(argv)
         if argv and argv[0].startswith("-") and started.flags_alone:
             at = -1
         if at is None:
@@ -118,10 +118,10 @@ class EtcdCommand:
                 ),
                 hint=_("recreate the container with etcd and its flags as the command"),
             )
-        return cls(argv[: at + 1], tuple(_flags(argv[at + 1 :])))
+        return cls(argv[: at + 1], tuple(_parse_etcd_flags(argv[at + 1 :])))
 
 
-def binary_at(argv: tuple[str, ...]) -> int | None:
+def find_etcd_binary_index(argv: tuple[str, ...]) -> int | None:
     """Return the index of the etcd binary. Only one of RUNNERS may precede it, as in `tini -- etcd`."""
     at = 0
     while at < len(argv):
@@ -137,7 +137,7 @@ def binary_at(argv: tuple[str, ...]) -> int | None:
     return None
 
 
-def _flags(argv: tuple[str, ...]) -> Iterable[Flag]:
+def _parse_etcd_flags(argv: tuple[str, ...]) -> Iterable[Flag]:
     at = 0
     while at < len(argv):
         word = argv[at]
@@ -157,7 +157,7 @@ def _flags(argv: tuple[str, ...]) -> Iterable[Flag]:
             yield Flag(name, None, (word,))
 
 
-def variable(flag: str) -> str:
+def flag_to_env_variable(flag: str) -> str:
     """`listen-client-urls` → `ETCD_LISTEN_CLIENT_URLS`."""
     return "ETCD_" + flag.upper().replace("-", "_")
 
@@ -232,9 +232,9 @@ class EtcdConfig:
     flags: tuple[str, ...] = ()
 
     @classmethod
-    def of(cls, started: Started) -> EtcdConfig:
+    def from_spec(cls, started: Started) -> EtcdConfig:
         """Parse a command that will be rewritten. Raises Unsupported for a wrapper, `--config-file` or a non-flag."""
-        given = settings(started)
+        given = parse_flags_and_env(started)
         if given.get("config-file"):
             raise Unsupported(
                 _(
@@ -244,19 +244,19 @@ class EtcdConfig:
                 ),
                 hint=_("give etcd the file's settings as flags or ETCD_* variables"),
             )
-        return cls._of_given(started, given)
+        return cls._from_settings(started, given)
 
     @classmethod
-    def read(cls, started: Started, file: str | None = None, process: Started | None = None) -> EtcdConfig:
+    def parse_for_reading(cls, started: Started, file: str | None = None, process: Started | None = None) -> EtcdConfig:
         """Parse a command for reading only. `file` is the text of its `--config-file`, if that could be read.
 
         `process` is the running etcd that a wrapper has started, whose settings are the real ones.
         Raises Unsupported if the command cannot be understood, or if it names a config file and `file` is None.
         """
-        given, opaque = _given(started)
+        given, opaque = _parse_wrapped_settings(started)
         scripted = bool(opaque) and started.argv[0].rpartition("/")[2] not in SHELLS
         if process is not None:
-            given = settings(process)
+            given = parse_flags_and_env(process)
         path = given.get("config-file")
         if path:
             if file is None:
@@ -266,59 +266,61 @@ class EtcdConfig:
                         path=path,
                     )
                 )
-            given, opaque = flags_of(file, path), opaque or f"--config-file={path}"
-        config = cls._of_given(started, given)
+            given, opaque = parse_config_file_flags(file, path), opaque or f"--config-file={path}"
+        config = cls._from_settings(started, given)
         if process is not None:  # a script may have changed the working directory
-            config = replace(cls._of_given(process, given), flags=config.flags)
+            config = replace(cls._from_settings(process, given), flags=config.flags)
         return replace(config, opaque=opaque, scripted=scripted)
 
     @classmethod
-    def _of_given(cls, started: Started, given: Mapping[str, str]) -> EtcdConfig:
-        def get(name: str) -> str:
-            return given.get(name) or _DEFAULTS.get(name, "")
+    def _from_settings(cls, started: Started, flag_values: Mapping[str, str]) -> EtcdConfig:
+        def value_or_default(name: str) -> str:
+            return flag_values.get(name) or _DEFAULTS.get(name, "")
 
-        def urls(name: str) -> tuple[str, ...]:
-            return tuple(url.strip() for url in get(name).split(",") if url.strip())
+        def url_list(name: str) -> tuple[str, ...]:
+            return tuple(url.strip() for url in value_or_default(name).split(",") if url.strip())
 
-        name = get("name")
+        name = value_or_default("name")
         # With other listen URLs, etcd's default can be the address of the host's default route, which is not known here.
-        peer_urls = urls("initial-advertise-peer-urls")
-        if not peer_urls and get("listen-peer-urls") in (DEFAULT_PEER_URL, "http://127.0.0.1:2380"):
+        peer_urls = url_list("initial-advertise-peer-urls")
+        if not peer_urls and value_or_default("listen-peer-urls") in (DEFAULT_PEER_URL, "http://127.0.0.1:2380"):
             peer_urls = (DEFAULT_PEER_URL,)
-        initial_cluster = parse_cluster(get("initial-cluster"))
-        discovery = get("discovery") or get("discovery-srv") or get("discovery-token")
+        initial_cluster = parse_initial_cluster(value_or_default("initial-cluster"))
+        discovery = (
+            value_or_default("discovery") or value_or_default("discovery-srv") or value_or_default("discovery-token")
+        )
         if peer_urls and not initial_cluster and not discovery:
             initial_cluster = {name: peer_urls}
         workdir = started.directory
         return cls(
             name=name,
-            data_dir=_absolute(get("data-dir") or f"{name}.etcd", workdir),
-            wal_dir=_absolute(get("wal-dir"), workdir),
-            listen_client_urls=urls("listen-client-urls"),
-            listen_peer_urls=urls("listen-peer-urls"),
-            advertise_client_urls=urls("advertise-client-urls"),
+            data_dir=_resolve_against_workdir(value_or_default("data-dir") or f"{name}.etcd", workdir),
+            wal_dir=_resolve_against_workdir(value_or_default("wal-dir"), workdir),
+            listen_client_urls=url_list("listen-client-urls"),
+            listen_peer_urls=url_list("listen-peer-urls"),
+            advertise_client_urls=url_list("advertise-client-urls"),
             advertise_peer_urls=peer_urls,
             initial_cluster=initial_cluster,
-            state=get("initial-cluster-state"),
-            token=get("initial-cluster-token"),
-            force_new_cluster=is_true(given.get("force-new-cluster")),
-            cert_file=get("cert-file"),
-            key_file=get("key-file"),
-            ca_file=get("trusted-ca-file") or get("ca-file"),
-            client_cert_auth=is_true(given.get("client-cert-auth")),
-            peer_cert_file=get("peer-cert-file"),
-            peer_key_file=get("peer-key-file"),
-            peer_ca_file=get("peer-trusted-ca-file") or get("peer-ca-file"),
-            peer_client_cert_auth=is_true(given.get("peer-client-cert-auth")),
-            heartbeat=_integer("heartbeat-interval", get("heartbeat-interval")),
-            election=_integer("election-timeout", get("election-timeout")),
-            unsafe_no_fsync=is_true(given.get("unsafe-no-fsync")),
-            auto_tls=is_true(given.get("auto-tls")),
-            peer_auto_tls=is_true(given.get("peer-auto-tls")),
+            state=value_or_default("initial-cluster-state"),
+            token=value_or_default("initial-cluster-token"),
+            force_new_cluster=parse_bool_flag(flag_values.get("force-new-cluster")),
+            cert_file=value_or_default("cert-file"),
+            key_file=value_or_default("key-file"),
+            ca_file=value_or_default("trusted-ca-file") or value_or_default("ca-file"),
+            client_cert_auth=parse_bool_flag(flag_values.get("client-cert-auth")),
+            peer_cert_file=value_or_default("peer-cert-file"),
+            peer_key_file=value_or_default("peer-key-file"),
+            peer_ca_file=value_or_default("peer-trusted-ca-file") or value_or_default("peer-ca-file"),
+            peer_client_cert_auth=parse_bool_flag(flag_values.get("peer-client-cert-auth")),
+            heartbeat=_parse_integer_flag("heartbeat-interval", value_or_default("heartbeat-interval")),
+            election=_parse_integer_flag("election-timeout", value_or_default("election-timeout")),
+            unsafe_no_fsync=parse_bool_flag(flag_values.get("unsafe-no-fsync")),
+            auto_tls=parse_bool_flag(flag_values.get("auto-tls")),
+            peer_auto_tls=parse_bool_flag(flag_values.get("peer-auto-tls")),
             discovery=discovery,
-            quota_backend_bytes=_integer("quota-backend-bytes", get("quota-backend-bytes")),
-            given=given,
-            flags=tuple(flag for flag in given if variable(flag) not in started.environment),
+            quota_backend_bytes=_parse_integer_flag("quota-backend-bytes", value_or_default("quota-backend-bytes")),
+            given=flag_values,
+            flags=tuple(flag for flag in flag_values if flag_to_env_variable(flag) not in started.environment),
         )
 
     @property
@@ -327,12 +329,12 @@ class EtcdConfig:
         return self.wal_dir or clean_path(f"{self.data_dir}/member/wal")
 
     @property
-    def wal_apart(self) -> str:
+    def separate_wal_dir(self) -> str:
         """The separate WAL directory, or empty if the WAL is in `member`."""
         return "" if self.effective_wal_dir == clean_path(f"{self.data_dir}/member/wal") else self.wal_dir
 
     @property
-    def files(self) -> tuple[str, ...]:
+    def tls_files(self) -> tuple[str, ...]:
         """Every certificate, key and CA file that is named, container paths, each once."""
         named = [value for name, value in self.given.items() if value and _FILE_FLAG.fullmatch(name)]
         return tuple(dict.fromkeys(named))
@@ -341,32 +343,32 @@ class EtcdConfig:
 _FILE_FLAG = re.compile(r"(.*-)?(cert|key|ca|crl)-file|discovery-(cert|key|cacert)")
 
 
-def config_file(started: Started) -> str:
+def find_config_file_path(started: Started) -> str:
     """Return the container's path of `--config-file`, or "" if there is none or it cannot be determined."""
     try:
-        return _given(started)[0].get("config-file", "")
+        return _parse_wrapped_settings(started)[0].get("config-file", "")
     except Unsupported:
         return ""
 
 
-def settings(started: Started) -> dict[str, str]:
+def parse_flags_and_env(started: Started) -> dict[str, str]:
     """Everything given to etcd by the flag's name: flags, and variables for which there is no flag."""
-    return _with_variables(started, EtcdCommand.of(started))
+    return _merge_flags_and_env(started, EtcdCommand.from_spec(started))
 
 
-def _given(started: Started) -> tuple[dict[str, str], str]:
-    """Return the settings as `settings` does, but see through a wrapper, and return that too."""
+def _parse_wrapped_settings(started: Started) -> tuple[dict[str, str], str]:
+    """Return the settings as `parse_flags_and_env` does, but see through a wrapper, and return that too."""
     try:
-        return settings(started), ""
+        return parse_flags_and_env(started), ""
     except Unsupported:
-        wrapped = unwrap(started.argv, started.environment)
+        wrapped = unwrap_etcd_command(started.argv, started.environment)
         if wrapped is None:
             raise
-        flags = tuple(_flags(wrapped.argv[1:])) if wrapped.argv else ()
-        return script_defaults(started.argv) | _with_variables(started, EtcdCommand((), flags)), wrapped.by
+        flags = tuple(_parse_etcd_flags(wrapped.argv[1:])) if wrapped.argv else ()
+        return image_script_defaults(started.argv) | _merge_flags_and_env(started, EtcdCommand((), flags)), wrapped.by
 
 
-def _with_variables(started: Started, command: EtcdCommand) -> dict[str, str]:
+def _merge_flags_and_env(started: Started, command: EtcdCommand) -> dict[str, str]:
     found = {flag.name: "true" if flag.value is None else flag.value for flag in command.flags}
     for name, value in started.environment.items():
         flag = name.removeprefix("ETCD_").lower().replace("_", "-")
@@ -375,7 +377,7 @@ def _with_variables(started: Started, command: EtcdCommand) -> dict[str, str]:
     return found
 
 
-def parse_cluster(text: str) -> dict[str, tuple[str, ...]]:
+def parse_initial_cluster(text: str) -> dict[str, tuple[str, ...]]:
     """`n1=u1,n1=u2,n2=u3` → name → URLs. Unsupported when an element has no name."""
     found: dict[str, tuple[str, ...]] = {}
     for element in (part.strip() for part in text.split(",") if part.strip()):
@@ -386,7 +388,7 @@ def parse_cluster(text: str) -> dict[str, tuple[str, ...]]:
     return found
 
 
-def show_cluster(members: Mapping[str, str | Iterable[str]]) -> str:
+def format_initial_cluster(members: Mapping[str, str | Iterable[str]]) -> str:
     """Name → peer URLs (several in a tuple, or separated by commas) → the text of `--initial-cluster`.
 
     Unsupported where a name would be read as more than a name.
@@ -400,7 +402,7 @@ def show_cluster(members: Mapping[str, str | Iterable[str]]) -> str:
     return ",".join(pairs)
 
 
-def is_true(value: str | None) -> bool:
+def parse_bool_flag(value: str | None) -> bool:
     """Whether a boolean flag's text is true; absent is false. Unsupported when etcd would not take it."""
     if value is None or value in ("0", "f", "F", "false", "FALSE", "False", ""):
         return False
@@ -409,14 +411,14 @@ def is_true(value: str | None) -> bool:
     raise Unsupported(_("etcd does not accept {value!r} as a boolean", value=value))
 
 
-def _integer(name: str, text: str) -> int:
+def _parse_integer_flag(name: str, text: str) -> int:
     try:
         return int(text)
     except ValueError as error:
         raise Unsupported(_("--{name}={text}: not a whole number", name=name, text=text)) from error
 
 
-def _absolute(path: str, workdir: str) -> str:
+def _resolve_against_workdir(path: str, workdir: str) -> str:
     return clean_path(path if path.startswith("/") or not path else f"{workdir}/{path}")
 
 
@@ -432,7 +434,7 @@ class TlsFiles:
     key: str
 
 
-def client_endpoint(config: EtcdConfig) -> str:
+def local_client_url(config: EtcdConfig) -> str:
     """Return etcd's client URL on its own node: loopback if it listens there, else the first address.
 
     RKE with an internal address listens on that alone, so 127.0.0.1 would fail there.
@@ -461,13 +463,13 @@ def _is_loopback(host: str) -> bool:
         return host == "localhost"
 
 
-def etcdctl_tls(started: Started, config: EtcdConfig | None = None) -> TlsFiles | None:
+def etcdctl_tls_files(started: Started, config: EtcdConfig | None = None) -> TlsFiles | None:
     """The files for etcdctl: its own ETCDCTL_* variables in the container, else the server's. None without TLS."""
-    config = config or EtcdConfig.of(started)
+    config = config or EtcdConfig.from_spec(started)
     env = started.environment
     own = TlsFiles(*(env.get(f"ETCDCTL_{name}", "") for name in ("CACERT", "CERT", "KEY")))
     if own.cacert or own.cert:
         return own
-    if not client_endpoint(config).startswith("https"):
+    if not local_client_url(config).startswith("https"):
         return None
     return TlsFiles(config.ca_file, config.cert_file, config.key_file)

@@ -21,7 +21,7 @@ _DURATION = re.compile(r"(?<!^heartbeat)(?<!^election)-(time|interval|timeout|du
 """Matches the names of durations. The two settings in milliseconds are plain numbers in both forms."""
 
 
-def flags_of(text: str, path: str) -> dict[str, str]:
+def parse_config_file_flags(text: str, path: str) -> dict[str, str]:
     """The settings by the flag's name. Raises Unsupported that names the file and what is wrong with it."""
     if len(text) > MOST_BYTES:
         raise Unsupported(
@@ -49,13 +49,13 @@ def flags_of(text: str, path: str) -> dict[str, str]:
     flags: dict[str, str] = {}
     for key, value in found.items():
         if key in SECTIONS:
-            flags |= _section(str(key), value, path)
-        elif (value_text := _text(value)) is not None:
+            flags |= _section_to_flags(str(key), value, path)
+        elif (value_text := _format_flag_value(value)) is not None:
             flags[str(key)] = f"{value_text}ns" if isinstance(value, int) and _DURATION.search(str(key)) else value_text
     return flags
 
 
-def _section(name: str, table: Any, path: str) -> dict[str, str]:
+def _section_to_flags(name: str, table: Any, path: str) -> dict[str, str]:
     if table is None:
         return {}
     if not isinstance(table, Mapping):
@@ -64,11 +64,11 @@ def _section(name: str, table: Any, path: str) -> dict[str, str]:
     return {
         PEER_ONLY.get(str(key), f"{prefix}{key}") if prefix else str(key): value_text
         for key, value in table.items()
-        if (value_text := _text(value)) is not None
+        if (value_text := _format_flag_value(value)) is not None
     }
 
 
-def _text(value: Any) -> str | None:
+def _format_flag_value(value: Any) -> str | None:
     """A value as a flag has it; None for one that is not given."""
     if value is None or value == "":
         return None

@@ -14,11 +14,11 @@ from typing import Any
 
 def crc32c(data: Any, crc: int = 0) -> int:
     """The checksum of a buffer that comes after data with the checksum `crc`."""
-    return rolling()(data, crc)
+    return load_crc32c_function()(data, crc)
 
 
 @cache
-def rolling() -> Callable[[Any, int], int]:
+def load_crc32c_function() -> Callable[[Any, int], int]:
     """Return the underlying checksum function, for callers that run it once per record."""
     from crc32c import crc32c as core  # noqa: PLC0415 - it looks up its own version, which takes long
 

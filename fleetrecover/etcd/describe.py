@@ -9,24 +9,26 @@ from fleetrecover.etcd.local import Inspection
 from fleetrecover.etcd.log import Broken, Log
 from fleetrecover.etcd.membership import Configuration, Member, hex_id
 from fleetrecover.etcd.snapshot import SnapshotFacts
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 
 # ---------------------------------------------------------------------------------------------------------------------
 # As JSON
 
 
-def to_json(inspection: Inspection) -> dict[str, Any]:
+def inspection_to_json(inspection: Inspection) -> dict[str, Any]:
     """A dict for `json.dumps`. Ids are hexadecimal strings, as etcd's tools show them; sizes are bytes."""
-    out: dict[str, Any] = {"path": str(inspection.path), "kind": inspection.kind, "sound": inspection.sound}
+    out: dict[str, Any] = {"path": str(inspection.path), "kind": inspection.kind, "sound": inspection.is_intact}
     if inspection.packed:
         out["packed"] = inspection.packed
     if inspection.log is not None:
-        out["log"] = _broken(inspection.log) if isinstance(inspection.log, Broken) else _log_json(inspection.log)
+        out["log"] = (
+            _broken_to_json(inspection.log) if isinstance(inspection.log, Broken) else _log_to_json(inspection.log)
+        )
     if inspection.db is not None:
-        out["db"] = _broken(inspection.db) if isinstance(inspection.db, Broken) else _db_json(inspection.db)
+        out["db"] = _broken_to_json(inspection.db) if isinstance(inspection.db, Broken) else _db_to_json(inspection.db)
     if inspection.snap is not None:
         snap = inspection.snap
-        out["snap"] = {"term": snap.term, "index": snap.index, **_configuration(snap.configuration)}
+        out["snap"] = {"term": snap.term, "index": snap.index, **_configuration_to_json(snap.configuration)}
     if inspection.snapshot is not None:
         facts = inspection.snapshot
         out["snapshot"] = {
@@ -44,18 +46,18 @@ def to_json(inspection: Inspection) -> dict[str, Any]:
                 "totalKey": facts.status.total_keys,
                 "totalSize": facts.status.total_size,
             }
-    if inspection.contradiction:
-        out["contradiction"] = inspection.contradiction
+    if inspection.wal_db_inconsistency:
+        out["contradiction"] = inspection.wal_db_inconsistency
     if inspection.damage:
         out["damage"] = inspection.damage
     return out
 
 
-def _broken(broken: Broken) -> dict[str, Any]:
+def _broken_to_json(broken: Broken) -> dict[str, Any]:
     return {"broken": broken.reason, "source": broken.source, "offset": broken.offset}
 
 
-def _member(member: Member) -> dict[str, Any]:
+def _member_to_json(member: Member) -> dict[str, Any]:
     return {
         "id": hex_id(member.id),
         "name": member.name,
@@ -65,9 +67,9 @@ def _member(member: Member) -> dict[str, Any]:
     }
 
 
-def _configuration(configuration: Configuration) -> dict[str, Any]:
+def _configuration_to_json(configuration: Configuration) -> dict[str, Any]:
     return {
-        "members": [_member(member) for member in configuration.members],
+        "members": [_member_to_json(member) for member in configuration.members],
         "voters": sorted(map(hex_id, configuration.voters)),
         "learners": sorted(map(hex_id, configuration.learners)),
         "removed": sorted(map(hex_id, configuration.removed)),
@@ -75,7 +77,7 @@ def _configuration(configuration: Configuration) -> dict[str, Any]:
     }
 
 
-def _log_json(log: Log) -> dict[str, Any]:
+def _log_to_json(log: Log) -> dict[str, Any]:
     state = log.hard_state
     torn = log.torn
     return {
@@ -86,8 +88,8 @@ def _log_json(log: Log) -> dict[str, Any]:
         "snapshot": {"term": log.snapshot.term, "index": log.snapshot.index, "file": log.snap_name},
         "terms": [{"term": run.term, "first": run.first, "last": run.last} for run in log.terms],
         "aboveCommit": dict(log.above_commit),
-        "configuration": _configuration(log.configuration),
-        "configurationAtEnd": _configuration(log.configuration_at_end),
+        "configuration": _configuration_to_json(log.configuration),
+        "configurationAtEnd": _configuration_to_json(log.configuration_at_end),
         "confChangesAboveCommit": [
             {
                 "index": change.index,
@@ -107,7 +109,7 @@ def _log_json(log: Log) -> dict[str, Any]:
     }
 
 
-def _db_json(db: DbFacts) -> dict[str, Any]:
+def _db_to_json(db: DbFacts) -> dict[str, Any]:
     return {
         "pageSize": db.page_size,
         "txid": db.txid,
@@ -116,7 +118,7 @@ def _db_json(db: DbFacts) -> dict[str, Any]:
         "term": db.term,
         "revision": db.revision,
         "compactRevision": db.compact_revision,
-        "members": [_member(member) for member in db.members],
+        "members": [_member_to_json(member) for member in db.members],
         "removed": sorted(map(hex_id, db.removed)),
         "clusterVersion": db.cluster_version,
         "storageVersion": db.storage_version,
@@ -131,34 +133,34 @@ def _db_json(db: DbFacts) -> dict[str, Any]:
 # As text
 
 
-def describe(inspection: Inspection) -> str:
+def describe_inspection(inspection: Inspection) -> str:
     """Several lines for a person, without a trailing line feed."""
     packed = _(", packed ({packed})", packed=inspection.packed) if inspection.packed else ""
-    lines = [formatted("{}: {}{}", inspection.path, inspection.kind, packed)]
+    lines = [format_text("{}: {}{}", inspection.path, inspection.kind, packed)]
     if isinstance(inspection.log, Broken):
-        lines += _broken_lines(_("log"), inspection.log)
+        lines += _format_damage_lines(_("log"), inspection.log)
     elif inspection.log is not None:
-        lines += _log_lines(inspection.log)
+        lines += _format_wal_lines(inspection.log)
     if inspection.snap is not None:
         lines.append(
             _("  covers      up to term {term}, index {index}", term=inspection.snap.term, index=inspection.snap.index)
         )
-        lines += _configuration_lines(inspection.snap.configuration)
+        lines += _format_configuration_lines(inspection.snap.configuration)
     if isinstance(inspection.db, Broken):
-        lines += _broken_lines(_("database"), inspection.db)
+        lines += _format_damage_lines(_("database"), inspection.db)
     elif inspection.db is not None:
-        lines += _db_lines(inspection.db)
+        lines += _format_db_lines(inspection.db)
     if inspection.snapshot is not None:
-        lines += _snapshot_lines(inspection.snapshot)
-    if inspection.contradiction:
-        lines.append(_("  WRONG       {contradiction}", contradiction=inspection.contradiction))
+        lines += _format_snapshot_lines(inspection.snapshot)
+    if inspection.wal_db_inconsistency:
+        lines.append(_("  WRONG       {contradiction}", contradiction=inspection.wal_db_inconsistency))
     reasons = [part.reason for part in (inspection.log, inspection.db) if isinstance(part, Broken)]
     if inspection.damage and not any(reason in inspection.damage for reason in reasons):
         lines.append(_("  DAMAGED     its {damage}", damage=inspection.damage))
-    return joined("\n", lines)
+    return join_text("\n", lines)
 
 
-def _broken_lines(what: str, broken: Broken) -> list[str]:
+def _format_damage_lines(what: str, broken: Broken) -> list[str]:
     place = (
         broken.source
         if broken.offset is None
@@ -169,7 +171,7 @@ def _broken_lines(what: str, broken: Broken) -> list[str]:
     ]
 
 
-def _log_lines(log: Log) -> list[str]:
+def _format_wal_lines(log: Log) -> list[str]:
     state = log.hard_state
     behind = log.last.index - state.commit
     lines = [
@@ -205,11 +207,11 @@ def _log_lines(log: Log) -> list[str]:
         )
     if not log.complete:
         lines.append(_("  incomplete  earlier segments were not read, so the membership may be incomplete"))
-    return lines + _membership_lines(log)
+    return lines + _format_membership_lines(log)
 
 
-def _membership_lines(log: Log) -> list[str]:
-    lines = _configuration_lines(log.configuration)
+def _format_membership_lines(log: Log) -> list[str]:
+    lines = _format_configuration_lines(log.configuration)
     for change in log.conf_changes_above_commit:
         note = _(", which etcd ignores: {rejected}", rejected=change.rejected) if change.rejected else ""
         lines.append(
@@ -224,14 +226,14 @@ def _membership_lines(log: Log) -> list[str]:
     return lines
 
 
-def _configuration_lines(configuration: Configuration) -> list[str]:
+def _format_configuration_lines(configuration: Configuration) -> list[str]:
     lines = []
     for member in configuration.members:
         role = _("voter") if member.id in configuration.voters else "learner"
         if member.id not in configuration.voters | configuration.learners:
             role = _("not in the Raft configuration")
         lines.append(
-            formatted(
+            format_text(
                 "  {:<11} {} {} {}",
                 role,
                 hex_id(member.id),
@@ -250,7 +252,7 @@ def _configuration_lines(configuration: Configuration) -> list[str]:
     return lines
 
 
-def _db_lines(db: DbFacts) -> list[str]:
+def _format_db_lines(db: DbFacts) -> list[str]:
     compacted = (
         _("compacted at {compact_revision}", compact_revision=db.compact_revision)
         if db.compact_revision >= 0
@@ -280,7 +282,7 @@ def _db_lines(db: DbFacts) -> list[str]:
     return lines
 
 
-def _snapshot_lines(facts: SnapshotFacts) -> list[str]:
+def _format_snapshot_lines(facts: SnapshotFacts) -> list[str]:
     checksum = facts.checksum
     if not checksum.present:
         verdict = _("none: a bare database, restore it with --skip-hash-check")

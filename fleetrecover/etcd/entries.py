@@ -11,13 +11,13 @@ import re
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd.clock import Renewal, read_renewal
+from fleetrecover.etcd.clock import Renewal, parse_lease_renewal
 from fleetrecover.etcd.membership import (
     Attributes,
     Change,
     ClusterVersion,
     member_from_json,
-    parse_json,
+    parse_bounded_json,
     parse_member_id,
 )
 from fleetrecover.etcd.protobuf import BYTES, VARINT, read_varint
@@ -51,7 +51,7 @@ _MEMBERS_PREFIX = b"/0/members/"
 _VERSION_PATH = b"/0/version"
 
 
-def kind_of(first: int) -> int:
+def entry_kind_from_tag(first: int) -> int:
     """Return the kind of an ordinary entry, one byte, from the first byte of its payload."""
     return first if first in _KINDS else OTHER
 
@@ -63,33 +63,33 @@ an AlarmRequest without an action, which the survey's `etcdctl alarm list` creat
 """
 
 
-def read_kind(payload: bytes) -> int | None:
+def classify_read_only_entry(payload: bytes) -> int | None:
     """Return the kind of an entry that only reads or syncs the time, or None if it changes something."""
     if _READ.match(payload) is None:
         return None
     return READ_V2 if payload[0] == 0x08 else READ
 
 
-def kind_name(kind: int) -> str:
+def entry_kind_name(kind: int) -> str:
     """Name a kind: "put", "txn", …; "empty" for a leader's first entry; "other" for what is not known."""
     return _NAMES.get(kind, "other")
 
 
-def renewal(payload: bytes) -> float | None:
-    """Return the time of `renewal_in`."""
-    found = renewal_in(payload)
+def parse_entry_renew_time(payload: bytes) -> float | None:
+    """Return the time of `parse_entry_lease_renewal`."""
+    found = parse_entry_lease_renewal(payload)
     return found.time if found else None
 
 
-def renewal_in(payload: bytes) -> Renewal | None:
+def parse_entry_lease_renewal(payload: bytes) -> Renewal | None:
     """Return the Kubernetes Lease that an ordinary entry puts, alone or in a transaction; else None."""
     try:
         for number in (4,) if payload[0] == 0x22 else (6, 2, 2):  # put; or txn, success, put
-            payload = protobuf.content(protobuf.message(payload, {number: BYTES}), number)
-        put = protobuf.message(payload, {1: BYTES, 2: BYTES})
+            payload = protobuf.bytes_in_field(protobuf.parse_message(payload, {number: BYTES}), number)
+        put = protobuf.parse_message(payload, {1: BYTES, 2: BYTES})
     except FormatError:
         return None
-    return read_renewal(protobuf.content(put, 1), protobuf.content(put, 2))
+    return parse_lease_renewal(protobuf.bytes_in_field(put, 1), protobuf.bytes_in_field(put, 2))
 
 
 def parse_entry(name: str, data: bytes, start: int, end: int) -> tuple[int, int, int, int, int]:
@@ -115,20 +115,20 @@ def parse_entry(name: str, data: bytes, start: int, end: int) -> tuple[int, int,
             elif data[at] == 0x22:
                 size, payload = read_varint(data, at + 1, end, source=name)
                 slow = payload + size != end
-    return _slow_entry(data[start:end], name, start) if slow else (kind, term, index, payload, end)
+    return _parse_entry_slowly(data[start:end], name, start) if slow else (kind, term, index, payload, end)
 
 
-def _slow_entry(data: bytes, name: str, base: int) -> tuple[int, int, int, int, int]:
+def _parse_entry_slowly(data: bytes, name: str, base: int) -> tuple[int, int, int, int, int]:
     """Parse raftpb.Entry the slow way: (type, term, index, start and end of the payload in the file)."""
-    found = protobuf.message(data, {1: VARINT, 2: VARINT, 3: VARINT, 4: BYTES}, source=name, base=base)
+    found = protobuf.parse_message(data, {1: VARINT, 2: VARINT, 3: VARINT, 4: BYTES}, source=name, base=base)
     payload = found.get(4)
     start = payload.offset if payload else base + len(data)
     end = start + len(payload.data) if payload else start
-    kind, term, index = (protobuf.number(found, which) for which in (1, 2, 3))
+    kind, term, index = (protobuf.number_in_field(found, which) for which in (1, 2, 3))
     return kind, term, index, start, end
 
 
-def publication(data: bytes, index: int, term: int, *, source: str, base: int) -> Change | None:
+def parse_name_or_version_entry(data: bytes, index: int, term: int, *, source: str, base: int) -> Change | None:
     """Find a member's published name, or the cluster version, in an ordinary entry; None when it is neither.
 
     3.3 to 3.5 write a v2 request: a raw Request {1 id, 2 method, 3 path, 4 value} or, seldom, one in field 2 of
@@ -137,29 +137,31 @@ def publication(data: bytes, index: int, term: int, *, source: str, base: int) -
     if data[0] == 0xA2:
         if not (b"\xa2\x51" in data or b"\xaa\x51" in data):
             return None
-        found = protobuf.message(data, {1300: BYTES, 1301: BYTES}, source=source, base=base)
+        found = protobuf.parse_message(data, {1300: BYTES, 1301: BYTES}, source=source, base=base)
         if 1300 in found:
-            version = protobuf.message(found[1300].data, {1: BYTES}, source=source, base=found[1300].offset)
-            return ClusterVersion(index, term, protobuf.text(protobuf.content(version, 1), source=source, offset=base))
-        return _member_attributes(found[1301], index, term, source) if 1301 in found else None
+            version = protobuf.parse_message(found[1300].data, {1: BYTES}, source=source, base=found[1300].offset)
+            return ClusterVersion(
+                index, term, protobuf.decode_utf8(protobuf.bytes_in_field(version, 1), source=source, offset=base)
+            )
+        return _parse_member_attributes(found[1301], index, term, source) if 1301 in found else None
     if _MEMBERS_PREFIX not in data and _VERSION_PATH not in data:
         return None
     parts = {2: BYTES, 3: BYTES, 4: BYTES}
     try:
-        found = protobuf.message(data, parts, source=source, base=base)
+        found = protobuf.parse_message(data, parts, source=source, base=base)
         if data[0] == 0x12:
-            found = protobuf.message(found[2].data, parts, source=source, base=found[2].offset)
+            found = protobuf.parse_message(found[2].data, parts, source=source, base=found[2].offset)
     except FormatError:
         return None
-    method, path, value = (protobuf.content(found, which) for which in (2, 3, 4))
+    method, path, value = (protobuf.bytes_in_field(found, which) for which in (2, 3, 4))
     if method != b"PUT":
         return None
     if path == _VERSION_PATH:
-        return ClusterVersion(index, term, protobuf.text(value, source=source, offset=base))
+        return ClusterVersion(index, term, protobuf.decode_utf8(value, source=source, offset=base))
     if not (path.startswith(_MEMBERS_PREFIX) and path.endswith(b"/attributes")):
         return None
-    key = protobuf.text(path[len(_MEMBERS_PREFIX) : -len(b"/attributes")], source=source, offset=base)
-    parsed = parse_json(value, source=source, offset=base)
+    key = protobuf.decode_utf8(path[len(_MEMBERS_PREFIX) : -len(b"/attributes")], source=source, offset=base)
+    parsed = parse_bounded_json(value, source=source, offset=base)
     if not isinstance(parsed, dict):
         raise FormatError(_("a member's attributes are not an object"), source=source, offset=base)
     member_id = parse_member_id(key, source=source, offset=base)
@@ -167,14 +169,14 @@ def publication(data: bytes, index: int, term: int, *, source: str, base: int) -
     return Attributes(index, term, member.id, member.name, member.client_urls)
 
 
-def _member_attributes(request: protobuf.Field, index: int, term: int, name: str) -> Attributes:
+def _parse_member_attributes(request: protobuf.Field, index: int, term: int, name: str) -> Attributes:
     """Parse membershippb.ClusterMemberAttrSetRequest {1 member id, 2 attributes {1 name, 2 client URLs}}."""
-    outer = protobuf.message(request.data, {1: VARINT, 2: BYTES}, source=name, base=request.offset)
+    outer = protobuf.parse_message(request.data, {1: VARINT, 2: BYTES}, source=name, base=request.offset)
     published, urls = "", []
     base = outer[2].offset if 2 in outer else request.offset
-    for item in protobuf.fields(protobuf.content(outer, 2), source=name, base=base):
+    for item in protobuf.iter_fields(protobuf.bytes_in_field(outer, 2), source=name, base=base):
         if item.wire == BYTES and item.number == 1:
-            published = protobuf.text(item.data, source=name, offset=item.offset)
+            published = protobuf.decode_utf8(item.data, source=name, offset=item.offset)
         elif item.wire == BYTES and item.number == 2:
-            urls.append(protobuf.text(item.data, source=name, offset=item.offset))
-    return Attributes(index, term, protobuf.number(outer, 1), published, tuple(urls))
+            urls.append(protobuf.decode_utf8(item.data, source=name, offset=item.offset))
+    return Attributes(index, term, protobuf.number_in_field(outer, 1), published, tuple(urls))

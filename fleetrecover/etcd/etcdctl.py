@@ -14,7 +14,7 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import ALARMS, Alarm
-from fleetrecover.etcd.membership import Member, hex_id, member_from_json, parse_json
+from fleetrecover.etcd.membership import Member, hex_id, member_from_json, parse_bounded_json
 from fleetrecover.language import _
 
 __all__ = [
@@ -77,12 +77,12 @@ class EndpointStatus:
     errors: tuple[str, ...]
 
     @property
-    def calm(self) -> bool:
+    def is_alarm_free(self) -> bool:
         """Whether the status proves that no alarm is active."""
-        return tells_alarms(self.version) and not self.errors
+        return status_reports_alarms(self.version) and not self.errors
 
 
-def tells_alarms(version: str) -> bool:
+def status_reports_alarms(version: str) -> bool:
     """Return whether that etcd version lists alarms among the errors of its status (v3rpc/maintenance.go)."""
     return re.match(r"3\.([4-9]|\d\d)\.", version) is not None
 
@@ -154,23 +154,23 @@ def parse_endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
     "version":"3.4.23","dbSize":20480,"leader":2,"raftIndex":29,"raftTerm":2,"raftAppliedIndex":29,
     "dbSizeInUse":20480}}]`; unreachable endpoints are omitted.
     """
-    return tuple(_status(row) for row in _rows(text, "endpoint status"))
+    return tuple(_parse_status_row(row) for row in _parse_json_rows(text, "endpoint status"))
 
 
-def _status(row: dict[str, Any]) -> EndpointStatus:
-    body = _object(row, "Status", "endpoint status")
+def _parse_status_row(row: dict[str, Any]) -> EndpointStatus:
+    body = _object_field(row, "Status", "endpoint status")
     return EndpointStatus(
-        endpoint=_string(row, "Endpoint"),
-        header=_header(body),
-        version=_string(body, "version"),
-        db_size=_number(body, "dbSize"),
-        db_size_in_use=_number(body, "dbSizeInUse"),
-        leader=_number(body, "leader"),
-        raft_index=_number(body, "raftIndex"),
-        raft_term=_number(body, "raftTerm"),
-        raft_applied_index=_number(body, "raftAppliedIndex"),
-        is_learner=_boolean(body, "isLearner"),
-        errors=_strings(body, "errors"),
+        endpoint=_string_field(row, "Endpoint"),
+        header=_parse_response_header(body),
+        version=_string_field(body, "version"),
+        db_size=_integer_field(body, "dbSize"),
+        db_size_in_use=_integer_field(body, "dbSizeInUse"),
+        leader=_integer_field(body, "leader"),
+        raft_index=_integer_field(body, "raftIndex"),
+        raft_term=_integer_field(body, "raftTerm"),
+        raft_applied_index=_integer_field(body, "raftAppliedIndex"),
+        is_learner=_boolean_field(body, "isLearner"),
+        errors=_string_list_field(body, "errors"),
     )
 
 
@@ -184,15 +184,18 @@ def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
     if text.lstrip().startswith("["):
         return tuple(
             EndpointHealth(
-                _string(row, "endpoint"), _boolean(row, "health"), _seconds(_string(row, "took")), _string(row, "error")
+                _string_field(row, "endpoint"),
+                _boolean_field(row, "health"),
+                _parse_go_duration(_string_field(row, "took")),
+                _string_field(row, "error"),
             )
-            for row in _rows(text, "endpoint health")
+            for row in _parse_json_rows(text, "endpoint health")
         )
     found: list[EndpointHealth] = []
     for line in text.splitlines():
         healthy, unhealthy = _HEALTHY.match(line.strip()), _UNHEALTHY.match(line.strip())
         if healthy:
-            found.append(EndpointHealth(healthy["endpoint"], True, _seconds(healthy["took"] or ""), ""))
+            found.append(EndpointHealth(healthy["endpoint"], True, _parse_go_duration(healthy["took"] or ""), ""))
         elif unhealthy:
             found.append(EndpointHealth(unhealthy["endpoint"], False, None, unhealthy["error"]))
     if not found:
@@ -203,14 +206,14 @@ def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
 def parse_endpoint_hashkv(text: str) -> tuple[HashKV, ...]:
     """Parse `endpoint hashkv -w json`: `[{"Endpoint":"…","HashKV":{"header":{…},"hash":1946856601,…}}]`."""
     found: list[HashKV] = []
-    for row in _rows(text, "endpoint hashkv"):
-        body = _object(row, "HashKV", "endpoint hashkv")
+    for row in _parse_json_rows(text, "endpoint hashkv"):
+        body = _object_field(row, "HashKV", "endpoint hashkv")
         found.append(
             HashKV(
-                _string(row, "Endpoint"),
-                _header(body),
-                _number(body, "hash"),
-                _number(body, "compact_revision"),
+                _string_field(row, "Endpoint"),
+                _parse_response_header(body),
+                _integer_field(body, "hash"),
+                _integer_field(body, "compact_revision"),
             )
         )
     return tuple(found)
@@ -221,71 +224,77 @@ def parse_member_list(text: str) -> MemberList:
 
     `{"header":{…},"members":[{"ID":1,"name":"n1","peerURLs":["…"],"clientURLs":["…"],"isLearner":true}]}`.
     """
-    top = _top(text, "member list")
-    return MemberList(_header(top), _members(top))
+    top = _parse_response_object(text, "member list")
+    return MemberList(_parse_response_header(top), _parse_member_rows(top))
 
 
 def parse_member_add(text: str) -> Added:
     """Parse `member add -w json`: like the list, with the new one as `member`."""
-    top = _top(text, "member add")
-    return Added(_header(top), _member(_object(top, "member", "member add")), _members(top))
+    top = _parse_response_object(text, "member add")
+    return Added(
+        _parse_response_header(top),
+        _parse_member_row(_object_field(top, "member", "member add")),
+        _parse_member_rows(top),
+    )
 
 
 def parse_alarm_list(text: str) -> tuple[Alarm, ...]:
     """Parse `alarm list -w json`: `{"header":{…},"alarms":[{"memberID":1,"alarm":1}]}`; `{}` when there is none."""
-    top = _top(text, "alarm list")
+    top = _parse_response_object(text, "alarm list")
     found: list[Alarm] = []
-    for row in _list(top, "alarms"):
+    for row in _object_list_field(top, "alarms"):
         kind = row.get("alarm")
-        found.append(Alarm(_number(row, "memberID"), kind if isinstance(kind, str) else _alarm_kind(row)))
+        found.append(Alarm(_integer_field(row, "memberID"), kind if isinstance(kind, str) else _parse_alarm_kind(row)))
     return tuple(found)
 
 
-def parse_count(text: str) -> int:
+def parse_key_count(text: str) -> int:
     """Parse `get --limit=1 -w json`: `{"header":{…},"kvs":[…],"more":true,"count":24}`, without `count` when it is 0."""
-    return _number(_top(text, "get"), "count")
+    return _integer_field(_parse_response_object(text, "get"), "count")
 
 
-def _alarm_kind(row: dict[str, Any]) -> str:
-    kind = _number(row, "alarm")
+def _parse_alarm_kind(row: dict[str, Any]) -> str:
+    kind = _integer_field(row, "alarm")
     return ALARMS.get(kind, str(kind))
 
 
 def parse_snapshot_status(text: str) -> SnapshotStatus:
     """Parse `snapshot status -w json`: `{"hash":1264735363,"revision":24,"totalKey":24,"totalSize":24576}`."""
-    top = _top(text, "snapshot status")
+    top = _parse_response_object(text, "snapshot status")
     return SnapshotStatus(
-        _number(top, "hash"),
-        _number(top, "revision"),
-        _number(top, "totalKey"),
-        _number(top, "totalSize"),
-        _string(top, "version"),
+        _integer_field(top, "hash"),
+        _integer_field(top, "revision"),
+        _integer_field(top, "totalKey"),
+        _integer_field(top, "totalSize"),
+        _string_field(top, "version"),
     )
 
 
 def parse_get(text: str) -> KeyValues:
     """Parse `get -w json`: `{"header":{…},"kvs":[{"key":"a2V5","mod_revision":17,"value":"dg==",…}],"count":1}`."""
-    top = _top(text, "get")
-    rows = _list(top, "kvs")
+    top = _parse_response_object(text, "get")
+    rows = _object_list_field(top, "kvs")
     return KeyValues(
-        _header(top),
-        _number(top, "count"),
-        tuple(_string(row, "key") for row in rows),
-        tuple(_string(row, "value") for row in rows),
-        tuple(_number(row, "mod_revision") for row in rows),
-        versions=tuple(_number(row, "version") for row in rows),
+        _parse_response_header(top),
+        _integer_field(top, "count"),
+        tuple(_string_field(row, "key") for row in rows),
+        tuple(_string_field(row, "value") for row in rows),
+        tuple(_integer_field(row, "mod_revision") for row in rows),
+        versions=tuple(_integer_field(row, "version") for row in rows),
     )
 
 
 # ---------------------------------------------------------------------------------------------------------------------
 
 
-def _json(text: str, source: str) -> Any:
-    return parse_json(text.strip().encode("utf-8", "surrogatepass"), source=f"etcdctl {source}", limit=_MAX_OUTPUT)
+def _parse_json_output(text: str, source: str) -> Any:
+    return parse_bounded_json(
+        text.strip().encode("utf-8", "surrogatepass"), source=f"etcdctl {source}", limit=_MAX_OUTPUT
+    )
 
 
-def _rows(text: str, source: str) -> list[dict[str, Any]]:
-    value = _json(text, source)
+def _parse_json_rows(text: str, source: str) -> list[dict[str, Any]]:
+    value = _parse_json_output(text, source)
     if value is None:
         return []
     if not isinstance(value, list) or not all(isinstance(row, dict) for row in value):
@@ -293,21 +302,21 @@ def _rows(text: str, source: str) -> list[dict[str, Any]]:
     return value
 
 
-def _top(text: str, source: str) -> dict[str, Any]:
-    value = _json(text, source)
+def _parse_response_object(text: str, source: str) -> dict[str, Any]:
+    value = _parse_json_output(text, source)
     if not isinstance(value, dict):
         raise FormatError(_("not an object"), source=f"etcdctl {source}")
     return value
 
 
-def _object(row: dict[str, Any], key: str, source: str) -> dict[str, Any]:
+def _object_field(row: dict[str, Any], key: str, source: str) -> dict[str, Any]:
     value = row.get(key)
     if not isinstance(value, dict):
         raise FormatError(_("{key!r} is missing or not an object", key=key), source=f"etcdctl {source}")
     return value
 
 
-def _list(row: dict[str, Any], key: str) -> list[dict[str, Any]]:
+def _object_list_field(row: dict[str, Any], key: str) -> list[dict[str, Any]]:
     value = row.get(key)
     if value is None:
         return []
@@ -316,7 +325,7 @@ def _list(row: dict[str, Any], key: str) -> list[dict[str, Any]]:
     return value
 
 
-def _number(row: dict[str, Any], key: str) -> int:
+def _integer_field(row: dict[str, Any], key: str) -> int:
     """A whole number; absent means 0. A string of digits is taken too, as protobuf's own JSON writes 64-bit numbers."""
     value = row.get(key, 0)
     if isinstance(value, str) and re.fullmatch(r"-?[0-9]{1,20}", value):
@@ -326,56 +335,56 @@ def _number(row: dict[str, Any], key: str) -> int:
     return value
 
 
-def _string(row: dict[str, Any], key: str) -> str:
+def _string_field(row: dict[str, Any], key: str) -> str:
     value = row.get(key) or ""
     if not isinstance(value, str):
         raise FormatError(_("{key!r} is not a string", key=key), source="etcdctl")
     return value
 
 
-def _boolean(row: dict[str, Any], key: str) -> bool:
+def _boolean_field(row: dict[str, Any], key: str) -> bool:
     value = row.get(key) or False
     if not isinstance(value, bool):
         raise FormatError(_("{key!r} is neither true nor false", key=key), source="etcdctl")
     return value
 
 
-def _strings(row: dict[str, Any], key: str) -> tuple[str, ...]:
+def _string_list_field(row: dict[str, Any], key: str) -> tuple[str, ...]:
     value = row.get(key) or []
     if not isinstance(value, list) or not all(isinstance(each, str) for each in value):
         raise FormatError(_("{key!r} is not a list of strings", key=key), source="etcdctl")
     return tuple(value)
 
 
-def _header(row: dict[str, Any]) -> Header:
+def _parse_response_header(row: dict[str, Any]) -> Header:
     value = row.get("header")
     if value is None:
         return Header()
     if not isinstance(value, dict):
         raise FormatError(_("'header' is not an object"), source="etcdctl")
-    return Header(*(_number(value, key) for key in ("cluster_id", "member_id", "revision", "raft_term")))
+    return Header(*(_integer_field(value, key) for key in ("cluster_id", "member_id", "revision", "raft_term")))
 
 
-def _members(row: dict[str, Any]) -> tuple[Member, ...]:
-    return tuple(_member(each) for each in _list(row, "members"))
+def _parse_member_rows(row: dict[str, Any]) -> tuple[Member, ...]:
+    return tuple(_parse_member_row(each) for each in _object_list_field(row, "members"))
 
 
-def _member(row: dict[str, Any]) -> Member:
-    number = _number(row, "ID")
+def _parse_member_row(row: dict[str, Any]) -> Member:
+    number = _integer_field(row, "ID")
     if not 0 < number < 1 << 64:  # it goes into commands, in hex
         raise FormatError(_("{number} is not a member id", number=number), source="etcdctl")
     return member_from_json(row, number, source="etcdctl")
 
 
-def _seconds(text: str) -> float | None:
+def _parse_go_duration(text: str) -> float | None:
     """Seconds of a Go duration, "1m2.5s" or "735.3µs"; None for anything else."""
     parts = _DURATION.findall(text)
     if not parts or "".join(number + unit for number, unit in parts) != text:
         return None
-    return _total(parts)
+    return _sum_duration_parts(parts)
 
 
-def _total(parts: Iterable[tuple[str, str]]) -> float | None:
+def _sum_duration_parts(parts: Iterable[tuple[str, str]]) -> float | None:
     try:
         return sum(float(number) * _SECONDS[unit] for number, unit in parts)
     except ValueError:

@@ -15,7 +15,7 @@ from typing import IO, NamedTuple
 
 from fleetrecover.etcd import bbolt, protobuf
 from fleetrecover.etcd.bbolt import DbFacts, ReadPages
-from fleetrecover.etcd.protobuf import MASK64, bytes_field, number_field
+from fleetrecover.etcd.protobuf import MASK64, encode_bytes_field, encode_number_field
 
 _SCHEMA = """
     PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -16000;
@@ -44,42 +44,47 @@ class KeyWrite(NamedTuple):
     size: int
 
     @property
-    def deleted(self) -> bool:
+    def is_deletion(self) -> bool:
         """Whether this write deleted the key."""
         return not self.version
 
     @property
     def row_key(self) -> bytes:
         """Its key in the bucket `key`."""
-        return revision_key(self.revision, self.sub) + (b"t" if self.deleted else b"")
+        return encode_revision_key(self.revision, self.sub) + (b"t" if self.is_deletion else b"")
 
 
-def revision_key(revision: int, sub: int = 0) -> bytes:
+def encode_revision_key(revision: int, sub: int = 0) -> bytes:
     """Encode a revision as etcd's database does."""
     return revision.to_bytes(8, "big") + b"_" + sub.to_bytes(8, "big")
 
 
-def encode_row(key: bytes, created: int, revision: int, version: int, value: bytes, lease: int) -> bytes:
+def encode_key_value_row(key: bytes, created: int, revision: int, version: int, value: bytes, lease: int) -> bytes:
     """Encode one version of a key as etcd's database does."""
-    row = bytes_field(1, key) + number_field(2, created) + number_field(3, revision) + number_field(4, version)
+    row = (
+        encode_bytes_field(1, key)
+        + encode_number_field(2, created)
+        + encode_number_field(3, revision)
+        + encode_number_field(4, version)
+    )
     if value:
-        row += bytes_field(5, value)
+        row += encode_bytes_field(5, value)
     if lease:
-        row += number_field(6, lease & MASK64)
+        row += encode_number_field(6, lease & MASK64)
     return row
 
 
-def prefix_end(prefix: bytes) -> bytes:
+def prefix_range_end(prefix: bytes) -> bytes:
     r"""Return the end of the range of keys with this prefix.
 
-    >>> prefix_end(b"/a/"), prefix_end(b"a\xff"), prefix_end(b"")
+    >>> prefix_range_end(b"/a/"), prefix_range_end(b"a\xff"), prefix_range_end(b"")
     (b'/a0', b'b', b'\x00')
     """
     head = prefix.rstrip(b"\xff")
     return head[:-1] + bytes([head[-1] + 1]) if head else FROM_KEY
 
 
-def signed(number: int) -> int:
+def to_signed_int64(number: int) -> int:
     """Read an unsigned 64-bit number as int64, which is the type of etcd's revisions and lease ids."""
     return number - (1 << 64) if number >> 63 else number
 
@@ -93,7 +98,7 @@ class KeyHistory:
 
     def __init__(self, index: sqlite3.Connection, rows: IO[bytes], read: ReadPages, source: str) -> None:
         self._index, self._rows, self._end, self._sub = index, rows, 0, 0
-        self.base: DbFacts = bbolt.read_facts(read, source=source, attempts=1)
+        self.base: DbFacts = bbolt.read_db_facts(read, source=source, attempts=1)
         self.first = max(1, self.base.compact_revision, self.base.scheduled_compact_revision)
         self.last = max(self.base.revision, self.first)
         self.buckets: dict[bytes, dict[bytes, bytes]] = {}
@@ -106,13 +111,19 @@ class KeyHistory:
                 self.buckets[name] = dict(pairs)
                 continue
             for position, row in pairs:
-                found = {each.number: each for each in protobuf.fields(row, source=source)}
-                created, version, lease = (signed(protobuf.number(found, which)) for which in (2, 4, 6))
-                revision, sub = (signed(int.from_bytes(position[at : at + 8], "big")) for at in (0, 9))
-                self._append(protobuf.content(found, 1), revision, sub, created, version, lease, row)
+                found = {each.number: each for each in protobuf.iter_fields(row, source=source)}
+                created, version, lease = (
+                    to_signed_int64(protobuf.number_in_field(found, which)) for which in (2, 4, 6)
+                )
+                revision, sub = (to_signed_int64(int.from_bytes(position[at : at + 8], "big")) for at in (0, 9))
+                self._append_write(protobuf.bytes_in_field(found, 1), revision, sub, created, version, lease, row)
         for row in self.buckets.get(b"lease", {}).values():
-            found = {each.number: each for each in protobuf.fields(row, source=source)}
-            self.leases[signed(protobuf.number(found, 1))] = (protobuf.number(found, 2), 0, None)
+            found = {each.number: each for each in protobuf.iter_fields(row, source=source)}
+            self.leases[to_signed_int64(protobuf.number_in_field(found, 1))] = (
+                protobuf.number_in_field(found, 2),
+                0,
+                None,
+            )
 
     # --- writing: each transaction is any number of puts and deletions, then `commit` ---
 
@@ -120,20 +131,22 @@ class KeyHistory:
         """Write a key in the next revision."""
         before, revision = self.get(key), self.last + 1
         created, version = (before.created, before.version + 1) if before else (revision, 1)
-        row = encode_row(key, created, revision, version, value, lease)
-        self._append(key, revision, self._sub, created, version, lease, row)
+        row = encode_key_value_row(key, created, revision, version, value, lease)
+        self._append_write(key, revision, self._sub, created, version, lease, row)
         self._sub += 1
 
     def delete(self, key: bytes) -> None:
         """Delete an existing key in the next revision."""
-        self._append(key, self.last + 1, self._sub, 0, 0, 0, bytes_field(1, key))
+        self._append_write(key, self.last + 1, self._sub, 0, 0, 0, encode_bytes_field(1, key))
         self._sub += 1
 
     def commit(self) -> None:
         """End a transaction. One that wrote nothing makes no revision."""
         self.last, self._sub = self.last + bool(self._sub), 0
 
-    def _append(self, key: bytes, revision: int, sub: int, created: int, version: int, lease: int, row: bytes) -> None:
+    def _append_write(
+        self, key: bytes, revision: int, sub: int, created: int, version: int, lease: int, row: bytes
+    ) -> None:
         values = (key, revision, sub, created, version, lease, self._end, len(row))
         self._index.execute("INSERT INTO writes VALUES (?, ?, ?, ?, ?, ?, ?, ?)", values)
         if self._rows.tell() != self._end:
@@ -144,71 +157,73 @@ class KeyHistory:
 
     def get(self, key: bytes, at: int | None = None) -> KeyWrite | None:
         """Return the version of a key that exists at a revision."""
-        found = next(self._select(f"key = ? AND revision <= ? {_NEWEST} LIMIT 1", key, self._at(at)), None)
-        return None if found is None or found.deleted else found
+        found = next(
+            self._select_writes(f"key = ? AND revision <= ? {_NEWEST} LIMIT 1", key, self._revision_or_latest(at)), None
+        )
+        return None if found is None or found.is_deletion else found
 
-    def between(self, start: bytes, end: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+    def keys_in_range(self, start: bytes, end: bytes, at: int | None = None) -> Iterator[KeyWrite]:
         """Yield the keys of a range that exist at a revision, in order. Without `end`, the range is one key."""
         limit = () if end == FROM_KEY else (end or start + b"\0",)
         query = f"""SELECT key, revision, sub, created, version, lease, offset, size, max(rowid) FROM writes
             WHERE revision <= ? AND key >= ? {"AND key < ?" if limit else ""} GROUP BY key ORDER BY key"""
-        rows = self._index.execute(query, (self._at(at), start, *limit))
+        rows = self._index.execute(query, (self._revision_or_latest(at), start, *limit))
         return (KeyWrite(*row[:-1]) for row in rows if row[4])
 
-    def under(self, prefix: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+    def keys_with_prefix(self, prefix: bytes, at: int | None = None) -> Iterator[KeyWrite]:
         """Yield the keys with a prefix that exist at a revision, in order."""
-        return self.between(prefix, prefix_end(prefix), at)
+        return self.keys_in_range(prefix, prefix_range_end(prefix), at)
 
-    def attached(self, lease: int) -> list[bytes]:
+    def keys_with_lease(self, lease: int) -> list[bytes]:
         """Return the keys that have this lease now, in order."""
         rows = self._index.execute("SELECT DISTINCT key FROM writes WHERE lease != 0 AND lease = ?", (lease,))
         return sorted(key for (key,) in rows.fetchall() if (now := self.get(key)) and now.lease == lease)
 
-    def versions(self, key: bytes, at: int | None = None) -> Iterator[KeyWrite]:
+    def iter_key_versions(self, key: bytes, at: int | None = None) -> Iterator[KeyWrite]:
         """Yield the writes to a key up to a revision, newest first."""
-        return self._select(f"key = ? AND revision <= ? {_NEWEST}", key, self._at(at))
+        return self._select_writes(f"key = ? AND revision <= ? {_NEWEST}", key, self._revision_or_latest(at))
 
-    def writes(self, prefix: bytes = b"", first: int = 0, last: int | None = None) -> Iterator[KeyWrite]:
+    def iter_writes(self, prefix: bytes = b"", first: int = 0, last: int | None = None) -> Iterator[KeyWrite]:
         """Yield the writes to keys with a prefix between two revisions, oldest first."""
         where = "substr(key, 1, ?) = ? AND revision BETWEEN ? AND ? ORDER BY rowid"
-        return self._select(where, len(prefix), prefix, first, self._at(last))
+        return self._select_writes(where, len(prefix), prefix, first, self._revision_or_latest(last))
 
-    def keys_ever(self, prefix: bytes) -> Iterator[bytes]:
+    def keys_ever_written(self, prefix: bytes) -> Iterator[bytes]:
         """Yield each key under a non-empty prefix that was written at any revision, in order."""
         rows = self._index.execute(
-            "SELECT DISTINCT key FROM writes WHERE key >= ? AND key < ?", (prefix, prefix_end(prefix))
+            "SELECT DISTINCT key FROM writes WHERE key >= ? AND key < ?", (prefix, prefix_range_end(prefix))
         )
         return (key for (key,) in rows)
 
     def next_deletion(self, write: KeyWrite) -> KeyWrite | None:
         """Return the first deletion of a key after this version of it."""
         where = "key = ? AND revision > ? AND version = 0 ORDER BY revision LIMIT 1"
-        return next(self._select(where, write.key, write.revision), None)
+        return next(self._select_writes(where, write.key, write.revision), None)
 
     def value_at(self, key: bytes, at: int | None = None) -> bytes:
         """Return a key's value at a revision; empty if it is absent."""
         found = self.get(key, at)
-        return self.value(found) if found else b""
+        return self.read_value(found) if found else b""
 
-    def deletions(self) -> Iterator[KeyWrite]:
+    def iter_deletions(self) -> Iterator[KeyWrite]:
         """Yield the deletions of keys whose last version is in the history, newest first."""
-        return self._select(f"version = 0 AND revision > ? {_NEWEST}", self.first)
+        return self._select_writes(f"version = 0 AND revision > ? {_NEWEST}", self.first)
 
-    def row(self, write: KeyWrite) -> bytes:
+    def read_row(self, write: KeyWrite) -> bytes:
         """Return a write's row as etcd stores it."""
         self._rows.seek(write.offset)
         return self._rows.read(write.size)
 
-    def value(self, write: KeyWrite) -> bytes:
+    def read_value(self, write: KeyWrite) -> bytes:
         """Return a write's value."""
-        return next((each.data for each in protobuf.fields(self.row(write)) if each.number == 5), b"")
+        return next((each.data for each in protobuf.iter_fields(self.read_row(write)) if each.number == 5), b"")
 
-    def has_keys(self, keys: Iterable[tuple[bytes, int]], at: int) -> bool:
+    def has_exactly_keys(self, keys: Iterable[tuple[bytes, int]], at: int) -> bool:
         """Return whether exactly these keys exist at a revision. They are given in order, each with its mod_revision."""
-        ours = ((write.key, write.revision) for write in self.under(b"", at))
+        ours = ((write.key, write.revision) for write in self.keys_with_prefix(b"", at))
         return all(one == other for one, other in zip_longest(ours, keys))
 
-    def has_rows_of(self, read: ReadPages) -> bool:
+    def matches_database(self, read: ReadPages) -> bool:
         """Return whether every write of another database, up to `last`, has the same value here. Raises FormatError."""
         for name, rows in bbolt.walk_buckets(read):
             while name == b"key":
@@ -216,25 +231,25 @@ class KeyHistory:
                 digests = {position[:17]: hashlib.sha256(position + row).digest() for position, row in some}
                 if not digests:
                     break
-                if self.first_difference(digests) is not None:
+                if self.first_differing_revision(digests) is not None:
                     return False
         return True
 
-    def first_difference(self, digests: Mapping[bytes, bytes]) -> int | None:
-        """Return the first revision at which another database differs, given its `bbolt.writes_plan`; None if there is none."""
-        shared = {key: value for key, value in digests.items() if key < revision_key(self.last + 1)}
+    def first_differing_revision(self, digests: Mapping[bytes, bytes]) -> int | None:
+        """Return the first revision at which another database differs, given its `bbolt.plan_write_digests_read`; None if there is none."""
+        shared = {key: value for key, value in digests.items() if key < encode_revision_key(self.last + 1)}
         if not shared:
             return None
         low, high = (int.from_bytes(key[:8], "big") for key in (min(shared), max(shared)))
-        for write in self.writes(first=low, last=high):
+        for write in self.iter_writes(first=low, last=high):
             theirs = shared.pop(write.row_key[:17], None)
-            if theirs is not None and theirs != hashlib.sha256(write.row_key + self.row(write)).digest():
+            if theirs is not None and theirs != hashlib.sha256(write.row_key + self.read_row(write)).digest():
                 return write.revision
         # The other database can still have rows that were compacted before our base was taken.
         return min((found for key in shared if (found := int.from_bytes(key[:8], "big")) > self.first), default=None)
 
-    def _at(self, at: int | None) -> int:
+    def _revision_or_latest(self, at: int | None) -> int:
         return self.last + 1 if at is None else at
 
-    def _select(self, where: str, *values: object) -> Iterator[KeyWrite]:
+    def _select_writes(self, where: str, *values: object) -> Iterator[KeyWrite]:
         return map(KeyWrite._make, self._index.execute(f"SELECT * FROM writes WHERE {where}", values))

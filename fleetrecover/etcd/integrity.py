@@ -1,12 +1,12 @@
 """Check every page of a bbolt database, and find other trees in a damaged file. The format is described in `bbolt.py`.
 
 bbolt has no checksums on its pages, and a stale page can be a valid smaller subtree, on which etcd starts without a warning.
-So the check goes beyond the structure: above the compaction no revision may be missing. `requests.skipped_write` compares the
+So the check goes beyond the structure: above the compaction no revision may be missing. `requests.find_unapplied_write` compares the
 last writes with the WAL, and `commits` the last transaction with the one before. Changed bytes inside a value, and a leaf below
 the compaction that an earlier transaction lost, can pass all of these.
 
 Memory is one bit for each page, plus the state of the keys that the caller asks for.
-`commands.salvage.intact_rows` applies the same rules on a host, so a new rule belongs in both.
+`commands.salvage.verify_tree_and_read_rows` applies the same rules on a host, so a new rule belongs in both.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from itertools import pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
-from fleetrecover.etcd._pages import Bucket, PageTree, leaf_page, valid_metas
-from fleetrecover.etcd._versions import Element, KeyVersion as KeyVersion, parse_version
+from fleetrecover.etcd._pages import Bucket, PageTree, encode_leaf_page, read_valid_meta_pages
+from fleetrecover.etcd._versions import Element, KeyVersion as KeyVersion, parse_key_version
 from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
 from fleetrecover.language import _
 
@@ -72,11 +72,11 @@ class Tree:
     patches: tuple[PagePatch, ...] = ()
 
 
-def patched(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
+def patched_page_reader(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
     """Return a reader that sees the file as it will be once the patches are written."""
     changes = [(patch.offset, bytes.fromhex(patch.data)) for patch in patches]
 
-    def apply(offset: int, size: int, data: bytes) -> bytes:
+    def apply_patches(offset: int, size: int, data: bytes) -> bytes:
         for at, new in changes:
             first, end = max(at, offset), min(at + len(new), offset + size)
             if first < end:
@@ -85,54 +85,56 @@ def patched(read: ReadPages, patches: Sequence[PagePatch]) -> ReadPages:
         return data
 
     def read_patched(ranges: Ranges) -> list[bytes]:
-        return [apply(offset, size, data) for (offset, size), data in zip(ranges, read(ranges), strict=True)]
+        return [apply_patches(offset, size, data) for (offset, size), data in zip(ranges, read(ranges), strict=True)]
 
     return read_patched if changes else read
 
 
-def walk(read: ReadPages, db: DbFacts, wanted: Set[bytes] = frozenset(), *, prune: bool = False) -> Tree:
+def verify_page_tree(
+    read: ReadPages, db: DbFacts, wanted_keys: Set[bytes] = frozenset(), *, prune: bool = False
+) -> Tree:
     """Read every page of the current transaction. Raises FormatError for the first page that breaks the structure.
 
     With `prune`, destroyed pages of the bucket `key` are cut out of their branches instead.
     """
     meta = bbolt.read_meta(read)
-    rows = _Rows(gapless_above(db), wanted)
-    walker = _Walker(read, meta, rows.open_gap)
+    rows = _Rows(compaction_floor(db), wanted_keys)
+    walker = _Walker(read, meta, rows.record_gap_start)
     buckets: list[Element] = []
-    walker.bucket(meta.root, buckets.extend)
+    walker.walk_bucket(meta.root, buckets.extend)
     for flags, name, value in buckets:
         if not flags & BUCKET_LEAF or len(value) < 16:
             raise FormatError(_("the root page holds a key that is no bucket"), source="db")
-        visit = rows.add if name == b"key" else _leases if name == b"lease" else lambda __: None
+        visit = rows.add_rows if name == b"key" else _check_lease_rows if name == b"lease" else lambda __: None
         root = int.from_bytes(value[:8], "little")
         if root:
-            walker.bucket(root, visit, prune=prune and name == b"key")
+            walker.walk_bucket(root, visit, prune=prune and name == b"key")
         else:
-            visit(_leaf(value[16:], _("an inline bucket")))
-    return replace(rows.tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
+            visit(_parse_leaf_page(value[16:], _("an inline bucket")))
+    return replace(rows.build_tree(), dropped=tuple(walker.dropped), patches=tuple(walker.patches))
 
 
-def _leases(rows: list[Element]) -> None:
+def _check_lease_rows(rows: list[Element]) -> None:
     if any(len(key) != 8 for _flags, key, _value in rows):
         raise FormatError(FOREIGN_PAGE, source="db")
 
 
-def gapless_above(db: DbFacts) -> int:
+def compaction_floor(db: DbFacts) -> int:
     """Return the revision above which no compaction has removed anything."""
     return max(db.compact_revision, db.scheduled_compact_revision, 1)
 
 
-def intact_tree(found: Sequence[tuple[bytes, bytes]], wanted: Set[bytes]) -> Tree:
-    """Return what `walk` finds in a tree that lacks nothing, from the rows that it would keep. Raises FormatError."""
+def build_intact_tree(key_rows: Sequence[tuple[bytes, bytes]], wanted: Set[bytes]) -> Tree:
+    """Return what `verify_page_tree` finds in a tree that lacks nothing, from the rows that it would keep. Raises FormatError."""
     rows = _Rows(protobuf.MASK64, wanted)
-    rows.add([(0, revision, value) for revision, value in sorted(found)])
-    return rows.tree()
+    rows.add_rows([(0, revision, value) for revision, value in sorted(key_rows)])
+    return rows.build_tree()
 
 
 _Visit = Callable[[list[Element]], None]
 
 
-def _leaf(page: bytes, name: str) -> list[Element]:
+def _parse_leaf_page(page: bytes, name: str) -> list[Element]:
     count = int.from_bytes(page[10:12], "little")
     if len(page) < 16 + 16 * count:
         raise FormatError(_("{name} claims more elements than fit", name=name), source="db")
@@ -146,7 +148,7 @@ def _leaf(page: bytes, name: str) -> list[Element]:
     return found
 
 
-def _branch(page: bytes, name: str) -> list[tuple[bytes, int]]:
+def _parse_branch_page(page: bytes, name: str) -> list[tuple[bytes, int]]:
     count = int.from_bytes(page[10:12], "little")
     if not count or len(page) < 16 + 16 * count:
         raise FormatError(_("{name} is a branch with {count} children", name=name, count=count), source="db")
@@ -168,15 +170,15 @@ class _Walker:
         self.patches: list[PagePatch] = []
         self.leaf_depth, self.prune = 0, False
 
-    def bucket(self, root: int, visit: _Visit, *, prune: bool = False) -> None:
+    def walk_bucket(self, root: int, visit: _Visit, *, prune: bool = False) -> None:
         self.leaf_depth, self.prune = 0, prune
-        self.subtree(root, None, None, 1, visit)
+        self.walk_subtree(root, None, None, 1, visit)
 
-    def subtree(self, page_id: int, first: bytes | None, end: bytes | None, depth: int, visit: _Visit) -> bytes:
+    def walk_subtree(self, page_id: int, first: bytes | None, end: bytes | None, depth: int, visit: _Visit) -> bytes:
         """Walk a page whose keys must begin with `first` and stay below `end`. Returns the first key that remains."""
-        page, name = self.load(page_id), _("page {page_id}", page_id=page_id)
+        page, name = self.load_page(page_id), _("page {page_id}", page_id=page_id)
         is_leaf = page[8] & 0x1F == LEAF
-        elements, children = (_leaf(page, name), []) if is_leaf else ([], _branch(page, name))
+        elements, children = (_parse_leaf_page(page, name), []) if is_leaf else ([], _parse_branch_page(page, name))
         keys = [element[1] for element in elements] or [key for key, __ in children]
         # bbolt copies a page's first key into its branch whenever it writes the page, so a stale page rarely matches
         if (first is not None and keys[:1] != [first]) or (end is not None and keys[-1] >= end):
@@ -185,34 +187,34 @@ class _Walker:
             raise FormatError(_("the keys of {name} are out of order", name=name), source="db")
         if depth > bbolt.MAX_DEPTH or (self.leaf_depth and is_leaf != (depth == self.leaf_depth)):
             raise FormatError(_("{name} is at the wrong depth of its tree", name=name), source="db")
-        self.claim(page_id, len(page) // self.meta.page_size)
+        self.mark_pages_seen(page_id, len(page) // self.meta.page_size)
         if not is_leaf:
-            return self.branch(page_id, page, children, end, depth, visit)
+            return self.walk_branch(page_id, page, children, end, depth, visit)
         visit(elements)
         self.leaf_depth = depth
         return keys[0] if keys else b""
 
-    def branch(
+    def walk_branch(
         self, page_id: int, page: bytes, children: list[tuple[bytes, int]], end: bytes | None, depth: int, visit: _Visit
     ) -> bytes:
         kept = []
         for (key, child), following in zip(children, [*(key for key, __ in children[1:]), end], strict=True):
             try:
-                kept.append((self.subtree(child, key, following, depth + 1, visit), child))
+                kept.append((self.walk_subtree(child, key, following, depth + 1, visit), child))
             except FormatError as error:
                 if not self.prune or isinstance(error, _CannotPrune):
                     raise
                 self.on_drop()
                 self.dropped.append((int.from_bytes(key[:8], "big"), int.from_bytes((following or b"")[:8], "big")))
         if kept != children:
-            content = _branch_page(page, kept)
+            content = _encode_branch_page(page, kept)
             # bbolt asserts that a branch has two children when it rebalances one
             if len(kept) < 2 or len(content) > len(page) or len(self.dropped) > MAX_DROPPED:
                 raise _CannotPrune(_("too much is destroyed below page {page_id}", page_id=page_id), source="db")
             self.patches.append(PagePatch(page_id * self.meta.page_size, content.hex()))
         return kept[0][0]
 
-    def load(self, page_id: int) -> bytes:
+    def load_page(self, page_id: int) -> bytes:
         size, name = self.meta.page_size, _("page {page_id}", page_id=page_id)
         if not 2 <= page_id < self.meta.high_water:
             raise FormatError(
@@ -233,14 +235,14 @@ class _Walker:
             raise FormatError(_("{name} is cut off by the end of the file", name=name), source="db")
         return page
 
-    def claim(self, first: int, count: int) -> None:
+    def mark_pages_seen(self, first: int, count: int) -> None:
         for page_id in range(first, first + count):
             if self.seen[page_id >> 3] >> (page_id & 7) & 1:
                 raise FormatError(_("page {page_id} is referenced twice", page_id=page_id), source="db")
             self.seen[page_id >> 3] |= 1 << (page_id & 7)
 
 
-def _branch_page(old: bytes, children: Sequence[tuple[bytes, int]]) -> bytes:
+def _encode_branch_page(old: bytes, children: Sequence[tuple[bytes, int]]) -> bytes:
     page_id, flags, _, overflow = _HEADER.unpack_from(old)
     elements, keys = b"", b""
     for position, (key, child) in enumerate(children):
@@ -261,41 +263,41 @@ class _Rows:
         self.keys: dict[bytes, Element] = {}
         self.gaps: list[Gap] = []
 
-    def add(self, rows: list[Element]) -> None:
+    def add_rows(self, rows: list[Element]) -> None:
         if any(len(key) not in (17, 18) or key[8:9] != b"_" for _flags, key, _value in rows):
             raise FormatError(_("a key of the bucket `key` is not a revision"), source="db")
         for row in rows:
             __, revision, value = self.last = row
             main, __, sub = _REVISION.unpack_from(revision)
             if main > self.floor:
-                self.count(main, sub)
+                self.count_missing_revisions(main, sub)
             if len(revision) == 17:
                 self.last_put = row
                 if self.gaps and self.gaps[-1].after is None:
-                    self.gaps[-1] = replace(self.gaps[-1], after=parse_version(row))
-            if self.wanted and (key := _key_of(value)) in self.wanted:
+                    self.gaps[-1] = replace(self.gaps[-1], after=parse_key_version(row))
+            if self.wanted and (key := _parse_row_key(value)) in self.wanted:
                 self.keys[key] = row
 
-    def tree(self) -> Tree:
-        last, last_put = (parse_version(row) if row else None for row in (self.last, self.last_put))
-        keys = {key: parse_version(row) for key, row in self.keys.items()}
+    def build_tree(self) -> Tree:
+        last, last_put = (parse_key_version(row) if row else None for row in (self.last, self.last_put))
+        keys = {key: parse_key_version(row) for key, row in self.keys.items()}
         return Tree(self.missing, self.first_missing, last, last_put, keys, tuple(self.gaps))
 
-    def open_gap(self) -> None:
+    def record_gap_start(self) -> None:
         if len(self.gaps) < MAX_DROPPED and not (self.gaps and self.gaps[-1].after is None):
-            self.gaps.append(Gap(parse_version(self.last_put) if self.last_put else None, None))
+            self.gaps.append(Gap(parse_key_version(self.last_put) if self.last_put else None, None))
 
-    def count(self, main: int, sub: int) -> None:
+    def count_missing_revisions(self, main: int, sub: int) -> None:
         before, part = self.previous
         self.previous = (main, sub)
         absent = max(0, main - before - 1)
         if lacking := absent + (sub != (part + 1 if main == before else 0)):
             self.first_missing = self.first_missing or main - absent
             self.missing += lacking
-            self.open_gap()
+            self.record_gap_start()
 
 
-def content_at(read: ReadPages, revision: int) -> int:
+def hash_keys_at_revision(read: ReadPages, revision: int) -> int:
     """Return a hash of the keys at `revision` that is comparable within this process. Raises FormatError.
 
     Unlike etcd's `hashkv`, it does not depend on how far a compaction has come. Memory is two numbers for each key.
@@ -305,12 +307,12 @@ def content_at(read: ReadPages, revision: int) -> int:
         for position, value in rows if name == b"key" else ():
             if int.from_bytes(position[:8], "big") > revision:
                 break
-            if key := _key_of(value):
+            if key := _parse_row_key(value):
                 newest[hash(key)] = hash(value) if len(position) == 17 else 0
     return sum(newest.values())
 
 
-def _key_of(value: bytes) -> bytes:
+def _parse_row_key(value: bytes) -> bytes:
     """Return the key of a row; empty for the one that `etcdutl --bump-revision` adds."""
     if value[:1] != b"\x0a":
         return b""
@@ -321,62 +323,69 @@ def _key_of(value: bytes) -> bytes:
 # --- other trees in the same file ---
 
 
-def previous_transaction(read: ReadPages) -> tuple[PagePatch, ...]:
+def previous_transaction_patches(read: ReadPages) -> tuple[PagePatch, ...]:
     """Return the patches that make the older meta page count; none unless both meta pages are intact."""
-    metas = valid_metas(read)
-    return _meta_patches(min(metas, key=lambda meta: meta.txid)) if len(metas) == 2 else ()
+    metas = read_valid_meta_pages(read)
+    return _build_meta_page_patches(min(metas, key=lambda meta: meta.txid)) if len(metas) == 2 else ()
 
 
-def scanned_roots(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
+def scan_for_root_pages(read: ReadPages, size: int) -> list[tuple[PagePatch, ...]]:
     """Scan a file of `size` bytes for root pages. Returns the patches that make each one count, newest first."""
-    page_size = _page_size(read)
+    page_size = _detect_page_size(read)
     pages = size // page_size
 
-    def roots() -> Iterator[tuple[int, int]]:
+    def iter_root_candidates() -> Iterator[tuple[int, int]]:
         for page_id in range(2, pages):
             [head] = read([(page_id * page_size, 20)])
             own, flags, _, _ = _HEADER.unpack_from(head)
             if (own, flags, head[16]) == (page_id, LEAF, BUCKET_LEAF):
                 with suppress(FormatError):  # a leftover whose pages were reused
-                    trial = patched(read, _meta_patches(MetaPage(page_size, page_id, pages, 2)))
-                    yield bbolt.read_facts(trial, attempts=1).consistent_index, page_id
+                    trial = patched_page_reader(read, _build_meta_page_patches(MetaPage(page_size, page_id, pages, 2)))
+                    yield bbolt.read_db_facts(trial, attempts=1).consistent_index, page_id
 
-    return [_meta_patches(MetaPage(page_size, root, pages, 2)) for _, root in heapq.nlargest(ROOTS, roots())]
+    return [
+        _build_meta_page_patches(MetaPage(page_size, root, pages, 2))
+        for _, root in heapq.nlargest(ROOTS, iter_root_candidates())
+    ]
 
 
-def with_buckets(read: ReadPages, buckets: Mapping[bytes, Mapping[bytes, bytes]]) -> tuple[PagePatch, ...]:
+def bucket_replacement_patches(
+    read: ReadPages, buckets: Mapping[bytes, Mapping[bytes, bytes]]
+) -> tuple[PagePatch, ...]:
     """Return the patches that give these small buckets a new content, each on a new page. Raises FormatError."""
     meta = bbolt.read_meta(read)
     tree, patches, end = PageTree(meta, "db"), [], meta.high_water
-    for leaf in tree.leaves(read, Bucket(meta.root)):
-        for position, (_flags, name, _value) in enumerate(tree.pairs(leaf)):
+    for leaf in tree.iter_leaf_pages(read, Bucket(meta.root)):
+        for position, (_flags, name, _value) in enumerate(tree.iter_leaf_elements(leaf)):
             if name in buckets:
-                element, page = 16 + 16 * position, leaf_page(end, buckets[name])
+                element, page = 16 + 16 * position, encode_leaf_page(end, buckets[name])
                 if len(page) > meta.page_size:
                     raise FormatError(_("a bucket is larger than one page"), source="db")
                 pointer = leaf.offset + element + _LEAF.unpack_from(leaf.data, element)[1] + len(name)
                 patches.append(PagePatch(pointer, end.to_bytes(8, "little").hex()))
                 patches.append(PagePatch(end * meta.page_size, page.ljust(meta.page_size, b"\0").hex()))
                 end += 1
-    return (*patches, *_meta_patches(replace(meta, high_water=end)))
+    return (*patches, *_build_meta_page_patches(replace(meta, high_water=end)))
 
 
-def extension(size: int) -> PagePatch:
+def file_extension_patch(size: int) -> PagePatch:
     """Return the patch that makes a shorter file `size` bytes long."""
     return PagePatch(size - 1, "00")
 
 
-def _page_size(read: ReadPages) -> int:
+def _detect_page_size(read: ReadPages) -> int:
     """Return the page size of a meta page, or else the one at which most of the first pages carry their own number."""
 
-    def matches(size: int) -> int:
+    def count_matching_page_ids(size: int) -> int:
         heads = read([(page_id * size, 8) for page_id in range(2, 64)])
         return sum(int.from_bytes(head, "little") == page_id for page_id, head in enumerate(heads, start=2))
 
-    return next((meta.page_size for meta in valid_metas(read)), None) or max(bbolt.PAGE_SIZES, key=matches)
+    return next((meta.page_size for meta in read_valid_meta_pages(read)), None) or max(
+        bbolt.PAGE_SIZES, key=count_matching_page_ids
+    )
 
 
-def _meta_patches(meta: MetaPage) -> tuple[PagePatch, ...]:
+def _build_meta_page_patches(meta: MetaPage) -> tuple[PagePatch, ...]:
     """Write both meta pages for one tree. They name no freelist, so bbolt rebuilds it from that tree."""
     patches = []
     for page_id in (0, 1):

@@ -139,11 +139,11 @@ class Log:
       name or version that etcd itself publishes. None if they were not counted. `last_write`: the index of the last of them,
       0 where there is none.
     - `by_record`: the base is a snapshot record of the WAL, and no .snap file goes with it: only 3.7 and later start so.
-      It has the ids of voters and learners; `stores.named` takes the names from the database. The removed ids are unknown.
+      It has the ids of voters and learners; `stores.complete_members_from_db` takes the names from the database. The removed ids are unknown.
     - `grafted`: the first index at which a term begins with an entry of a client, 0 for none. A leader opens its term with
       an empty entry, before all others (raft.becomeLeader), and a forced reset with changes of membership: so the entry that
       was before it when it was written is not the one that is there now.
-    - `v2`: v2 store data that prevents a newer etcd from starting; see `stops`.
+    - `v2`: v2 store data that prevents a newer etcd from starting; see `v2_data_blocks_start`.
     - `renewed`: a Unix time before which every acknowledged write is in this log, from the Kubernetes Leases in its last
       committed entries; None if it has none.
     """
@@ -176,7 +176,7 @@ class Log:
     v2: V2Left = field(default_factory=V2Left)
     renewed: float | None = None
 
-    def stops(self, version: tuple[int, ...]) -> bool:
+    def v2_data_blocks_start(self, version: tuple[int, ...]) -> bool:
         """Return whether leftover v2 data prevents that minor version of etcd, such as (3, 6), from starting.
 
         3.6 rejects client data in the snapshot or the entries after it. 3.7 rejects any v2 request after the snapshot,
@@ -197,13 +197,13 @@ class Log:
         return self.entries.terms
 
     @property
-    def from_the_beginning(self) -> bool:
+    def has_full_history(self) -> bool:
         """Whether the entries cover the cluster's full history, apart from a snapshot of only the initial members."""
         first = len(self.configuration_at_end.members) + len(self.configuration_at_end.removed)
         return self.snapshot.index <= first and self.entries.first <= self.snapshot.index + 1
 
     @property
-    def restored_at(self) -> int:
+    def restore_index(self) -> int:
         """The index at which `snapshot restore` put keys into the database that no entry has; 0 if it did not.
 
         It records a snapshot of the initial members in term 1. A new cluster is past that term once it has a leader.
@@ -211,7 +211,7 @@ class Log:
         return max((record.index for record in self.snapshot_records if record.term == 1), default=0)
 
     @property
-    def expelled(self) -> frozenset[int]:
+    def force_removed_voters(self) -> frozenset[int]:
         """The voters that the entries show as removed without a vote, by `--force-new-cluster` or a reseed."""
         return frozenset(change.member_id for change in self.voter_changes if change.forced)
 
@@ -225,7 +225,7 @@ class Log:
         return self.snapshot.term if index == self.snapshot.index else self.entries.term_at(index)
 
     @property
-    def first_known(self) -> Position:
+    def first_known_position(self) -> Position:
         """The earliest position whose term is known, or the end of the log if there is none."""
         first, snapshot = self.entries.first, self.snapshot
         if len(self.entries) and (not snapshot.index or first <= snapshot.index):
@@ -233,23 +233,23 @@ class Log:
         return snapshot
 
     @property
-    def changes_known_from(self) -> int:
+    def first_index_of_voter_history(self) -> int:
         """The first index from which the entries show all voter changes. It is 1 if they show every change."""
         behind_snapshot = self.snapshot.index + 1
         return min(self.entries.first, behind_snapshot) if len(self.entries) else behind_snapshot
 
-    def changes_between(self, after: int, upto: int) -> tuple[VoterChange, ...]:
+    def voter_changes_between(self, after: int, upto: int) -> tuple[VoterChange, ...]:
         """The changes of the voters at the indexes after `after` up to and including `upto`, oldest first."""
         low, high = (bisect_right(self.voter_changes, at, key=lambda change: change.index) for at in (after, upto))
         return self.voter_changes[low:high]
 
     def voters_at(self, index: int) -> frozenset[int]:
-        """The voters once the entries up to `index` are applied, which must not be below `changes_known_from` - 1."""
+        """The voters once the entries up to `index` are applied, which must not be below `first_index_of_voter_history` - 1."""
         voters = set(self.configuration.voters)
-        for change in reversed(self.changes_between(index, self.commit)):
+        for change in reversed(self.voter_changes_between(index, self.commit)):
             if change.certain:
                 (voters.discard if change.joined else voters.add)(change.member_id)
-        for change in self.changes_between(self.commit, index):
+        for change in self.voter_changes_between(self.commit, index):
             (voters.add if change.joined else voters.discard)(change.member_id)
         return frozenset(voters)
 
@@ -322,23 +322,28 @@ def compare_logs(one: Log, other: Log) -> Agreement:
             other_cluster_id=hex_id(other.cluster_id),
         )
         return Agreement(first, first - 1, None, Fork(first, reason))
-    differ, again = _term_differences(one.entries, other.entries, first, last)
+    differ, again = _find_term_differences(one.entries, other.entries, first, last)
     equal_to = last if differ is None else differ - 1
-    content = _content_fork(one, other, first, equal_to)
-    fork = _snapshot_fork(one, other) or content or _committed_fork(one, other, differ)
+    content = _find_entry_content_fork(one, other, first, equal_to)
+    fork = _find_snapshot_term_fork(one, other) or content or _find_committed_term_fork(one, other, differ)
     if again is not None and fork is None:
         fork = Fork(
             again, _("equal terms here but different terms at index {differ}, which Raft never produces", differ=differ)
         )
     for mine, theirs in ((one, other), (other, one)):
-        fork = fork or _fallen_term(mine, theirs) or _leader_without(mine, theirs) or _came_back(mine, theirs)
-        fork = fork or _stranger(mine, theirs)
+        fork = (
+            fork
+            or _find_decreasing_term(mine, theirs)
+            or _find_leader_missing_commit(mine, theirs)
+            or _find_returned_member(mine, theirs)
+        )
+        fork = fork or _find_unknown_member(mine, theirs)
     if content is not None:
         equal_to = content.index - 1
     return Agreement(first, equal_to, differ, fork)
 
 
-def _snapshot_fork(one: Log, other: Log) -> Fork | None:
+def _find_snapshot_term_fork(one: Log, other: Log) -> Fork | None:
     """Find a snapshot whose term differs from that of the other log's committed entry at its index."""
     committed = min(one.commit, other.commit)
     for mine, theirs in ((one, other), (other, one)):
@@ -356,7 +361,7 @@ def _snapshot_fork(one: Log, other: Log) -> Fork | None:
     return None
 
 
-def _content_fork(one: Log, other: Log, first: int, last: int) -> Fork | None:
+def _find_entry_content_fork(one: Log, other: Log, first: int, last: int) -> Fork | None:
     count = last - first + 1
     if count <= 0:
         return None
@@ -368,7 +373,7 @@ def _content_fork(one: Log, other: Log, first: int, last: int) -> Fork | None:
     return Fork(index, _("equal term and index, different content"))
 
 
-def _committed_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
+def _find_committed_term_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     if differ is None or differ > min(one.commit, other.commit):
         return None
     return Fork(
@@ -381,9 +386,9 @@ def _committed_fork(one: Log, other: Log, differ: int | None) -> Fork | None:
     )
 
 
-def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
+def _find_decreasing_term(mine: Log, theirs: Log) -> Fork | None:
     """Find a committed entry with a lower term than an earlier one, even if the logs do not overlap."""
-    known, begin = mine.term_at(mine.commit), theirs.first_known
+    known, begin = mine.term_at(mine.commit), theirs.first_known_position
     if known is None or not mine.commit < begin.index <= theirs.commit or begin.term >= known:
         return None
     reason = _(
@@ -395,7 +400,7 @@ def _fallen_term(mine: Log, theirs: Log) -> Fork | None:
     return Fork(mine.commit, reason)
 
 
-def _leader_without(mine: Log, theirs: Log) -> Fork | None:
+def _find_leader_missing_commit(mine: Log, theirs: Log) -> Fork | None:
     """Find a leader of a later term that lacked an entry which was already committed."""
     committed, term = mine.commit, mine.hard_state.term
     later = next((run for run in theirs.terms if run.term > term), None)
@@ -413,7 +418,7 @@ def _leader_without(mine: Log, theirs: Log) -> Fork | None:
     return Fork(committed, reason)
 
 
-def _came_back(mine: Log, theirs: Log) -> Fork | None:
+def _find_returned_member(mine: Log, theirs: Log) -> Fork | None:
     """Find a removed id that is still a member in a log that contains, or is committed past, the removal."""
     there = theirs.configuration.voters | theirs.configuration.learners
     gone = mine.configuration.removed & there
@@ -435,7 +440,7 @@ def _came_back(mine: Log, theirs: Log) -> Fork | None:
     return None
 
 
-def _stranger(mine: Log, theirs: Log) -> Fork | None:
+def _find_unknown_member(mine: Log, theirs: Log) -> Fork | None:
     """Find an id that the log with the higher commit index knows neither as a member nor as removed."""
     if not (mine.complete and theirs.complete) or mine.commit < theirs.commit:
         return None
@@ -454,7 +459,7 @@ def _stranger(mine: Log, theirs: Log) -> Fork | None:
     )
 
 
-def _term_differences(one: Entries, other: Entries, first: int, last: int) -> tuple[int | None, int | None]:
+def _find_term_differences(one: Entries, other: Entries, first: int, last: int) -> tuple[int | None, int | None]:
     """The first index with different terms, and the first with equal ones after it.
 
     Walks both logs' runs side by side: no run is looked at twice, however many a node has sent.

@@ -3,7 +3,7 @@
 Like etcd, this keeps two views: the *members* (names and URLs; server/etcdserver/api/membership, v3.5.16), and Raft's
 configuration, the *voters* and *learners* (raftpb.ConfState). A conf change that etcd's ValidateConfigurationChange
 rejects changes neither. One of its rules is a setting that no file records: the number of learners, by default one.
-A further learner therefore counts only if a later entry shows that it joined, or if the database lists it (`stores.named`).
+A further learner therefore counts only if a later entry shows that it joined, or if the database lists it (`stores.complete_members_from_db`).
 
 3.6 restarts with the members in its database instead (`bbolt.DbFacts.members`), and writes them to its .snap for
 downgrades. Raft's configuration still comes from the snapshot and log. 3.7 takes that from the database too
@@ -41,17 +41,17 @@ def hex_id(value: int) -> str:
     return format(value, "x")
 
 
-def member_id(peer_urls: Iterable[str], token: str) -> int:
+def compute_member_id(peer_urls: Iterable[str], token: str) -> int:
     """The id of one of a cluster's first members, as `membership.NewMember` makes it (3.3 to 3.7)."""
-    return _first_bytes("".join(sorted(peer_urls)).encode() + token.encode())
+    return _sha1_prefix_id("".join(sorted(peer_urls)).encode() + token.encode())
 
 
-def cluster_id(members: Iterable[int]) -> int:
+def compute_cluster_id(members: Iterable[int]) -> int:
     """The id of a cluster of these first members (`RaftCluster.genID`)."""
-    return _first_bytes(b"".join(each.to_bytes(8, "big") for each in sorted(members)))
+    return _sha1_prefix_id(b"".join(each.to_bytes(8, "big") for each in sorted(members)))
 
 
-def _first_bytes(data: bytes) -> int:
+def _sha1_prefix_id(data: bytes) -> int:
     return int.from_bytes(hashlib.sha1(data, usedforsecurity=False).digest()[:8], "big")
 
 
@@ -89,7 +89,7 @@ class Configuration:
     cluster_version: str = ""
     over_limit: tuple[Member, ...] = field(default=(), compare=False)
 
-    def member(self, member_id: int) -> Member | None:
+    def member_by_id(self, member_id: int) -> Member | None:
         """Return the member with this id, if there is one."""
         for member in self.members:
             if member.id == member_id:
@@ -153,7 +153,7 @@ class VoterChange:
     forced: bool = False  # as in ConfChange
 
 
-def parse_json(data: bytes, *, source: str, offset: int | None = None, limit: int = MAX_JSON) -> Any:
+def parse_bounded_json(data: bytes, *, source: str, offset: int | None = None, limit: int = MAX_JSON) -> Any:
     """Parse JSON; FormatError instead of anything else, also for nesting that is too deep.
 
     More than `limit` bytes are refused: parsed they take many times as much memory.
@@ -161,7 +161,7 @@ def parse_json(data: bytes, *, source: str, offset: int | None = None, limit: in
     return load_json(data, source, offset=offset, limit=limit)
 
 
-def _object(value: Any, what: str, source: str, offset: int | None) -> dict[str, Any]:
+def _require_json_object(value: Any, what: str, source: str, offset: int | None) -> dict[str, Any]:
     if value is None:
         return {}
     if not isinstance(value, dict):
@@ -169,7 +169,7 @@ def _object(value: Any, what: str, source: str, offset: int | None) -> dict[str,
     return value
 
 
-def _urls(value: Any, source: str, offset: int | None) -> tuple[str, ...]:
+def _parse_url_list(value: Any, source: str, offset: int | None) -> tuple[str, ...]:
     if value is None:
         return ()
     if not isinstance(value, list) or not all(isinstance(url, str) for url in value):
@@ -186,8 +186,8 @@ def member_from_json(value: Mapping[str, Any], member_id: int, *, source: str, o
     return Member(
         id=member_id,
         name=name,
-        peer_urls=_urls(value.get("peerURLs"), source, offset),
-        client_urls=_urls(value.get("clientURLs"), source, offset),
+        peer_urls=_parse_url_list(value.get("peerURLs"), source, offset),
+        client_urls=_parse_url_list(value.get("clientURLs"), source, offset),
         learner=learner,
     )
 
@@ -199,33 +199,35 @@ def parse_member_id(text: str, *, source: str = "", offset: int | None = None) -
     return int(text, 16)
 
 
-def conf_state(data: bytes, *, source: str = "", base: int = 0) -> ConfState:
+def parse_conf_state(data: bytes, *, source: str = "", base: int = 0) -> ConfState:
     """Parse raftpb.ConfState: {1 voters (3.3: nodes), 2 learners, …}."""
     if len(data) > MAX_CONF_STATE:
         raise FormatError(_("a configuration of {count} bytes", count=len(data)), source=source, offset=base)
     lists: dict[int, list[int]] = {1: [], 2: []}
-    for item in protobuf.fields(data, source=source, base=base):
+    for item in protobuf.iter_fields(data, source=source, base=base):
         if item.number in lists:
-            lists[item.number].extend(protobuf.packed_or_single(item, source=source))
+            lists[item.number].extend(protobuf.parse_repeated_numbers(item, source=source))
     return ConfState(tuple(lists[1]), tuple(lists[2]))
 
 
-def conf_change(data: bytes, *, index: int, term: int, source: str, base: int = 0) -> ConfChange:
+def parse_conf_change(data: bytes, *, index: int, term: int, source: str, base: int = 0) -> ConfChange:
     """Parse raftpb.ConfChange {1 id, 2 type, 3 node id, 4 context}; the context is JSON.
 
     For additions it is membership.ConfigChangeContext, a member with `isPromote`; for updates a member. When etcd is
     bootstrapped it holds the member with its name, when one is added without.
     """
-    found = protobuf.message(data, {1: VARINT, 2: VARINT, 3: VARINT, 4: BYTES}, source=source, base=base)
-    kind, member_id = protobuf.number(found, 2), protobuf.number(found, 3)
+    found = protobuf.parse_message(data, {1: VARINT, 2: VARINT, 3: VARINT, 4: BYTES}, source=source, base=base)
+    kind, member_id = protobuf.number_in_field(found, 2), protobuf.number_in_field(found, 3)
     if kind not in ACTIONS:
         raise FormatError(
             _("conf change of type {kind} is not one that etcd writes", kind=kind), source=source, offset=base
         )
     if kind == REMOVE:
-        return ConfChange(index, term, ACTIONS[kind], member_id, forced=protobuf.number(found, 1) == 0)
-    context = protobuf.content(found, 4)
-    value = _object(parse_json(context, source=source, offset=base), _("the context of a conf change"), source, base)
+        return ConfChange(index, term, ACTIONS[kind], member_id, forced=protobuf.number_in_field(found, 1) == 0)
+    context = protobuf.bytes_in_field(found, 4)
+    value = _require_json_object(
+        parse_bounded_json(context, source=source, offset=base), _("the context of a conf change"), source, base
+    )
     member = member_from_json(value, member_id, source=source, offset=base)
     promote = bool(value.get("isPromote")) and kind in (ADD, ADD_LEARNER)
     return ConfChange(index, term, "promote" if promote else ACTIONS[kind], member_id, member)
@@ -258,9 +260,9 @@ class Roster:
         self.updated_at = self.base
         self._owners = {}
         for member in self.members.values():
-            self._own(member)
+            self._index_peer_urls(member)
 
-    def frozen(self) -> Configuration:
+    def to_configuration(self) -> Configuration:
         """Return the current configuration."""
         return Configuration(
             members=tuple(self.members[key] for key in sorted(self.members)),
@@ -271,7 +273,7 @@ class Roster:
             over_limit=tuple(self.over_limit.values()),
         )
 
-    def apply(self, change: Change) -> Change:
+    def apply_change(self, change: Change) -> Change:
         """Take one entry's change; return it, with `rejected` filled in when etcd would ignore it."""
         if isinstance(change, ClusterVersion):
             self.cluster_version = change.version
@@ -281,13 +283,13 @@ class Roster:
             if known is not None:
                 self.members[known.id] = replace(known, name=change.name, client_urls=change.client_urls)
             return change
-        rejected = self._reason_to_reject(change) or self._over_limit(change)
+        rejected = self._reason_to_reject(change) or self._check_learner_limit(change)
         if rejected:
             return replace(change, rejected=rejected)
         voted = change.member_id in self.voters
-        self._take(change)
+        self._apply_conf_change(change)
         votes = change.member_id in self.voters
-        if voted != votes and not _founds(change):
+        if voted != votes and not _is_bootstrap_entry(change):
             self.voter_changes.append(VoterChange(change.index, change.member_id, votes, forced=change.forced))
         return change
 
@@ -311,7 +313,7 @@ class Roster:
                 return _("a peer URL is taken")
         return ""
 
-    def _over_limit(self, change: ConfChange) -> str:
+    def _check_learner_limit(self, change: ConfChange) -> str:
         if change.action != "add-learner" or change.member is None:
             return ""
         if not self.learners or change.member_id in self.joined:
@@ -320,10 +322,10 @@ class Roster:
         self.over_limit[change.member_id] = replace(change.member, learner=True)
         return _("there are too many learners")
 
-    def _take(self, change: ConfChange) -> None:
+    def _apply_conf_change(self, change: ConfChange) -> None:
         member_id = change.member_id
         if change.action == "remove":
-            self._disown(self.members.pop(member_id, Member(member_id)))
+            self._unindex_peer_urls(self.members.pop(member_id, Member(member_id)))
             self.voters.discard(member_id)
             self.learners.discard(member_id)
             self.removed.add(member_id)
@@ -335,40 +337,40 @@ class Roster:
         elif change.action == "update":
             assert change.member is not None
             known = self.members[member_id]
-            self._disown(known)
+            self._unindex_peer_urls(known)
             self.members[member_id] = replace(known, peer_urls=change.member.peer_urls)
-            self._own(self.members[member_id])
+            self._index_peer_urls(self.members[member_id])
             self.updated_at = change.index
         else:
             assert change.member is not None
             learner = change.action == "add-learner"
             self.members[member_id] = replace(change.member, learner=learner or change.member.learner)
-            self._own(self.members[member_id])
+            self._index_peer_urls(self.members[member_id])
             (self.learners if learner else self.voters).add(member_id)
 
-    def _own(self, member: Member) -> None:
+    def _index_peer_urls(self, member: Member) -> None:
         """Index the member's peer URLs. Scanning all members at each change would take quadratic time."""
         for url in member.peer_urls:
             self._owners.setdefault(url, set()).add(member.id)
 
-    def _disown(self, member: Member) -> None:
+    def _unindex_peer_urls(self, member: Member) -> None:
         for url in member.peer_urls:
             self._owners[url].discard(member.id)
 
 
-def _founds(change: ConfChange) -> bool:
+def _is_bootstrap_entry(change: ConfChange) -> bool:
     """Return whether this is a bootstrap entry. A reset of a wiped member that never had a leader has that term too."""
     return change.term <= BOOTSTRAP_TERM and not change.forced
 
 
-def removals_behind(roster: Roster, changes: Iterable[Change]) -> dict[int, int]:
+def removal_indexes_in_snapshot(roster: Roster, changes: Iterable[Change]) -> dict[int, int]:
     """Return the index by which each id was removed, from `roster` and the entries that its snapshot covers."""
     removals = (change for change in changes if isinstance(change, ConfChange) and change.action == "remove")
     removed_at = {change.member_id: change.index for change in removals if change.member_id in roster.removed}
     return {**roster.removed_at, **removed_at}
 
 
-def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[VoterChange, ...]:
+def voter_changes_in_snapshot(voters: Iterable[int], changes: Sequence[Change]) -> tuple[VoterChange, ...]:
     """Return the voter changes among `changes` (in log order), all covered by a snapshot with these voters.
 
     The snapshot has the final state, so the changes are reverted one by one. An addition that the snapshot does not
@@ -380,7 +382,7 @@ def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[Vo
     for change in changes:
         if not isinstance(change, ConfChange) or change.action == "update":
             continue
-        if not _founds(change):
+        if not _is_bootstrap_entry(change):
             differences.append((change, roles.get(change.member_id, "")))
         roles[change.member_id] = change.action
     now = set(voters)
@@ -397,7 +399,7 @@ def changes_behind(voters: Iterable[int], changes: Sequence[Change]) -> tuple[Vo
     return tuple(reversed(found))
 
 
-def configurations(
+def replay_membership_changes(
     start: Roster, changes: Iterable[Change], commit: int
 ) -> tuple[Configuration, Configuration, tuple[ConfChange, ...]]:
     """Apply `changes` (in log order) to `start`, which is used up.
@@ -414,15 +416,15 @@ def configurations(
     )
     for change in changes:
         if change.index > commit and at_commit is None:
-            at_commit = start.frozen()
-        applied = start.apply(change)
+            at_commit = start.to_configuration()
+        applied = start.apply_change(change)
         if change.index > commit and isinstance(applied, ConfChange):
             above.append(applied)
-    at_end = start.frozen()
+    at_end = start.to_configuration()
     return at_commit or at_end, at_end, tuple(above)
 
 
-def members_from_v2store(
+def parse_v2_store_members(
     data: bytes, *, source: str, base: int = 0
 ) -> tuple[dict[int, Member], frozenset[int], str, dict[str, Any]]:
     """Read members, removed ids and the cluster version from the JSON of etcd's v2 store.
@@ -432,11 +434,13 @@ def members_from_v2store(
     JSON in a string; `removed_members` has one key per hex id. Written by 3.3 to 3.5 as the whole v2 store, by 3.6
     with just these three. Raises FormatError.
     """
-    top = _object(parse_json(data, source=source, offset=base, limit=MAX_STORE), _("the v2 store"), source, base)
+    top = _require_json_object(
+        parse_bounded_json(data, source=source, offset=base, limit=MAX_STORE), _("the v2 store"), source, base
+    )
 
     def child(node: dict[str, Any], name: str) -> dict[str, Any]:
-        children = _object(node.get("Children"), _("the parent of {name!r}", name=name), source, base)
-        return _object(children.get(name), repr(name), source, base)
+        children = _require_json_object(node.get("Children"), _("the parent of {name!r}", name=name), source, base)
+        return _require_json_object(children.get(name), repr(name), source, base)
 
     def value_of(node: dict[str, Any]) -> str:
         value = node.get("Value")
@@ -446,21 +450,23 @@ def members_from_v2store(
             raise FormatError(_("a value in the v2 store is not a string"), source=source, offset=base)
         return value
 
-    root = _object(top.get("Root"), _("the v2 store's root"), source, base)
+    root = _require_json_object(top.get("Root"), _("the v2 store's root"), source, base)
     cluster = child(root, "0")
     members: dict[int, Member] = {}
-    for key, entry in _object(child(cluster, "members").get("Children"), "members", source, base).items():
+    for key, entry in _require_json_object(child(cluster, "members").get("Children"), "members", source, base).items():
         member_id = parse_member_id(key, source=source, offset=base)
-        node = _object(entry, _("member {member}", member=key), source, base)
+        node = _require_json_object(entry, _("member {member}", member=key), source, base)
         merged: dict[str, Any] = {}
         for part in ("raftAttributes", "attributes"):
             raw = value_of(child(node, part))
             if raw:
-                parsed = parse_json(raw.encode("utf-8", "surrogatepass"), source=source, offset=base)
-                merged.update(_object(parsed, part, source, base))
+                parsed = parse_bounded_json(raw.encode("utf-8", "surrogatepass"), source=source, offset=base)
+                merged.update(_require_json_object(parsed, part, source, base))
         members[member_id] = member_from_json(merged, member_id, source=source, offset=base)
     removed = frozenset(
         parse_member_id(key, source=source, offset=base)
-        for key in _object(child(cluster, "removed_members").get("Children"), _("removed members"), source, base)
+        for key in _require_json_object(
+            child(cluster, "removed_members").get("Children"), _("removed members"), source, base
+        )
     )
     return members, removed, value_of(child(cluster, "version")), top

@@ -2,17 +2,17 @@
 
 from __future__ import annotations
 
-from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.protobuf import encode_varint
 
 TIMEOUT_NOW = 14
 ANY_TERM = 0
 """A message with this term is treated as local and accepted in every term (raft.go, `Step`)."""
 
 
-def timeout_now(member_id: int, sender: int, term: int) -> bytes:
+def encode_timeout_now(member_id: int, sender: int, term: int) -> bytes:
     """Encode the raftpb.Message that makes a follower start an election now, as if its timeout had expired.
 
     `move-leader` has the leader send it. In another term than the follower's it is ignored.
     """
     fields = ((1, TIMEOUT_NOW), (2, member_id), (3, sender), (4, term))
-    return b"".join(write_varint(number << 3) + write_varint(value) for number, value in fields)
+    return b"".join(encode_varint(number << 3) + encode_varint(value) for number, value in fields)

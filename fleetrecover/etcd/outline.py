@@ -22,8 +22,8 @@ from itertools import compress
 from typing import cast
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd.crc import rolling
-from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.crc import load_crc32c_function
+from fleetrecover.etcd.protobuf import encode_varint
 from fleetrecover.language import _
 
 LEASE_WITHIN = 48
@@ -64,24 +64,24 @@ class RecordRun:
         """The `kinds` without the states."""
         return self.kinds.replace(bytes([_STATE]), b"")
 
-    def unroll(self, crc: int) -> tuple[array[int], bytes, int]:
+    def compute_entry_digests(self, crc: int) -> tuple[array[int], bytes, int]:
         """Return the entries' digests, the last hard state if any, and the checksum after the run. `crc` is that before it.
 
         A CRC is linear: a payload changes its record's checksum from that of zeros exactly as it changes its own.
         """
-        checksum, stored = rolling(), iter(self.crcs)
+        checksum, stored = load_crc32c_function(), iter(self.crcs)
         digests, state, index = array("I"), b"", self.first
         blanks: dict[int, tuple[bytes, int]] = {}  # by size: a payload field of zeros, and their digest
         for kind, number in zip(self.kinds, self.numbers, strict=True):
             if kind == _STATE:
-                state = self.state_head + write_varint(max(index - number, 0))
+                state = self.state_head + encode_varint(max(index - number, 0))
                 crc = checksum(state, crc)
                 continue
             if number not in blanks:
                 zeros = bytes(number)
-                blanks[number] = b"\x22" + write_varint(number) + zeros, checksum(zeros, 0)
+                blanks[number] = b"\x22" + encode_varint(number) + zeros, checksum(zeros, 0)
             blank, blank_digest = blanks[number]
-            blank_crc = checksum(self.entry_head + write_varint(index) + blank, crc)
+            blank_crc = checksum(self.entry_head + encode_varint(index) + blank, crc)
             crc = next(stored) ^ 0xFFFFFFFF
             digests.append(crc ^ blank_crc ^ blank_digest)
             index += 1
@@ -94,7 +94,7 @@ class Outline(mmap.mmap):
     runs: Mapping[int, RecordRun]
 
 
-def read_outline(items: bytes, reached: int, rest: bytes, source: str) -> bytes:
+def assemble_segment(items: bytes, reached: int, rest: bytes, source: str) -> bytes:
     """Assemble a segment from the outline up to the offset `reached`, and the `rest` of the file. Raises FormatError."""
     stream = BytesIO(items)
     runs: dict[int, RecordRun] = {}
@@ -104,7 +104,7 @@ def read_outline(items: bytes, reached: int, rest: bytes, source: str) -> bytes:
         position = 0
         while head := stream.read(_ITEM.size):
             letter, offset = _ITEM.unpack(head)
-            content = _field(stream)
+            content = _read_sized_field(stream)
             if letter == b"L":
                 runs[offset].leases.append((int.from_bytes(content[:8], "little"), content[8:]))
                 continue
@@ -112,7 +112,7 @@ def read_outline(items: bytes, reached: int, rest: bytes, source: str) -> bytes:
             if position and offset != position:
                 raise ValueError(offset)
             if letter == b"R":
-                runs[offset] = _run(content, offset, reached)
+                runs[offset] = _parse_record_run(content, offset, reached)
                 position = runs[offset].end
             else:
                 position = offset + len(content)
@@ -125,7 +125,7 @@ def read_outline(items: bytes, reached: int, rest: bytes, source: str) -> bytes:
     return cast(bytes, segment)  # it is indexed, sliced and searched in the same way
 
 
-def _field(stream: BytesIO) -> bytes:
+def _read_sized_field(stream: BytesIO) -> bytes:
     (size,) = struct.unpack("<I", stream.read(4))
     content = stream.read(size)
     if len(content) != size:
@@ -133,16 +133,16 @@ def _field(stream: BytesIO) -> bytes:
     return content
 
 
-def _run(content: bytes, offset: int, limit: int) -> RecordRun:
+def _parse_record_run(content: bytes, offset: int, limit: int) -> RecordRun:
     """Parse a run. It must fit into its part of the segment, which bounds the work that a node can cause."""
     stream = BytesIO(content)
     end, start, first = _RUN.unpack(stream.read(_RUN.size))
-    entry_head, state_head, kinds = _field(stream), _field(stream), _field(stream)
+    entry_head, state_head, kinds = _read_sized_field(stream), _read_sized_field(stream), _read_sized_field(stream)
     room = end - offset - len(kinds) * _SHORTEST_RECORD
     if end > limit or room < 0 or kinds[0] == _STATE or first >> 62 or len(entry_head + state_head) > 64:
         raise ValueError(end)
-    numbers = struct.unpack(f"<{len(kinds)}I", _field(stream))
-    crcs = struct.unpack(f"<{len(kinds) - kinds.count(_STATE)}I", _field(stream))
+    numbers = struct.unpack(f"<{len(kinds)}I", _read_sized_field(stream))
+    crcs = struct.unpack(f"<{len(kinds) - kinds.count(_STATE)}I", _read_sized_field(stream))
     if sum(compress(numbers, kinds)) > room:
         raise ValueError(room)
     return RecordRun(end, start, first, entry_head, state_head, kinds, numbers, crcs)

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import IntEnum
 
-from fleetrecover.etcd._log_text import shortened
+from fleetrecover.etcd._log_text import truncate_middle
 
 NEXT_LOG = "--- next log ---"
 STACK_LINES = 1000
@@ -58,14 +58,14 @@ class LogRecord:
     text: str
 
 
-def read_logs(output: str, utc_offset: int = 0) -> list[list[LogRecord]]:
+def parse_log_records(output: str, utc_offset: int = 0) -> list[list[LogRecord]]:
     """Return the records of each log that a runtime has printed, without stack traces.
 
     `utc_offset` is the time zone, in seconds, of the times that name none.
     """
     logs: list[list[LogRecord]] = [[]]
     time = None
-    for line in without_stacks(output):
+    for line in strip_stack_traces(output):
         if line == NEXT_LOG:
             logs.append([])
             time = None
@@ -75,13 +75,13 @@ def read_logs(output: str, utc_offset: int = 0) -> list[list[LogRecord]]:
         if received and received[1]:
             time = float(received[1])
         else:
-            time = _time_of(line, utc_offset) or time  # Go prints a panic without a time
+            time = _parse_line_timestamp(line, utc_offset) or time  # Go prints a panic without a time
         level = next((level for level, mark in _MARKS.items() if mark.search(text)), LogLevel.INFO)
         logs[-1].append(LogRecord(time, level, text))
     return logs
 
 
-def _time_of(line: str, utc_offset: int) -> float | None:
+def _parse_line_timestamp(line: str, utc_offset: int) -> float | None:
     found = _TIME.search(line[:120])
     if found is None:
         return None
@@ -93,61 +93,61 @@ def _time_of(line: str, utc_offset: int) -> float | None:
     return moment.timestamp() if zone else moment.replace(tzinfo=UTC).timestamp() - utc_offset
 
 
-def last_records(output: str, count: int) -> list[LogRecord]:
+def parse_last_records(output: str, count: int) -> list[LogRecord]:
     """Return the last `count` records of each log that a runtime has printed."""
-    return [record for records in read_logs(output) for record in records[-count:]]
+    return [record for records in parse_log_records(output) for record in records[-count:]]
 
 
-def without_stacks(log: str) -> list[str]:
+def strip_stack_traces(log: str) -> list[str]:
     """Return the lines of a log, without stack traces."""
     return [line for line in log.splitlines() if not _STACK.fullmatch(line)]
 
 
-def plain_line(line: str) -> str:
+def extract_log_message(line: str) -> str:
     """Return a log line's message and error, without the JSON around them.
 
-    >>> plain_line('{"level":"fatal","msg":"discovery failed","error":"no such host","stacktrace":"main.go:40"}')
+    >>> extract_log_message('{"level":"fatal","msg":"discovery failed","error":"no such host","stacktrace":"main.go:40"}')
     'discovery failed: no such host'
     """
     parts = [part.replace('\\"', '"') for part in _JSON_FIELD.findall(line)]
-    return shortened((": ".join(parts) or line).strip(), 600)
+    return truncate_middle((": ".join(parts) or line).strip(), 600)
 
 
-def refuses_newer_data(error: str) -> bool:
+def is_downgrade_error(error: str) -> bool:
     """Return whether a fatal error is that of an etcd which is older than its data."""
     return "downgrade" in error
 
 
-def rejects_certificates(log: str) -> bool:
+def has_tls_trust_error(log: str) -> bool:
     """Return whether a log has a TLS handshake that failed because one side did not trust the other."""
     return re.search(r"unknown (?:certificate )?authority|bad certificate|certificate has expired", log) is not None
 
 
-def fatal_error(log: str, *, restarted: bool = False) -> str:
+def find_fatal_error(log: str, *, restarted: bool = False) -> str:
     """Return the fatal error with which a log ends, or "". If etcd was just `restarted`, that of the start before."""
     errors = []
-    for record in _fatal_records(log, restarted=restarted):
-        error = FATAL.split(plain_line(record.text))[-1].strip()
-        errors.append(shortened(re.sub(r'^"(.*)"$', r"\1", error), 300))
+    for record in _find_fatal_records(log, restarted=restarted):
+        error = FATAL.split(extract_log_message(record.text))[-1].strip()
+        errors.append(truncate_middle(re.sub(r'^"(.*)"$', r"\1", error), 300))
     return "; ".join(errors)
 
 
-def is_wrappers_error(log: str, *, restarted: bool = False) -> bool:
-    """Return whether the `fatal_error` is only that of k3s, RKE2 or Rancher, and etcd itself has reported none."""
-    fatal = _fatal_records(log, restarted=restarted)
+def is_fatal_only_in_wrapper(log: str, *, restarted: bool = False) -> bool:
+    """Return whether the `find_fatal_error` is only that of k3s, RKE2 or Rancher, and etcd itself has reported none."""
+    fatal = _find_fatal_records(log, restarted=restarted)
     return bool(fatal) and all(_WRAPPER_FATAL.search(record.text) for record in fatal)
 
 
-def _fatal_records(output: str, *, restarted: bool) -> list[LogRecord]:
+def _find_fatal_records(output: str, *, restarted: bool) -> list[LogRecord]:
     """Return the fatal record with which each log ends, if it has one."""
     found = []
-    for records in read_logs(output):
+    for records in parse_log_records(output):
         last = records if restarted else records[-_LAST:]
         if fatal := [record for record in last if record.level is LogLevel.FATAL]:
-            found.append(max(reversed(fatal[-2:]), key=_detail))
+            found.append(max(reversed(fatal[-2:]), key=_rank_fatal_record))
     return found
 
 
-def _detail(record: LogRecord) -> tuple[bool, bool]:
+def _rank_fatal_record(record: LogRecord) -> tuple[bool, bool]:
     """Rank the fatal records of one exit. A panic is logged twice, and Rancher only adds that its child has exited."""
     return _JSON_FIELD.search(record.text) is not None, "[FATAL]" not in record.text

@@ -81,6 +81,6 @@ class DataPair:
     """Whether clients wrote to the v2 store, and `made_snap` takes the place of the files that held it."""
 
     @property
-    def doubts(self) -> tuple[str, ...]:
+    def data_loss_risks(self) -> tuple[str, ...]:
         """Every reason why acknowledged writes may be missing."""
         return tuple(each for each in (self.base.doubt, self.doubt) if each)

@@ -48,7 +48,7 @@ def read_varint(data: bytes, position: int, end: int, *, source: str = "", base:
 _SHORT = tuple(bytes((value,)) for value in range(0x80))
 
 
-def write_varint(value: int) -> bytes:
+def encode_varint(value: int) -> bytes:
     """Encode an unsigned 64-bit number."""
     if not 0 <= value <= MASK64:
         raise ValueError(_("not an unsigned 64-bit number: {value}", value=value))
@@ -85,7 +85,7 @@ class Field:
     offset: int
 
 
-def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
+def iter_fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
     """Yield the fields of one message in their encoded order.
 
     Raises FormatError, naming the offset, on a cut-off or impossible field; groups are not accepted, etcd writes none.
@@ -128,13 +128,13 @@ def fields(data: bytes, *, source: str = "", base: int = 0) -> Iterator[Field]:
         position += size
 
 
-def message(data: bytes, wires: dict[int, int], *, source: str = "", base: int = 0) -> dict[int, Field]:
+def parse_message(data: bytes, wires: dict[int, int], *, source: str = "", base: int = 0) -> dict[int, Field]:
     """Return the last field of each number in `wires` ({number: wire type}); others are skipped.
 
     Raises FormatError if one of them has a different wire type, as etcd's own decoder does.
     """
     found: dict[int, Field] = {}
-    for field in fields(data, source=source, base=base):
+    for field in iter_fields(data, source=source, base=base):
         wanted = wires.get(field.number)
         if wanted is None:
             continue
@@ -153,19 +153,19 @@ def message(data: bytes, wires: dict[int, int], *, source: str = "", base: int =
     return found
 
 
-def number(found: dict[int, Field], which: int) -> int:
-    """Return the number in field `which` of what `message` found; 0, protobuf's default, when absent."""
+def number_in_field(found: dict[int, Field], which: int) -> int:
+    """Return the number in field `which` of what `parse_message` found; 0, protobuf's default, when absent."""
     field = found.get(which)
     return field.value if field else 0
 
 
-def content(found: dict[int, Field], which: int) -> bytes:
-    """Return the bytes in field `which` of what `message` found; empty when absent."""
+def bytes_in_field(found: dict[int, Field], which: int) -> bytes:
+    """Return the bytes in field `which` of what `parse_message` found; empty when absent."""
     field = found.get(which)
     return field.data if field else b""
 
 
-def packed_or_single(field: Field, *, source: str = "") -> list[int]:
+def parse_repeated_numbers(field: Field, *, source: str = "") -> list[int]:
     """Return the numbers of one occurrence of a repeated numeric field, packed or not."""
     if field.wire == VARINT:
         return [field.value]
@@ -181,7 +181,7 @@ def packed_or_single(field: Field, *, source: str = "") -> list[int]:
     return values
 
 
-def text(data: bytes, *, source: str = "", offset: int | None = None) -> str:
+def decode_utf8(data: bytes, *, source: str = "", offset: int | None = None) -> str:
     """Decode UTF-8; FormatError when it is not."""
     try:
         return data.decode("utf-8")
@@ -189,11 +189,11 @@ def text(data: bytes, *, source: str = "", offset: int | None = None) -> str:
         raise FormatError(_("not UTF-8: {reason}", reason=error.reason), source=source, offset=offset) from None
 
 
-def number_field(which: int, value: int) -> bytes:
+def encode_number_field(which: int, value: int) -> bytes:
     """Encode a numeric field."""
-    return write_varint(which << 3 | VARINT) + write_varint(value)
+    return encode_varint(which << 3 | VARINT) + encode_varint(value)
 
 
-def bytes_field(which: int, data: bytes) -> bytes:
+def encode_bytes_field(which: int, data: bytes) -> bytes:
     """Encode a length-delimited field."""
-    return write_varint(which << 3 | BYTES) + write_varint(len(data)) + data
+    return encode_varint(which << 3 | BYTES) + encode_varint(len(data)) + data

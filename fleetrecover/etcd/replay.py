@@ -17,9 +17,9 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.bbolt import ALARMS
 from fleetrecover.etcd.entries import ENTRY_NORMAL
-from fleetrecover.etcd.history import KeyHistory, KeyWrite, signed
-from fleetrecover.etcd.protobuf import Field, content, number
-from fleetrecover.etcd.requests import entries_in
+from fleetrecover.etcd.history import KeyHistory, KeyWrite, to_signed_int64
+from fleetrecover.etcd.protobuf import Field, bytes_in_field, number_in_field
+from fleetrecover.etcd.requests import scan_wal_entries
 from fleetrecover.etcd.salvage import UnbrokenLog
 from fleetrecover.language import _
 
@@ -122,7 +122,7 @@ _MAX_NESTING = 128
 _Message = dict[int, Field]
 
 
-def check_reach(wal: UnbrokenLog, index: int, end: int) -> None:
+def require_wal_covers_index(wal: UnbrokenLog, index: int, end: int) -> None:
     """Raise FormatError unless the WAL continues a database that has applied the entry `index`."""
     first = wal.log.entries.first
     if not first - 1 <= index <= end:
@@ -131,44 +131,44 @@ def check_reach(wal: UnbrokenLog, index: int, end: int) -> None:
         )
 
 
-def replay(
+def replay_wal(
     history: KeyHistory,
     wal: UnbrokenLog,
     end: int,
-    applied: Callable[[int], None],
+    on_applied: Callable[[int], None],
     *,
     until: int | None = None,
     version: tuple[int, ...] = (),
 ) -> None:
     """Apply the entries after the history's base, up to the committed index `end`. Raises FormatError.
 
-    It stops earlier at the revision `until`. `applied` is called with the index of each entry once it is applied.
+    It stops earlier at the revision `until`. `on_applied` is called with the index of each entry once it is applied.
     `version` is that of the etcd that applied them.
     """
     start = history.base.consistent_index
-    check_reach(wal, start, end)
+    require_wal_covers_index(wal, start, end)
     state = _State(history, version)
-    for index, request in _requests(wal, start, end):
+    for index, request in _iter_wal_requests(wal, start, end):
         if history.last == until:
             return
-        state.apply(request)
-        applied(index)
+        state.apply_request(request)
+        on_applied(index)
 
 
-def _requests(wal: UnbrokenLog, index: int, end: int) -> Iterator[tuple[int, _Message]]:
+def _iter_wal_requests(wal: UnbrokenLog, index: int, end: int) -> Iterator[tuple[int, _Message]]:
     """Yield each entry after `index` up to `end`, with its v3 request, which may be empty. Raises FormatError."""
     for name in wal.log.segments:
         data = wal.files.read(name)
         if name == wal.log.tail.segment:
             data = data[: wal.log.tail.offset]
-        for kind, term, at, start, stop in entries_in(name, data):
+        for kind, term, at, start, stop in scan_wal_entries(name, data):
             if at != index + 1 or at > end:
                 continue
             if term != wal.log.entries.term_at(at):  # a later leader replaced this entry
                 continue
             index = at
             if kind == ENTRY_NORMAL and not data.startswith(_V2_REQUEST, start):
-                yield index, _message(data[start:stop])
+                yield index, _parse_fields_by_number(data[start:stop])
             else:
                 yield index, {}
         del data  # so that only one segment is in memory
@@ -176,8 +176,8 @@ def _requests(wal: UnbrokenLog, index: int, end: int) -> Iterator[tuple[int, _Me
         raise FormatError(_("the WAL lacks entry {index}", index=index + 1))
 
 
-def _message(data: bytes) -> _Message:
-    return {each.number: each for each in protobuf.fields(data)}
+def _parse_fields_by_number(data: bytes) -> _Message:
+    return {each.number: each for each in protobuf.iter_fields(data)}
 
 
 class _State:
@@ -190,52 +190,52 @@ class _State:
         self.alarms = {(alarm.member_id, alarm.kind) for alarm in history.base.alarms}
         self.counts_nested_puts = version >= (3, 6)  # storage/quota.go
 
-    def is_raised(self, kind: str) -> bool:
+    def is_alarm_active(self, kind: str) -> bool:
         return any(each == kind for __, each in self.alarms)
 
     def is_anonymous(self, request: _Message) -> bool:
         """Return whether etcd denied a request because it came without a user."""
         if not self.auth_enabled:
             return False
-        header = _message(content(request, _Request.HEADER))
-        return not number(header, _HEADER_AUTH_REVISION)
+        header = _parse_fields_by_number(bytes_in_field(request, _Request.HEADER))
+        return not number_in_field(header, _HEADER_AUTH_REVISION)
 
-    def apply(self, request: _Message) -> None:
+    def apply_request(self, request: _Message) -> None:
         permitted = not self.is_anonymous(request)
         for which, part in request.items():
             if which in _AUTH_CHANGES and permitted:
-                self.change_auth(which)
+                self.apply_auth_change(which)
             elif which == _Request.ALARM:
-                self.change_alarm(_message(part.data))
-            elif self.is_raised("CORRUPT"):  # etcd rejects all of the following
+                self.apply_alarm(_parse_fields_by_number(part.data))
+            elif self.is_alarm_active("CORRUPT"):  # etcd rejects all of the following
                 continue
             elif which in _WRITES and permitted:
-                self.write(_WRITES[which], part.data)
+                self.apply_write(_WRITES[which], part.data)
             elif which == _Request.COMPACTION:
-                self.compact(_message(part.data))
+                self.apply_compaction(_parse_fields_by_number(part.data))
             elif which == _Request.LEASE_GRANT:
-                self.grant(_message(part.data))
+                self.grant_lease(_parse_fields_by_number(part.data))
             elif which == _Request.LEASE_REVOKE:
-                self.revoke(_message(part.data))
+                self.revoke_lease(_parse_fields_by_number(part.data))
         self.history.commit()
 
-    def change_auth(self, which: int) -> None:
+    def apply_auth_change(self, which: int) -> None:
         if self.history.users_changed is None:
             self.history.users_changed = self.history.last
         if which in (_AuthChange.ENABLE, _AuthChange.DISABLE):
             self.auth_enabled = which == _AuthChange.ENABLE
 
-    def change_alarm(self, request: _Message) -> None:
-        kind = ALARMS.get(number(request, _Alarm.KIND), "")
-        alarm = (number(request, _Alarm.MEMBER), kind)
-        action = number(request, _Alarm.ACTION)
+    def apply_alarm(self, request: _Message) -> None:
+        kind = ALARMS.get(number_in_field(request, _Alarm.KIND), "")
+        alarm = (number_in_field(request, _Alarm.MEMBER), kind)
+        action = number_in_field(request, _Alarm.ACTION)
         if action == _ACTIVATE:
             self.alarms.add(alarm)
         elif action == _DEACTIVATE:
             self.alarms.discard(alarm)
 
-    def compact(self, request: _Message) -> None:
-        revision = number(request, _COMPACTION_REVISION)
+    def apply_compaction(self, request: _Message) -> None:
+        revision = number_in_field(request, _COMPACTION_REVISION)
         if self.compacted < revision <= self.history.last:
             self.compacted = revision
 
@@ -245,116 +245,120 @@ class _State:
         __, __, revoked = self.history.leases[lease]
         return revoked is None
 
-    def grant(self, request: _Message) -> None:
-        ttl = signed(number(request, _GRANT_TTL))
-        lease = signed(number(request, _GRANT_ID))
-        if not lease or ttl > _MAX_TTL or self.has_lease(lease) or self.is_raised("NOSPACE"):
+    def grant_lease(self, request: _Message) -> None:
+        ttl = to_signed_int64(number_in_field(request, _GRANT_TTL))
+        lease = to_signed_int64(number_in_field(request, _GRANT_ID))
+        if not lease or ttl > _MAX_TTL or self.has_lease(lease) or self.is_alarm_active("NOSPACE"):
             return
         self.history.leases[lease] = (max(ttl, 1), self.history.last, None)
 
-    def revoke(self, request: _Message) -> None:
-        lease = signed(number(request, _REVOKE_ID))
+    def revoke_lease(self, request: _Message) -> None:
+        lease = to_signed_int64(number_in_field(request, _REVOKE_ID))
         if not self.has_lease(lease):
             return
         ttl, granted, __ = self.history.leases[lease]
         self.history.leases[lease] = (ttl, granted, self.history.last)
-        for key in self.history.attached(lease):
+        for key in self.history.keys_with_lease(lease):
             self.history.delete(key)
 
-    def write(self, kind: int, data: bytes) -> None:
+    def apply_write(self, kind: int, data: bytes) -> None:
         """Apply a put, a deletion or a transaction."""
-        if self.is_raised("NOSPACE") and self.needs_space(kind, data, 0):
+        if self.is_alarm_active("NOSPACE") and self.is_rejected_by_nospace(kind, data, 0):
             return
         # etcd makes all comparisons and checks before the first write, and one failed check rejects the whole request.
-        operations = list(self.chosen_operations(kind, data, 0))
-        if not all(self.is_valid(which, operation) for which, operation in operations):
+        operations = list(self.choose_txn_operations(kind, data, 0))
+        if not all(self.is_valid_operation(which, operation) for which, operation in operations):
             return
         for which, operation in operations:
             if which == _Op.PUT:
-                self.put(operation)
+                self.apply_put(operation)
             elif which == _Op.DELETE_RANGE:
-                for found in self.keys_in(content(operation, _Range.KEY), content(operation, _Range.END)):
+                for found in self.keys_in_range(
+                    bytes_in_field(operation, _Range.KEY), bytes_in_field(operation, _Range.END)
+                ):
                     self.history.delete(found.key)
 
-    def put(self, request: _Message) -> None:
-        key = content(request, _Put.KEY)
-        value = content(request, _Put.VALUE)
-        lease = signed(number(request, _Put.LEASE))
-        if _keeps_a_part(request) and (before := self.history.get(key)):
-            if number(request, _Put.IGNORE_VALUE):
-                value = self.history.value(before)
-            if number(request, _Put.IGNORE_LEASE):
+    def apply_put(self, request: _Message) -> None:
+        key = bytes_in_field(request, _Put.KEY)
+        value = bytes_in_field(request, _Put.VALUE)
+        lease = to_signed_int64(number_in_field(request, _Put.LEASE))
+        if _ignores_value_or_lease(request) and (before := self.history.get(key)):
+            if number_in_field(request, _Put.IGNORE_VALUE):
+                value = self.history.read_value(before)
+            if number_in_field(request, _Put.IGNORE_LEASE):
                 lease = before.lease
         self.history.put(key, value, lease)
 
-    def keys_in(self, key: bytes, end: bytes) -> list[KeyWrite]:
+    def keys_in_range(self, key: bytes, end: bytes) -> list[KeyWrite]:
         if end:
-            return list(self.history.between(key, end))
+            return list(self.history.keys_in_range(key, end))
         found = self.history.get(key)
         return [found] if found else []
 
-    def needs_space(self, kind: int, data: bytes, depth: int) -> bool:
+    def is_rejected_by_nospace(self, kind: int, data: bytes, depth: int) -> bool:
         """Return whether NOSPACE rejects a request: a put, or a transaction with a put in either branch."""
         if kind != _Op.TXN:
             return kind == _Op.PUT
         if depth and not self.counts_nested_puts:
             return False
-        operations = _operations(list(protobuf.fields(data)), (_Txn.SUCCESS, _Txn.FAILURE), depth)
-        return any(self.needs_space(each.number, each.data, depth + 1) for each in operations)
+        operations = _iter_branch_operations(list(protobuf.iter_fields(data)), (_Txn.SUCCESS, _Txn.FAILURE), depth)
+        return any(self.is_rejected_by_nospace(each.number, each.data, depth + 1) for each in operations)
 
-    def chosen_operations(self, kind: int, data: bytes, depth: int) -> Iterator[tuple[int, _Message]]:
+    def choose_txn_operations(self, kind: int, data: bytes, depth: int) -> Iterator[tuple[int, _Message]]:
         """Yield the operations in the branches that the comparisons choose."""
         if kind != _Op.TXN:
-            yield kind, _message(data)
+            yield kind, _parse_fields_by_number(data)
             return
-        parts = list(protobuf.fields(data))
+        parts = list(protobuf.iter_fields(data))
         branch = _Txn.SUCCESS
         for part in parts:
-            if part.number == _Txn.COMPARE and not self.holds(_message(part.data)):
+            if part.number == _Txn.COMPARE and not self.evaluate_compare(_parse_fields_by_number(part.data)):
                 branch = _Txn.FAILURE
-        for operation in _operations(parts, (branch,), depth):
-            yield from self.chosen_operations(operation.number, operation.data, depth + 1)
+        for operation in _iter_branch_operations(parts, (branch,), depth):
+            yield from self.choose_txn_operations(operation.number, operation.data, depth + 1)
 
-    def holds(self, compare: _Message) -> bool:
+    def evaluate_compare(self, compare: _Message) -> bool:
         try:
-            test = _RESULTS[number(compare, _Compare.RESULT)]
-            target = _TARGETS[number(compare, _Compare.TARGET)]
+            test = _RESULTS[number_in_field(compare, _Compare.RESULT)]
+            target = _TARGETS[number_in_field(compare, _Compare.TARGET)]
         except IndexError:
             raise FormatError(_("a transaction has a comparison that is not known")) from None
-        found = self.keys_in(content(compare, _Compare.KEY), content(compare, _Compare.RANGE_END))
+        found = self.keys_in_range(bytes_in_field(compare, _Compare.KEY), bytes_in_field(compare, _Compare.RANGE_END))
         if target == _Compare.VALUE:  # an absent key fails every comparison of values
-            return bool(found) and all(test(self.history.value(each), content(compare, target)) for each in found)
-        operand = signed(number(compare, target))
+            return bool(found) and all(
+                test(self.history.read_value(each), bytes_in_field(compare, target)) for each in found
+            )
+        operand = to_signed_int64(number_in_field(compare, target))
         if not found:  # all numbers of an absent key are 0
             return bool(test(0, operand))
-        return all(test(_compared_number(each, target), operand) for each in found)
+        return all(test(_compare_target_value(each, target), operand) for each in found)
 
-    def is_valid(self, kind: int, operation: _Message) -> bool:
+    def is_valid_operation(self, kind: int, operation: _Message) -> bool:
         if kind == _Op.RANGE:
-            revision = number(operation, _Range.REVISION)
+            revision = number_in_field(operation, _Range.REVISION)
             return not revision or self.compacted <= revision <= self.history.last
         if kind != _Op.PUT:
             return True
-        if _keeps_a_part(operation) and self.history.get(content(operation, _Put.KEY)) is None:
+        if _ignores_value_or_lease(operation) and self.history.get(bytes_in_field(operation, _Put.KEY)) is None:
             return False
-        lease = signed(number(operation, _Put.LEASE))
+        lease = to_signed_int64(number_in_field(operation, _Put.LEASE))
         return not lease or self.has_lease(lease)
 
 
-def _operations(transaction: list[Field], branches: tuple[_Txn, ...], depth: int) -> Iterator[Field]:
+def _iter_branch_operations(transaction: list[Field], branches: tuple[_Txn, ...], depth: int) -> Iterator[Field]:
     if depth > _MAX_NESTING:
         raise FormatError(_("transactions are nested too deeply"))
     for part in transaction:
         if part.number in branches:
-            yield from protobuf.fields(part.data)
+            yield from protobuf.iter_fields(part.data)
 
 
-def _keeps_a_part(put: _Message) -> bool:
+def _ignores_value_or_lease(put: _Message) -> bool:
     """Return whether a put keeps the key's value or lease, and therefore needs the key to exist."""
-    return bool(number(put, _Put.IGNORE_VALUE) or number(put, _Put.IGNORE_LEASE))
+    return bool(number_in_field(put, _Put.IGNORE_VALUE) or number_in_field(put, _Put.IGNORE_LEASE))
 
 
-def _compared_number(write: KeyWrite, target: _Compare) -> int:
+def _compare_target_value(write: KeyWrite, target: _Compare) -> int:
     if target == _Compare.MOD_REVISION:
         return write.revision
     if target == _Compare.CREATE_REVISION:

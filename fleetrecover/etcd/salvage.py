@@ -18,30 +18,30 @@ from fleetrecover.etcd import bbolt, commits, integrity, snap as snap_format, wa
 from fleetrecover.etcd.bbolt import DbFacts, ReadPages
 from fleetrecover.etcd.bump import COMPACTION_KEYS
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, frame_record, parse_head, span_of
+from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, encode_wal_frame, parse_record_head, record_span
 from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
-from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.protobuf import encode_varint
 from fleetrecover.etcd.requests import (
     Grants,
     LostKey,
     Request,
-    first_members,
-    lost_keys,
-    lost_lease,
-    read_grants,
-    requests_behind,
-    requests_in,
-    since_last_write,
-    skipped_write,
-    unrequested,
+    find_lost_keys,
+    find_lost_lease,
+    find_unapplied_write,
+    find_unrequested_puts,
+    iter_requests_backwards,
+    parse_initial_members,
+    parse_requests_after_damage,
+    read_leases_and_permissions,
+    requests_since_last_row,
 )
-from fleetrecover.etcd.seed import MARGIN, hard_state
+from fleetrecover.etcd.seed import MARGIN, encode_hard_state
 from fleetrecover.etcd.stores import WITHOUT_SNAP
-from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.util.text import version_numbers
+from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.util.text import parse_version_numbers
 
 PREALLOCATED = 64_000_000
 """Bytes that etcd allocates for a WAL segment before it writes to it."""
@@ -94,7 +94,7 @@ class CheckedDatabase:
             first = self.tree.first_missing
             return _(
                 "it lacks {revisions} above the compaction, from revision {first} on",
-                revisions=counted(self.tree.missing, "revision"),
+                revisions=pluralize(self.tree.missing, "revision"),
                 first=first,
             )
         if self.skipped:
@@ -105,12 +105,14 @@ class CheckedDatabase:
 def check_database(
     read: ReadPages, size: int, log: Log | None, files: LogFiles, *, prune: bool = False, thorough: bool = False
 ) -> CheckedDatabase:
-    """Read every page of a database of `size` bytes and apply `check_tree`. Raises FormatError."""
-    db = bbolt.read_facts(read, size=size, attempts=1)
-    return check_tree(db, partial(integrity.walk, read, db, prune=prune), log, files, read=read, thorough=thorough)
+    """Read every page of a database of `size` bytes and apply `check_tree_against_wal`. Raises FormatError."""
+    db = bbolt.read_db_facts(read, size=size, attempts=1)
+    return check_tree_against_wal(
+        db, partial(integrity.verify_page_tree, read, db, prune=prune), log, files, read=read, thorough=thorough
+    )
 
 
-def check_tree(
+def check_tree_against_wal(
     db: DbFacts,
     walk: Callable[[Set[bytes]], Tree],
     log: Log | None,
@@ -126,49 +128,60 @@ def check_tree(
     writes that were lost before etcd started again and added others.
     """
     tree, index = walk(frozenset()), db.consistent_index
-    commit = (commits.last_commit(read, db) if read is not None else None) or commits.LastCommit(index)
-    recent, again = tee(_requests(log, files, index) if log is not None else ())
+    commit = (commits.diff_last_transaction(read, db) if read is not None else None) or commits.LastCommit(index)
+    recent, again = tee(_read_requests_backwards(log, files, index) if log is not None else ())
     behind = bool(commit.beyond) or commit.index > index
     unsure = behind or (tree.last is not None and tree.last.value is None)
-    window = since_last_write(recent, tree, WINDOW if thorough else _NEARBY * unsure)
-    explained = bool(window) and tree.last is not None and window[-1].made(tree.last)
+    window = requests_since_last_row(recent, tree, WINDOW if thorough else _NEARBY * unsure)
+    explained = bool(window) and tree.last is not None and window[-1].could_have_written(tree.last)
     writes = any(each.operations for each in window[: len(window) - explained])
-    wanted = commit.keys.union(*(each.keys for each in window if writes))
+    wanted = commit.changed_keys.union(*(each.involved_keys for each in window if writes))
     rows = walk(wanted).keys if wanted else {}
-    ahead = _requests_after(log, files, index) if writes or behind else None
-    since = _requests_after(log, files, min(commit.index, index)) if commit.leases is not None else None
-    grants = read_grants(read) if read is not None and (since or (writes and ahead is not None)) else Grants()
+    ahead = _read_requests_after_index(log, files, index) if writes or behind else None
+    since = _read_requests_after_index(log, files, min(commit.index, index)) if commit.leases is not None else None
+    grants = (
+        read_leases_and_permissions(read)
+        if read is not None and (since or (writes and ahead is not None))
+        else Grants()
+    )
     given = grants if ahead is not None else None
-    skipped = skipped_write(window, db, tree, lambda __: rows, ahead=ahead or (), grants=given) if writes else 0
-    odd, covered = unrequested((*commit.altered, *commit.written), again, commit.index)
+    skipped = find_unapplied_write(window, db, tree, lambda __: rows, ahead=ahead or (), grants=given) if writes else 0
+    odd, covered = find_unrequested_puts((*commit.altered, *commit.written), again, commit.index)
     garbled = next((row.revision for row in odd if covered or row in commit.altered), 0)
     # A previous transaction that is ahead may be a mixture with an interrupted one, so only the WAL can judge it.
-    if revision := (0 if behind else commit.changed_revision(rows)) or garbled:
+    if revision := (0 if behind else commit.find_damaged_revision(rows)) or garbled:
         torn = _("its last transaction damaged the key of revision {revision}", revision=revision)
-    elif since and (lease := lost_lease(commit.leases or frozenset(), since, db, grants)):
+    elif since and (lease := find_lost_lease(commit.leases or frozenset(), since, db, grants)):
         torn = _("it lacks the lease {lease:x}", lease=lease)
     else:
-        torn = _went_back(commit, db, tree, window, ahead) if ahead is not None else ""
+        torn = _describe_lost_transaction(commit, db, tree, window, ahead) if ahead is not None else ""
     return CheckedDatabase(db, tree, skipped, torn)
 
 
-def _went_back(
+def _describe_lost_transaction(
     commit: commits.LastCommit, db: DbFacts, tree: Tree, window: Sequence[Request], ahead: Sequence[Request]
 ) -> str:
     """Explain how a database is behind its previous transaction; empty if an interrupted one wrote those pages."""
 
-    def among(requests: Sequence[Request], row: KeyVersion) -> bool:
-        return any(each.made(row) for each in requests)
+    def is_written_by_any(requests: Sequence[Request], row: KeyVersion) -> bool:
+        return any(each.could_have_written(row) for each in requests)
 
-    if lost := next((row for row in commit.beyond if not among(ahead, row)), None):
+    if lost := next((row for row in commit.beyond if not is_written_by_any(ahead, row)), None):
         return _("it lacks revision {revision}, which its previous transaction has", revision=lost.revision)
     put = tree.last_put
-    if commit.index > db.consistent_index and put is not None and among(ahead, put) and not among(window, put):
+    if (
+        commit.index > db.consistent_index
+        and put is not None
+        and is_written_by_any(ahead, put)
+        and not is_written_by_any(window, put)
+    ):
         return _("it has a write from after WAL entry {index}, the last that it applied", index=db.consistent_index)
     return ""
 
 
-def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles, *, thorough: bool = False) -> str:
+def find_database_damage(
+    read: ReadPages, size: int, log: Log | None, files: LogFiles, *, thorough: bool = False
+) -> str:
     """Return what is wrong with a database; empty if it passes every check."""
     try:
         return check_database(read, size, log, files, thorough=thorough).damage
@@ -176,23 +189,25 @@ def database_damage(read: ReadPages, size: int, log: Log | None, files: LogFiles
         return error.reason
 
 
-def same_content(one: ReadPages, other: ReadPages) -> bool:
+def have_same_content(one: ReadPages, other: ReadPages) -> bool:
     """Return whether two databases confirm each other: they are close in the log, and equal at the older one's revision.
 
     That leaves the newer one's last writes, which a `thorough` check compares with the WAL.
     """
     with suppress(FormatError):
         older, newer = sorted(
-            (bbolt.read_facts(each, attempts=1) for each in (one, other)), key=lambda db: db.consistent_index
+            (bbolt.read_db_facts(each, attempts=1) for each in (one, other)), key=lambda db: db.consistent_index
         )
         entries = newer.consistent_index - older.consistent_index
         close = 0 <= newer.revision - older.revision <= entries <= WINDOW
-        if close and max(map(integrity.gapless_above, (older, newer))) <= older.revision:
-            return integrity.content_at(one, older.revision) == integrity.content_at(other, older.revision)
+        if close and max(map(integrity.compaction_floor, (older, newer))) <= older.revision:
+            return integrity.hash_keys_at_revision(one, older.revision) == integrity.hash_keys_at_revision(
+                other, older.revision
+            )
     return False
 
 
-def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Collection[int] = ()) -> str:
+def describe_obvious_damage(log: Log | str | None, db: DbFacts | str | None, received: Collection[int] = ()) -> str:
     """Return the damage that shows without reading every page; empty if there is none.
 
     A string marks a file that is unreadable for that reason, and None for one that is missing. `received` has the
@@ -206,10 +221,10 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     if isinstance(db, str):
         return _("database is damaged: {reason}", reason=db)
     if db is None:
-        rebuilds_itself = not log.snapshot.index and not log.restored_at  # etcd replays the WAL from entry 1
+        rebuilds_itself = not log.snapshot.index and not log.restore_index  # etcd replays the WAL from entry 1
         return "" if rebuilds_itself else _("database is missing")
     start = log.snapshot.index
-    if version_numbers(db.version) >= WITHOUT_SNAP:  # it starts from the last record, even if that .snap is lost
+    if parse_version_numbers(db.version) >= WITHOUT_SNAP:  # it starts from the last record, even if that .snap is lost
         start = max([start, *(record.index for record in log.snapshot_records if record.index <= log.commit)])
     if db.consistent_index < start and start not in received:
         return _(
@@ -220,30 +235,30 @@ def visible_damage(log: Log | str | None, db: DbFacts | str | None, received: Co
     return ""
 
 
-def _requests(log: Log, files: LogFiles, index: int, count: int = WINDOW) -> Iterator[Request]:
+def _read_requests_backwards(log: Log, files: LogFiles, index: int, count: int = WINDOW) -> Iterator[Request]:
     """Yield up to `count` requests from `index` backwards. Each segment is read from its end, only as far as needed."""
     lowest = max(index - count + 1, log.entries.first)
-    for name in reversed([name for name in log.segments if _first_index(name) <= index <= log.entries.last]):
+    for name in reversed([name for name in log.segments if _segment_first_index(name) <= index <= log.entries.last]):
         end = log.tail.offset if name == log.tail.segment else files.segments[name]
         data, start = b"", end
         while start and index >= lowest:
             start, known = max(0, start - max(1 << 16, 3 * (end - start))) & ~7, start
             data = files.part(name, start, known - start) + data
-            for request in islice(requests_in(name, data, log, index), index - lowest + 1):
+            for request in islice(iter_requests_backwards(name, data, log, index), index - lowest + 1):
                 index = request.index - 1
                 yield request
 
 
-def _requests_after(log: Log | None, files: LogFiles, index: int) -> list[Request] | None:
+def _read_requests_after_index(log: Log | None, files: LogFiles, index: int) -> list[Request] | None:
     """Return all requests after `index`, newest first; None if the log lacks some or there are more than WINDOW."""
     if log is None or not 0 <= (count := log.entries.last - index) <= min(WINDOW, len(log.entries)):
         return None
-    found = list(_requests(log, files, log.entries.last, count))
+    found = list(_read_requests_backwards(log, files, log.entries.last, count))
     return found if len(found) == count else None
 
 
-def _first_index(segment: str) -> int:
-    return (wal.parse_name(segment) or (0, 0))[1]
+def _segment_first_index(segment: str) -> int:
+    return (wal.parse_segment_name(segment) or (0, 0))[1]
 
 
 # --- the log ---
@@ -260,13 +275,13 @@ class UnbrokenLog:
     last_record_torn: bool = False
 
 
-def unbroken_log(files: LogFiles) -> UnbrokenLog:
+def read_unbroken_log(files: LogFiles) -> UnbrokenLog:
     """Read the WAL from behind any damage in older segments, and cut it at damage in the last one. Raises FormatError."""
-    names = sorted(name for name in files.segments if wal.parse_name(name))
+    names = sorted(name for name in files.segments if wal.parse_segment_name(name))
     end: int | None = None
     while True:
         try:
-            log = wal.read_log(_contents(files, names, end), partial=True, last=names[-1] if names else "")
+            log = wal.read_log(_read_segments(files, names, end), partial=True, last=names[-1] if names else "")
             break
         except FormatError as error:
             if error.source not in names:
@@ -297,7 +312,9 @@ def unbroken_log(files: LogFiles) -> UnbrokenLog:
     return UnbrokenLog(files, log)
 
 
-def _contents(files: LogFiles, names: list[str], end: int | None, behind: bytes = b"") -> Iterator[tuple[str, bytes]]:
+def _read_segments(
+    files: LogFiles, names: list[str], end: int | None, behind: bytes = b""
+) -> Iterator[tuple[str, bytes]]:
     for name in names:
         yield name, files.read(name)[:end] + behind if name == names[-1] else files.read(name)
 
@@ -305,8 +322,8 @@ def _contents(files: LogFiles, names: list[str], end: int | None, behind: bytes 
 def _is_last_record(data: bytes, offset: int) -> bool:
     """Return whether only zeros follow the damaged record at `offset`, whose own length must agree with its frame."""
     with suppress(FormatError):
-        start, end, after = span_of(FRAME.unpack_from(data, offset)[0], offset)
-        head = parse_head(data, start, end) if after <= len(data) else None
+        start, end, after = record_span(FRAME.unpack_from(data, offset)[0], offset)
+        head = parse_record_head(data, start, end) if after <= len(data) else None
         return head is not None and head[2] + head[3] == end and data.count(0, after) == len(data) - after
     return False
 
@@ -325,17 +342,17 @@ class Salvaged:
     last_record_torn: bool = False
 
 
-def best_pair(
-    files: LogFiles, own: Database | None, others: Iterable[Database], rejected: Callable[[Base, str], None]
+def choose_database_for_wal(
+    files: LogFiles, own: Database | None, others: Iterable[Database], on_rejected: Callable[[Base, str], None]
 ) -> Salvaged | None:
     """Pair a member's WAL with the best base; None if none fits. Raises FormatError for an unreadable WAL.
 
     That is the first one without a doubt, else the first other.
 
-    `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `rejected` is
+    `others` are the databases of other members and the snapshots; they are fetched only as far as needed. `on_rejected` is
     called with the reason why each base that was tried does not fit.
     """
-    unbroken, reached = unbroken_log(files), _facts(own)
+    unbroken, reached = read_unbroken_log(files), _try_read_db_facts(own)
     last = unbroken.log.entries.last
     if reached is not None and reached.consistent_index > last:
         # An older base would fit this WAL, and silently lack what only the member's own database has.
@@ -346,7 +363,7 @@ def best_pair(
                 consistent_index=reached.consistent_index,
             )
         )
-    newest_snap = _newest_snap(files)
+    newest_snap = _newest_snap_index(files)
     if newest_snap > last and not unbroken.lossy:
         doubt = _(
             "the WAL ends at entry {last}, before the .snap file at {newest_snap}; later entries are lost",
@@ -355,38 +372,44 @@ def best_pair(
         )
         unbroken = replace(unbroken, doubt=doubt, lossy=True)
 
-    def tried(database: Database) -> Salvaged | None:
+    def try_database(database: Database) -> Salvaged | None:
         try:
-            return _paired(unbroken, database, reached)
+            return _pair_database_with_wal(unbroken, database, reached)
         except FormatError as error:
-            rejected(database.base, error.reason)
+            on_rejected(database.base, error.reason)
             return None
 
     doubtful, origins = None, list[tuple[float, Salvaged]]()
     for database in chain([own] if own is not None else [], others, [_EMPTY]):
-        found = tried(database)
+        found = try_database(database)
         if found is None and database.base.kind is BaseKind.SNAPSHOT and _begins_at_restore(unbroken.log):
             try:
-                matches, restored = _as_restored(unbroken, database)
-                origins.append((matches, origin := _paired(unbroken, restored, reached, restored=True)))
+                matches, restored = _patch_snapshot_as_restored(unbroken, database)
+                origins.append((matches, origin := _pair_database_with_wal(unbroken, restored, reached, restored=True)))
                 found = None if origin.pair.base.doubt else origin
             except FormatError as error:
-                rejected(database.base, error.reason)
+                on_rejected(database.base, error.reason)
         if found is not None and not found.pair.base.doubt:
             return found
         doubtful = doubtful or found
-    found = doubtful or next(filter(None, map(tried, _older_trees(own))), None) or _likeliest(origins, rejected)
-    return found or (tried(replace(own, base=replace(own.base, kind=BaseKind.DAMAGED))) if own is not None else None)
+    found = (
+        doubtful
+        or next(filter(None, map(try_database, _iter_older_page_trees(own))), None)
+        or _choose_likeliest_snapshot(origins, on_rejected)
+    )
+    return found or (
+        try_database(replace(own, base=replace(own.base, kind=BaseKind.DAMAGED))) if own is not None else None
+    )
 
 
-def _newest_snap(files: LogFiles) -> int:
-    return max((parsed[1] for name in files.snaps if (parsed := snap_format.parse_name(name))), default=0)
+def _newest_snap_index(files: LogFiles) -> int:
+    return max((parsed[1] for name in files.snaps if (parsed := snap_format.parse_snap_name(name))), default=0)
 
 
-def _facts(own: Database | None) -> DbFacts | None:
+def _try_read_db_facts(own: Database | None) -> DbFacts | None:
     """Return what the member's own database says of itself, even if other pages of it are damaged."""
     with suppress(FormatError):
-        return bbolt.read_facts(own.read, attempts=1) if own is not None else None
+        return bbolt.read_db_facts(own.read, attempts=1) if own is not None else None
     return None
 
 
@@ -395,26 +418,28 @@ _V2_LOST = _("the keys of the v2 store are lost, because no usable .snap file ha
 _EMPTY = Database(Base(BaseKind.EMPTY), lambda ranges: [b""] * len(ranges))
 
 
-def _older_trees(own: Database | None) -> Iterator[Database]:
+def _iter_older_page_trees(own: Database | None) -> Iterator[Database]:
     if own is None:
         return
-    if patches := integrity.previous_transaction(own.read):
+    if patches := integrity.previous_transaction_patches(own.read):
         yield replace(own, base=replace(own.base, kind=BaseKind.PREVIOUS, patches=patches, doubt=_UNVERIFIED))
-    for patches in integrity.scanned_roots(own.read, own.base.size):
+    for patches in integrity.scan_for_root_pages(own.read, own.base.size):
         yield replace(own, base=replace(own.base, kind=BaseKind.SCANNED, patches=patches, doubt=_UNVERIFIED))
 
 
-def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, *, restored: bool = False) -> Salvaged:
+def _pair_database_with_wal(
+    unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, *, restored: bool = False
+) -> Salvaged:
     """Pair a database with the WAL, or raise FormatError with the reason. A `restored` one is already checked."""
     base, stretch, db = database.base, unbroken.log, EMPTY_DATABASE
     gaps: tuple[Gap, ...] = ()
     if restored:
-        db = bbolt.read_facts(integrity.patched(database.read, base.patches), attempts=1)
+        db = bbolt.read_db_facts(integrity.patched_page_reader(database.read, base.patches), attempts=1)
     elif base.kind is not BaseKind.EMPTY:
-        base, db, gaps = _checked_base(unbroken, database)
+        base, db, gaps = _verify_base_database(unbroken, database)
     elif stretch.entries.first != 1:
         raise FormatError(_("the WAL does not begin at entry 1"))
-    if db.consistent_index < stretch.restored_at:
+    if db.consistent_index < stretch.restore_index:
         # The replay would succeed, without the restored keys. etcd itself creates an empty database in place of a missing one.
         # test_the_wal_of_a_restored_cluster_is_not_replayed_on_an_empty_database
         raise FormatError(_("the cluster was restored from a snapshot, whose keys are not in the WAL"))
@@ -423,11 +448,11 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, 
         raise FormatError(_("the WAL has too few entries to bring it to revision {revision}", revision=revision))
     lossy = unbroken.lossy or base.kind is BaseKind.DAMAGED
     pair = DataPair(base, (), stretch.tail.offset, doubt=unbroken.doubt, revision=revision, lossy=lossy)
-    pair, log = _with_start(pair, unbroken, db)
+    pair, log = _choose_replay_start(pair, unbroken, db)
     current = base.kind is BaseKind.MEMBER or (
-        base.kind is BaseKind.OWN and _newest_snap(unbroken.files) <= db.consistent_index
+        base.kind is BaseKind.OWN and _newest_snap_index(unbroken.files) <= db.consistent_index
     )
-    if not current and _recovered_since(log, db) and (reached is None or _recovered_since(log, reached)):
+    if not current and _has_recovery_after_db(log, db) and (reached is None or _has_recovery_after_db(log, reached)):
         # A recovery may raise the revision in the database alone. Without that, the replay would compare other revisions.
         raise FormatError(
             _("it is older than an earlier recovery, which may have changed the database outside the WAL")
@@ -438,15 +463,15 @@ def _paired(unbroken: UnbrokenLog, database: Database, reached: DbFacts | None, 
         raise FormatError(
             _("it has the member {member_id}, which the WAL does not know", member_id=hex_id(min(listed)))
         )
-    lost = _lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ()
+    lost = _list_lost_keys(unbroken, replace(database, base=base), db, gaps) if lossy else ()
     return Salvaged(pair, log, db, lost, unbroken.last_record_torn)
 
 
 def _begins_at_restore(log: Log) -> bool:
-    return bool(log.restored_at) and log.entries.first == 1
+    return bool(log.restore_index) and log.entries.first == 1
 
 
-def _as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tuple[float, Database]:
+def _patch_snapshot_as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tuple[float, Database]:
     """Patch a snapshot as the restore that began this WAL did, and count the WAL's conditions that it meets.
 
     A client names the revision at which it last read a key, so the first condition on each key tells snapshots apart.
@@ -458,21 +483,21 @@ def _as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tuple[float, Data
         raise FormatError(checked.damage)
     db, matches = checked.db, 0
     if snapshot.raised is None:
-        requests = _requests(log, files, min(log.entries.last, log.restored_at + WINDOW))
+        requests = _read_requests_backwards(log, files, min(log.entries.last, log.restore_index + WINDOW))
         named = [(key, number) for each in requests for key, target, number in each.conditions if target == 2]
         if any(number > db.revision + len(log.entries) for __, number in named):
             raise FormatError(_("the cluster was restored with a revision bump of unknown size"))
         first = {key: number for key, number in named if 0 < number <= db.revision}
-        rows = integrity.walk(snapshot.read, db, first.keys()).keys
+        rows = integrity.verify_page_tree(snapshot.read, db, first.keys()).keys
         matches = sum(row.revision == first[key] for key, row in rows.items())
         if 2 * matches < len(first):
             raise FormatError(_("it cannot be shown to be of this WAL's history"))
         base = replace(base, doubt=_("nothing proves that the cluster was restored from this snapshot"))
-    members = first_members(log.segments[0], files.part(log.segments[0], 0, 1 << 16), log.restored_at)
-    meta = bbolt.drive(bbolt.buckets_plan(b"meta"), snapshot.read)[b"meta"]
+    members = parse_initial_members(log.segments[0], files.part(log.segments[0], 0, 1 << 16), log.restore_index)
+    meta = bbolt.run_read_plan(bbolt.plan_buckets_read(b"meta"), snapshot.read)[b"meta"]
     state = json.dumps({"voters": [member.id for member in members]}).encode()
     renewed = {
-        b"consistent_index": log.restored_at.to_bytes(8, "big"),
+        b"consistent_index": log.restore_index.to_bytes(8, "big"),
         b"term": (1).to_bytes(8, "big"),
         b"confState": state,
     }
@@ -483,51 +508,63 @@ def _as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tuple[float, Data
         hex_id(each.id).encode(): json.dumps({"id": each.id, "peerURLs": each.peer_urls, "name": each.name}).encode()
         for each in members
     }
-    patches = integrity.with_buckets(snapshot.read, {b"meta": meta, b"members": listed, b"members_removed": {}})
+    patches = integrity.bucket_replacement_patches(
+        snapshot.read, {b"meta": meta, b"members": listed, b"members_removed": {}}
+    )
     # A file on the workstation is the one that the operator named.
     return matches if base.host else math.inf, replace(snapshot, base=replace(base, patches=patches))
 
 
-def _likeliest(origins: Sequence[tuple[float, Salvaged]], rejected: Callable[[Base, str], None]) -> Salvaged | None:
+def _choose_likeliest_snapshot(
+    origins: Sequence[tuple[float, Salvaged]], on_rejected: Callable[[Base, str], None]
+) -> Salvaged | None:
     """Return the snapshot that meets the most conditions of a restored cluster's WAL, unless another meets as many."""
     most = max((matches for matches, __ in origins), default=0)
     best = {found.pair.base.sha256: found for matches, found in origins if matches == most}
     if len(best) == 1:
         return next(iter(best.values()))
     for found in best.values():
-        rejected(found.pair.base, _("the cluster was restored from one of several snapshots; name it with --base"))
+        on_rejected(found.pair.base, _("the cluster was restored from one of several snapshots; name it with --base"))
     return None
 
 
-def _lost_keys(unbroken: UnbrokenLog, database: Database, db: DbFacts, gaps: tuple[Gap, ...]) -> tuple[LostKey, ...]:
+def _list_lost_keys(
+    unbroken: UnbrokenLog, database: Database, db: DbFacts, gaps: tuple[Gap, ...]
+) -> tuple[LostKey, ...]:
     files, log = unbroken.files, unbroken.log
 
-    def rows_of(keys: Set[bytes]) -> Mapping[bytes, integrity.KeyVersion]:
-        read = integrity.patched(database.read, database.base.patches)
-        return integrity.walk(read, db, keys).keys if database.base.kind is not BaseKind.EMPTY else {}
+    def read_newest_rows(keys: Set[bytes]) -> Mapping[bytes, integrity.KeyVersion]:
+        read = integrity.patched_page_reader(database.read, database.base.patches)
+        return integrity.verify_page_tree(read, db, keys).keys if database.base.kind is not BaseKind.EMPTY else {}
 
-    cut = _requests_cut(files, log) if unbroken.lossy else []
-    kept = _requests(log, files, log.entries.last, len(log.entries))
-    return tuple(lost_keys(cut, kept, db.consistent_index, gaps, rows_of))
-
-
-def _requests_cut(files: LogFiles, log: Log) -> list[Request]:
-    return requests_behind(log.tail.segment, files.read(log.tail.segment)[log.tail.offset :], log.entries.last)
+    cut = _read_truncated_requests(files, log) if unbroken.lossy else []
+    kept = _read_requests_backwards(log, files, log.entries.last, len(log.entries))
+    return tuple(find_lost_keys(cut, kept, db.consistent_index, gaps, read_newest_rows))
 
 
-def _recovered_since(log: Log, db: DbFacts) -> bool:
+def _read_truncated_requests(files: LogFiles, log: Log) -> list[Request]:
+    return parse_requests_after_damage(
+        log.tail.segment, files.read(log.tail.segment)[log.tail.offset :], log.entries.last
+    )
+
+
+def _has_recovery_after_db(log: Log, db: DbFacts) -> bool:
     """Return whether the WAL shows a reseed or a forced reset after the last entry that the database has applied."""
     index = db.consistent_index
-    term = _term_at(log, index) or log.first_known.term
+    term = _term_at(log, index) or log.first_known_position.term
     return log.hard_state.term - term >= MARGIN or any(each.forced and each.index > index for each in log.voter_changes)
 
 
-def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts, tuple[Gap, ...]]:
+def _verify_base_database(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFacts, tuple[Gap, ...]]:
     base, log = database.base, unbroken.log
-    read, size, prune = integrity.patched(database.read, base.patches), base.size, base.kind is BaseKind.DAMAGED
+    read, size, prune = (
+        integrity.patched_page_reader(database.read, base.patches),
+        base.size,
+        base.kind is BaseKind.DAMAGED,
+    )
     if prune:  # the pages that a truncated file lacks are destroyed like any others
-        size = max(size, bbolt.read_facts(read, attempts=1).size)
-    index = bbolt.read_facts(read, size=size, attempts=1).consistent_index
+        size = max(size, bbolt.read_db_facts(read, attempts=1).size)
+    index = bbolt.read_db_facts(read, size=size, attempts=1).consistent_index
     if not log.entries.first - 1 <= index <= log.entries.last:
         raise FormatError(
             _(
@@ -541,22 +578,22 @@ def _checked_base(unbroken: UnbrokenLog, database: Database) -> tuple[Base, DbFa
     if prune:
         if not checked.damage and not checked.tree.dropped:
             raise FormatError(_("no page of it is destroyed"))
-        patches = checked.tree.patches + ((integrity.extension(size),) if size > base.size else ())
-        db = bbolt.read_facts(integrity.patched(read, patches), size=size, attempts=1)
+        patches = checked.tree.patches + ((integrity.file_extension_patch(size),) if size > base.size else ())
+        db = bbolt.read_db_facts(integrity.patched_page_reader(read, patches), size=size, attempts=1)
         at_end = (Gap(checked.tree.last_put, None),) if checked.skipped else ()
-        return replace(base, patches=patches, doubt=_losses(checked)), db, checked.tree.gaps + at_end
+        return replace(base, patches=patches, doubt=_describe_database_losses(checked)), db, checked.tree.gaps + at_end
     if checked.damage:
         raise FormatError(checked.damage)
-    if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _same_history(unbroken, database.log, checked):
+    if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) and not _has_same_history(unbroken, database.log, checked):
         raise FormatError(_("it cannot be shown to be of this WAL's history"))
     return base, checked.db, ()
 
 
-def _losses(checked: CheckedDatabase) -> str:
+def _describe_database_losses(checked: CheckedDatabase) -> str:
     dropped = checked.tree.dropped
     if not dropped:
         return _("the database is incomplete: {damage}", damage=checked.damage)
-    spans = joined(
+    spans = join_text(
         ", ",
         (
             _("{first} to {last}", first=first, last=last) if last else _("{first} to the last", first=first)
@@ -564,18 +601,18 @@ def _losses(checked: CheckedDatabase) -> str:
         ),
     )
     more = _(" and {count} more ranges", count=len(dropped) - 5) if len(dropped) > 5 else ""
-    gaps = formatted(" ({})", checked.damage) if checked.damage else ""
+    gaps = format_text(" ({})", checked.damage) if checked.damage else ""
     return _(
         "the database loses {pages} with changes of revisions {spans}{more}{gaps}; the keys changed there will be "
         "missing, outdated or undeleted",
-        pages=counted(len(dropped), "destroyed page"),
+        pages=pluralize(len(dropped), "destroyed page"),
         spans=spans,
         more=more,
         gaps=gaps,
     )
 
 
-def _same_history(unbroken: UnbrokenLog, other: Log | None, checked: CheckedDatabase) -> bool:
+def _has_same_history(unbroken: UnbrokenLog, other: Log | None, checked: CheckedDatabase) -> bool:
     """Return whether a database from elsewhere has applied the entries that `log` has up to its consistent index.
 
     A restored cluster can have the ids of the one before it and count its entries from the start, so ids prove nothing.
@@ -586,7 +623,9 @@ def _same_history(unbroken: UnbrokenLog, other: Log | None, checked: CheckedData
         return False
     # An etcd that starts after its wal/ was deleted writes a new one, which says nothing about the database.
     if other is None or other.term_at(index) is None:
-        return put is not None and any(request.made(put) for request in _requests(log, unbroken.files, index))
+        return put is not None and any(
+            request.could_have_written(put) for request in _read_requests_backwards(log, unbroken.files, index)
+        )
     return compare_logs(log, other).fork is None and other.term_at(index) == term
 
 
@@ -595,60 +634,67 @@ def _term_at(log: Log, index: int) -> int | None:
     return log.entries.term_at(index) or next(recorded, None)
 
 
-def _with_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[DataPair, Log]:
+def _choose_replay_start(pair: DataPair, unbroken: UnbrokenLog, db: DbFacts) -> tuple[DataPair, Log]:
     """Choose where etcd starts its replay: the newest `.snap` that is old enough, else entry 1, else a `.snap` that is made."""
     files, stretch, index = unbroken.files, unbroken.log, db.consistent_index
-    snaps = list(_readable_snaps(files))
+    snaps = list(_read_intact_snap_files(files))
     starts = [(each.name, each.index, each.term, each.conf_state) for each in snaps if each.index <= index]
     # Without a .snap, a member that joins later gets only the WAL, which has neither restored keys nor a bump.
-    if not stretch.restored_at and db.revision <= index + 1:
+    if not stretch.restore_index and db.revision <= index + 1:
         starts.append(("", 0, 0, ConfState()))
     recorded = {(record.index, record.term) for record in stretch.snapshot_records}
     for name, at, term, state in starts:
         # 3.7 starts from the WAL's last snapshot record, whatever the .snap files say.
         repeated = (at, term) in recorded and any(each > at for each, __ in recorded)
         with suppress(FormatError):  # the WAL has no record of it, or does not reach back to it
-            appended = _records(stretch, at, term, state) if repeated else ""
-            return _assembled(replace(pair, snap=name, appended=appended), unbroken)
+            appended = _encode_snapshot_records(stretch, at, term, state) if repeated else ""
+            return _read_as_assembled(replace(pair, snap=name, appended=appended), unbroken)
     if any(snap.foreign for snap in snaps):
         raise FormatError(_("no .snap file is old enough, and a new one would lack the keys of the v2 store"))
-    known, state = _term_at(stretch, index), _conf_state(db, stretch, snaps)
+    known, state = _term_at(stretch, index), _derive_conf_state(db, stretch, snaps)
     if known is None or not state.voters:
         raise FormatError(_("no .snap file is old enough, and none can be made at entry {index}", index=index))
-    name, content = f"{known:016x}-{index:016x}.snap", _snap_file(db, state, known)
-    appended = _records(stretch, index, known, state)
+    name, content = f"{known:016x}-{index:016x}.snap", _build_snap_file(db, state, known)
+    appended = _encode_snapshot_records(stretch, index, known, state)
     # A later .snap without keys shows that those writes were deleted. As a doubt, the loss also keeps the backups.
     if stretch.v2.written and not any(snap.index >= index for snap in snaps):
-        doubt = joined("; ", filter(None, (pair.base.doubt, _V2_LOST)))
+        doubt = join_text("; ", filter(None, (pair.base.doubt, _V2_LOST)))
         pair = replace(pair, base=replace(pair.base, doubt=doubt), loses_v2=True)
-    return _assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended), unbroken)
+    return _read_as_assembled(replace(pair, snap=name, made_snap=content.hex(), appended=appended), unbroken)
 
 
-def _records(log: Log, index: int, term: int, state: ConfState) -> str:
+def _encode_snapshot_records(log: Log, index: int, term: int, state: ConfState) -> str:
     """Return, in hexadecimal, the records that make this snapshot the last one of the WAL."""
-    records = [(SNAPSHOT, _number(1, index) + _number(2, term) + _field(3, _encoded(state)))]
+    records = [
+        (
+            SNAPSHOT,
+            _encode_varint_field(1, index)
+            + _encode_varint_field(2, term)
+            + _encode_bytes_field(3, _encode_conf_state(state)),
+        )
+    ]
     if log.commit < index:  # etcd ignores a snapshot above the commit, and what was applied is committed
-        records.append((STATE, hard_state(max(log.hard_state.term, term), index)))
+        records.append((STATE, encode_hard_state(max(log.hard_state.term, term), index)))
     appended, crc = b"", log.tail.crc
     for kind, data in records:
         crc = crc32c(data, crc)
-        appended += frame_record(kind, data, crc)
+        appended += encode_wal_frame(kind, data, crc)
     return appended.hex()
 
 
-def _readable_snaps(files: LogFiles) -> Iterator[snap_format.Snap]:
-    for name in sorted((name for name in files.snaps if snap_format.parse_name(name)), reverse=True):
+def _read_intact_snap_files(files: LogFiles) -> Iterator[snap_format.Snap]:
+    for name in sorted((name for name in files.snaps if snap_format.parse_snap_name(name)), reverse=True):
         with suppress(FormatError):
-            yield snap_format.read_snap(name, files.read(name))
+            yield snap_format.parse_snap_file(name, files.read(name))
 
 
-def _assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
+def _read_as_assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
     """Read the pair's files as they will be once they are assembled. Raises FormatError if etcd could not start from them."""
     files = unbroken.files
     sizes = {name: files.segments[name] for name in unbroken.log.segments}
-    names = list(wal.needed_files(sizes, {pair.snap: 0} if pair.snap else {}).segments)
+    names = list(wal.choose_files_to_read(sizes, {pair.snap: 0} if pair.snap else {}).segments)
     snaps = [(pair.snap, bytes.fromhex(pair.made_snap) or files.read(pair.snap))] if pair.snap else []
-    log = wal.read_log(_contents(files, names, pair.end, bytes.fromhex(pair.appended)), snaps, last=names[-1])
+    log = wal.read_log(_read_segments(files, names, pair.end, bytes.fromhex(pair.appended)), snaps, last=names[-1])
     if log.snap_name != pair.snap or log.last.index != unbroken.log.entries.last:
         raise FormatError(_("the WAL does not continue from its .snap file"), source=pair.snap)
     return replace(pair, segments=tuple(names)), log
@@ -657,7 +703,7 @@ def _assembled(pair: DataPair, unbroken: UnbrokenLog) -> tuple[DataPair, Log]:
 # --- a .snap file made from the database's copy of the membership; the format is in snap.py ---
 
 
-def _conf_state(db: DbFacts, log: Log, snaps: Sequence[snap_format.Snap]) -> ConfState:
+def _derive_conf_state(db: DbFacts, log: Log, snaps: Sequence[snap_format.Snap]) -> ConfState:
     """Prefer raft's own record: in the bucket `members`, 3.5 leaves removed members and promoted learners unchanged.
 
     A restore leaves the previous cluster in one or the other, so only the ids that the WAL or a `.snap` knows count.
@@ -673,7 +719,7 @@ def _conf_state(db: DbFacts, log: Log, snaps: Sequence[snap_format.Snap]) -> Con
     return ConfState(voters, tuple(member.id for member in members if member.learner))
 
 
-def _snap_file(db: DbFacts, state: ConfState, term: int) -> bytes:
+def _build_snap_file(db: DbFacts, state: ConfState, term: int) -> bytes:
     members: dict[str, object] = {}
     for member in db.members:
         if member.id in (*state.voters, *state.learners):
@@ -686,13 +732,17 @@ def _snap_file(db: DbFacts, state: ConfState, term: int) -> bytes:
     }
     if db.cluster_version:
         cluster["version"] = db.cluster_version
-    store = {"Root": _v2_node("/", {"0": cluster, "1": {}}), "CurrentIndex": 1, "CurrentVersion": 2}
-    metadata = _field(1, _encoded(state)) + _number(2, db.consistent_index) + _number(3, term)
-    body = _field(1, json.dumps(store).encode()) + _field(2, metadata)
-    return _number(1, crc32c(body)) + _field(2, body)
+    store = {"Root": _build_v2_store_node("/", {"0": cluster, "1": {}}), "CurrentIndex": 1, "CurrentVersion": 2}
+    metadata = (
+        _encode_bytes_field(1, _encode_conf_state(state))
+        + _encode_varint_field(2, db.consistent_index)
+        + _encode_varint_field(3, term)
+    )
+    body = _encode_bytes_field(1, json.dumps(store).encode()) + _encode_bytes_field(2, metadata)
+    return _encode_varint_field(1, crc32c(body)) + _encode_bytes_field(2, body)
 
 
-def _v2_node(path: str, content: object) -> dict[str, object]:
+def _build_v2_store_node(path: str, content: object) -> dict[str, object]:
     node: dict[str, object] = {
         "Path": path,
         "CreatedIndex": 1,
@@ -701,17 +751,22 @@ def _v2_node(path: str, content: object) -> dict[str, object]:
     }
     if not isinstance(content, dict):
         return node | {"Value": content, "Children": None}
-    children = {name: _v2_node(f"{path.rstrip('/')}/{name}", each) for name, each in content.items()}
+    children = {name: _build_v2_store_node(f"{path.rstrip('/')}/{name}", each) for name, each in content.items()}
     return node | {"Value": "", "Children": children}
 
 
-def _encoded(state: ConfState) -> bytes:
-    return b"".join([*(_number(1, each) for each in state.voters), *(_number(2, each) for each in state.learners)])
+def _encode_conf_state(state: ConfState) -> bytes:
+    return b"".join(
+        [
+            *(_encode_varint_field(1, each) for each in state.voters),
+            *(_encode_varint_field(2, each) for each in state.learners),
+        ]
+    )
 
 
-def _number(field: int, value: int) -> bytes:
-    return write_varint(field << 3) + write_varint(value)
+def _encode_varint_field(field: int, value: int) -> bytes:
+    return encode_varint(field << 3) + encode_varint(value)
 
 
-def _field(field: int, data: bytes) -> bytes:
-    return write_varint(field << 3 | 2) + write_varint(len(data)) + data
+def _encode_bytes_field(field: int, data: bytes) -> bytes:
+    return encode_varint(field << 3 | 2) + encode_varint(len(data)) + data

@@ -24,7 +24,7 @@ from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE, kind_name, parse_entry
+from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE, entry_kind_name, parse_entry
 from fleetrecover.etcd.frames import (
     CRC,
     ENTRY,
@@ -32,12 +32,12 @@ from fleetrecover.etcd.frames import (
     METADATA,
     STATE,
     Damage,
-    frame_record,
+    encode_wal_frame,
     parse_record,
-    span_of,
+    record_span,
 )
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.protobuf import encode_varint
 from fleetrecover.language import _
 
 MARGIN = 1_000_000_000
@@ -63,55 +63,57 @@ class Seed:
     cut: bool = False
 
     @property
-    def end(self) -> int:
+    def new_last_index(self) -> int:
         """The index of the new log's last entry, which is its commit, too."""
         return self.last + len(self.removed) + self.padding
 
     @classmethod
-    def of(cls, log: Log, node_id: int, term: int, removed: Sequence[int] = ()) -> Seed:
+    def from_log(cls, log: Log, node_id: int, term: int, removed: Sequence[int] = ()) -> Seed:
         """Return the seed that turns this log into another member's."""
         return cls(node_id, log.cluster_id, term, log.last.index, tuple(removed))
 
 
-def metadata(node_id: int, cluster_id: int) -> bytes:
+def encode_wal_metadata(node_id: int, cluster_id: int) -> bytes:
     """The data of a metadata record (etcdserverpb.Metadata)."""
-    return b"\x08" + write_varint(node_id) + b"\x10" + write_varint(cluster_id)
+    return b"\x08" + encode_varint(node_id) + b"\x10" + encode_varint(cluster_id)
 
 
-def removal(member_id: int) -> bytes:
+def encode_remove_conf_change(member_id: int) -> bytes:
     """Encode the raftpb.ConfChange that removes a member. Its request id is 0, because no request waits for it."""
-    return b"\x08\x00\x10" + write_varint(REMOVE_NODE) + b"\x18" + write_varint(member_id)
+    return b"\x08\x00\x10" + encode_varint(REMOVE_NODE) + b"\x18" + encode_varint(member_id)
 
 
-def removal_entry(term: int, index: int, member_id: int) -> bytes:
+def encode_removal_entry(term: int, index: int, member_id: int) -> bytes:
     """raftpb.Entry of such a change."""
-    change = removal(member_id)
-    head = b"\x08" + write_varint(ENTRY_CONF_CHANGE) + b"\x10" + write_varint(term) + b"\x18" + write_varint(index)
-    return head + b"\x22" + write_varint(len(change)) + change
+    change = encode_remove_conf_change(member_id)
+    head = b"\x08" + encode_varint(ENTRY_CONF_CHANGE) + b"\x10" + encode_varint(term) + b"\x18" + encode_varint(index)
+    return head + b"\x22" + encode_varint(len(change)) + change
 
 
-def empty_entry(term: int, index: int) -> bytes:
+def encode_empty_entry(term: int, index: int) -> bytes:
     """Return a raftpb.Entry without data, like the one with which a leader opens its term."""
-    return b"\x08\x00\x10" + write_varint(term) + b"\x18" + write_varint(index)
+    return b"\x08\x00\x10" + encode_varint(term) + b"\x18" + encode_varint(index)
 
 
-def hard_state(term: int, commit: int) -> bytes:
+def encode_hard_state(term: int, commit: int) -> bytes:
     """raftpb.HardState without a vote."""
-    return b"\x08" + write_varint(term) + b"\x10\x00\x18" + write_varint(commit)
+    return b"\x08" + encode_varint(term) + b"\x10\x00\x18" + encode_varint(commit)
 
 
-def appended(seed: Seed, crc: int) -> bytes:
+def encode_appended_records(seed: Seed, crc: int) -> bytes:
     """The frames that come behind the old log's last record; `crc` is the running checksum there."""
     records = [
-        (ENTRY, removal_entry(seed.term, seed.last + number, member))
+        (ENTRY, encode_removal_entry(seed.term, seed.last + number, member))
         for number, member in enumerate(seed.removed, start=1)
     ]
-    records += [(ENTRY, empty_entry(seed.term, seed.end - left)) for left in reversed(range(seed.padding))]
-    records.append((STATE, hard_state(seed.term, seed.end)))
+    records += [
+        (ENTRY, encode_empty_entry(seed.term, seed.new_last_index - left)) for left in reversed(range(seed.padding))
+    ]
+    records.append((STATE, encode_hard_state(seed.term, seed.new_last_index)))
     out = bytearray()
     for kind, data in records:
         crc = crc32c(data, crc)
-        out += frame_record(kind, data, crc)
+        out += encode_wal_frame(kind, data, crc)
     return bytes(out)
 
 
@@ -130,37 +132,43 @@ class Piece:
     behind: bytes = b""
 
     @property
-    def filled(self) -> int:
+    def size_without_padding(self) -> int:
         """Bytes before the zeros."""
         return len(self.head) + self.size + len(self.behind)
 
 
-def segments(log: Log, begins: Mapping[str, bytes], sizes: Mapping[str, int], seed: Seed) -> tuple[Piece, ...]:
-    """The new log's segments, oldest first. `begins` has the first HEAD bytes of each old one, `sizes` its length in bytes.
+def plan_seeded_segments(
+    log: Log, heads: Mapping[str, bytes], sizes: Mapping[str, int], seed: Seed
+) -> tuple[Piece, ...]:
+    """The new log's segments, oldest first. `heads` has the first HEAD bytes of each old one, `sizes` its length in bytes.
 
     Raises FormatError where one does not begin as etcd begins it.
     """
     found = []
     for name in log.segments:
-        head, begin = _head(name, begins[name], metadata(seed.node_id, seed.cluster_id))
+        head, begin = _rewrite_segment_head(name, heads[name], encode_wal_metadata(seed.node_id, seed.cluster_id))
         last = name == log.tail.segment
         size = (log.tail.offset if last else sizes[name]) - begin
-        behind = appended(seed, log.tail.crc) if last and not seed.cut else b""
+        behind = encode_appended_records(seed, log.tail.crc) if last and not seed.cut else b""
         # Zeros are only ever added, except that etcd truncates the segment before a cut.
         length = max(0 if seed.cut else sizes[name], len(head) + size + len(behind))
         found.append(Piece(name, begin, size, length, head, behind))
-    return (*found, _next_segment(log, seed, sizes[log.tail.segment])) if seed.cut else tuple(found)
+    return (*found, _build_next_segment(log, seed, sizes[log.tail.segment])) if seed.cut else tuple(found)
 
 
-def _next_segment(log: Log, seed: Seed, length: int) -> Piece:
+def _build_next_segment(log: Log, seed: Seed, length: int) -> Piece:
     """Return the segment that follows the log's last, with the seed's entries (`cut` in etcd's server/wal/wal.go)."""
-    number, member = int(log.tail.segment.partition("-")[0], 16) + 1, metadata(seed.node_id, seed.cluster_id)
+    number, member = int(log.tail.segment.partition("-")[0], 16) + 1, encode_wal_metadata(seed.node_id, seed.cluster_id)
     crc = crc32c(member, log.tail.crc)
-    content = frame_record(CRC, b"", log.tail.crc) + frame_record(METADATA, member, crc) + appended(seed, crc)
+    content = (
+        encode_wal_frame(CRC, b"", log.tail.crc)
+        + encode_wal_frame(METADATA, member, crc)
+        + encode_appended_records(seed, crc)
+    )
     return Piece(f"{number:016x}-{seed.last + 1:016x}.wal", 0, 0, max(length, len(content)), content)
 
 
-def leases_ended(written: bytes, entries: int) -> int:
+def count_expired_leases(written: bytes, entries: int) -> int:
     """Return an upper bound of the leases that expired in a booted copy whose log grew by `entries` entries.
 
     `written` is the start of the WAL after the seed's end. Each entry that it does not cover counts as an expiry.
@@ -168,13 +176,13 @@ def leases_ended(written: bytes, entries: int) -> int:
     kinds, offset = [], 0
     with suppress(struct.error, Damage, FormatError):  # it may end in the middle of a record
         while frame := FRAME.unpack_from(written, offset)[0]:
-            start, end, offset = span_of(frame, offset)
+            start, end, offset = record_span(frame, offset)
             if end > len(written):
                 break
             kind, _, at, size = parse_record(written, start, end, "booted")
             if kind == ENTRY:
                 *_, first, last = parse_entry("booted", written, at, at + size)
-                kinds.append(first < last and kind_name(written[first]) == "lease-revoke")
+                kinds.append(first < last and entry_kind_name(written[first]) == "lease-revoke")
     return sum(kinds) + max(0, entries - len(kinds))
 
 
@@ -182,23 +190,25 @@ HEAD = 512
 """Enough bytes for a segment's opening records, which take about 70."""
 
 
-def _head(name: str, data: bytes, given: bytes) -> tuple[bytes, int]:
-    """Return a segment's opening records with the metadata `given`, and the size of the records that they replace."""
-    (_, crc), start = _record(name, data, 0, CRC)
-    (old, wanted), end = _record(name, data, start, METADATA)
-    if old == given:
+def _rewrite_segment_head(name: str, data: bytes, new_metadata: bytes) -> tuple[bytes, int]:
+    """Return a segment's opening records with the metadata `new_metadata`, and the size of the records that they replace."""
+    (_, crc), start = _parse_expected_record(name, data, 0, CRC)
+    (old, wanted), end = _parse_expected_record(name, data, start, METADATA)
+    if old == new_metadata:
         return data[:end], end
-    changed = crc32c(given, crc)
-    state = hard_state(0, 0) + _SKIPPED
-    state += reaching(crc32c(state, changed), wanted)
-    return data[:start] + frame_record(METADATA, given, changed) + frame_record(STATE, state, wanted), end
+    changed = crc32c(new_metadata, crc)
+    state = encode_hard_state(0, 0) + _SKIPPED
+    state += forge_crc_bytes(crc32c(state, changed), wanted)
+    return data[:start] + encode_wal_frame(METADATA, new_metadata, changed) + encode_wal_frame(
+        STATE, state, wanted
+    ), end
 
 
-def _record(name: str, data: bytes, offset: int, kind: int) -> tuple[tuple[bytes, int], int]:
+def _parse_expected_record(name: str, data: bytes, offset: int, kind: int) -> tuple[tuple[bytes, int], int]:
     """The data and checksum of the record at `offset`, which must be of that kind, and where the next one begins."""
     with suppress(struct.error, Damage):
         (frame,) = FRAME.unpack_from(data, offset)
-        start, end, after = span_of(frame, offset)
+        start, end, after = record_span(frame, offset)
         if after <= len(data):
             found, crc, at, size = parse_record(data, start, end, name)
             if found == kind:
@@ -212,13 +222,13 @@ _POLYNOMIAL = 0x82F63B78
 """CRC-32C's, its bits in the order in which they are computed."""
 
 
-def reaching(crc: int, wanted: int) -> bytes:
-    """Return the four bytes that take a checksum from `crc` to `wanted`.
+def forge_crc_bytes(crc: int, target_crc: int) -> bytes:
+    """Return the four bytes that take a checksum from `crc` to `target_crc`.
 
-    >>> crc32c(reaching(1, 0xDEADBEEF), 1) == 0xDEADBEEF
+    >>> crc32c(forge_crc_bytes(1, 0xDEADBEEF), 1) == 0xDEADBEEF
     True
     """
-    state = wanted ^ 0xFFFFFFFF
+    state = target_crc ^ 0xFFFFFFFF
     for __ in range(32):  # run the CRC backwards over 32 zero bits; the top bit shows which bit was shifted out
         state = ((state ^ _POLYNOMIAL) << 1 | 1) if state >> 31 else state << 1
     return ((state ^ crc ^ 0xFFFFFFFF) & 0xFFFFFFFF).to_bytes(4, "little")

@@ -15,7 +15,14 @@ from typing import Any
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.membership import Configuration, ConfState, Member, Roster, conf_state, members_from_v2store
+from fleetrecover.etcd.membership import (
+    Configuration,
+    ConfState,
+    Member,
+    Roster,
+    parse_conf_state,
+    parse_v2_store_members,
+)
 from fleetrecover.etcd.protobuf import BYTES, VARINT
 from fleetrecover.language import _
 
@@ -36,7 +43,7 @@ class Snap:
     foreign: bool = False
     """Whether its v2 store has more than the members: keys or users of clients."""
 
-    def roster(self) -> Roster:
+    def to_roster(self) -> Roster:
         """A membership to which the entries after `index` can be applied."""
         return Roster(
             members={member.id: member for member in self.members},
@@ -50,38 +57,38 @@ class Snap:
     @property
     def configuration(self) -> Configuration:
         """The membership at `index`."""
-        return self.roster().frozen()
+        return self.to_roster().to_configuration()
 
 
-def parse_name(name: str) -> tuple[int, int] | None:
+def parse_snap_name(name: str) -> tuple[int, int] | None:
     """Return (term, index) of a `.snap` file's name; None for any other file."""
     match = _NAME.fullmatch(name)
     return (int(match[1], 16), int(match[2], 16)) if match else None
 
 
-def read_snap(name: str, data: bytes) -> Snap:
+def parse_snap_file(name: str, data: bytes) -> Snap:
     """Parse and verify a `.snap` file. Raises FormatError with `name` as its source."""
-    outer = protobuf.message(data, {1: VARINT, 2: BYTES}, source=name)
-    checksum, body = protobuf.number(outer, 1), protobuf.content(outer, 2)
+    outer = protobuf.parse_message(data, {1: VARINT, 2: BYTES}, source=name)
+    checksum, body = protobuf.number_in_field(outer, 1), protobuf.bytes_in_field(outer, 2)
     if not body or not checksum:
         raise FormatError(_("the snapshot is empty"), source=name, offset=0)
     if crc32c(body) != checksum:
         raise FormatError(_("the checksum does not match: the file is damaged"), source=name, offset=outer[2].offset)
     base = outer[2].offset
-    inner = protobuf.message(body, {1: BYTES, 2: BYTES}, source=name, base=base)
+    inner = protobuf.parse_message(body, {1: BYTES, 2: BYTES}, source=name, base=base)
     meta_base = inner[2].offset if 2 in inner else base
-    metadata = protobuf.message(
-        protobuf.content(inner, 2), {1: BYTES, 2: VARINT, 3: VARINT}, source=name, base=meta_base
+    metadata = protobuf.parse_message(
+        protobuf.bytes_in_field(inner, 2), {1: BYTES, 2: VARINT, 3: VARINT}, source=name, base=meta_base
     )
-    index, term = protobuf.number(metadata, 2), protobuf.number(metadata, 3)
+    index, term = protobuf.number_in_field(metadata, 2), protobuf.number_in_field(metadata, 3)
     if not index:
         raise FormatError(_("the snapshot has no index"), source=name, offset=meta_base)
-    state = conf_state(
-        protobuf.content(metadata, 1), source=name, base=metadata[1].offset if 1 in metadata else meta_base
+    state = parse_conf_state(
+        protobuf.bytes_in_field(metadata, 1), source=name, base=metadata[1].offset if 1 in metadata else meta_base
     )
-    store = protobuf.content(inner, 1)
+    store = protobuf.bytes_in_field(inner, 1)
     store_base = inner[1].offset if 1 in inner else base
-    members, removed, version, top = members_from_v2store(store, source=name, base=store_base)
+    members, removed, version, top = parse_v2_store_members(store, source=name, base=store_base)
     return Snap(
         name=name,
         term=term,
@@ -90,11 +97,11 @@ def read_snap(name: str, data: bytes) -> Snap:
         members=tuple(members[key] for key in sorted(members)),
         removed=removed,
         cluster_version=version,
-        foreign=_has_foreign(top),
+        foreign=_has_v2_client_data(top),
     )
 
 
-def _has_foreign(store: Mapping[str, Any]) -> bool:
+def _has_v2_client_data(store: Mapping[str, Any]) -> bool:
     """Return whether 3.6 rejects the v2 store at start (IsMetaStoreOnly). It allows `/0` and empty parts of `/2` (users)."""
 
     def children(node: object) -> Mapping[str, Any]:

@@ -56,13 +56,13 @@ class SnapshotFacts:
     status: Status | None = None
 
 
-def has_trailer(size: int) -> bool:
+def has_checksum_trailer(size: int) -> bool:
     """Whether a file of this size, bytes, ends with a checksum."""
     return size % 512 == TRAILER
 
 
-def reader(file: IO[bytes]) -> Callable[[Ranges], list[bytes]]:
-    """Adapt a seekable file for `bbolt.read_facts`."""
+def file_range_reader(file: IO[bytes]) -> Callable[[Ranges], list[bytes]]:
+    """Adapt a seekable file for `bbolt.read_db_facts`."""
 
     def read(ranges: Ranges) -> list[bytes]:
         parts: list[bytes] = []
@@ -74,13 +74,13 @@ def reader(file: IO[bytes]) -> Callable[[Ranges], list[bytes]]:
     return read
 
 
-def verify(file: IO[bytes], progress: Callable[[int], None] | None = None) -> Checksum:
+def verify_snapshot_checksum(file: IO[bytes], progress: Callable[[int], None] | None = None) -> Checksum:
     """Hash a seekable file from its beginning and compare with its checksum; `progress` receives each chunk's size.
 
     Without a checksum, `sha256` is that of the whole file.
     """
     size = file.seek(0, 2)
-    present = has_trailer(size)
+    present = has_checksum_trailer(size)
     left = size - TRAILER if present else size
     file.seek(0)
     digest = hashlib.sha256()
@@ -96,7 +96,7 @@ def verify(file: IO[bytes], progress: Callable[[int], None] | None = None) -> Ch
     return Checksum(present, trailer == digest.digest(), digest.hexdigest())
 
 
-def seal(file: IO[bytes]) -> None:
+def append_snapshot_checksum(file: IO[bytes]) -> None:
     """Turn a database, open for reading and writing, into a snapshot by writing a checksum after its last page."""
     file.truncate(file.seek(0, 2) // 512 * 512)
     file.seek(0)
@@ -105,9 +105,9 @@ def seal(file: IO[bytes]) -> None:
     file.write(checksum)
 
 
-def status(file: IO[bytes], *, source: str = "snapshot") -> Status:
+def compute_snapshot_status(file: IO[bytes], *, source: str = "snapshot") -> Status:
     """Walk the whole file and compute what `etcdctl snapshot status` prints. Raises FormatError."""
-    read = reader(file)
+    read = file_range_reader(file)
     meta = bbolt.read_meta(read, source)
     checksum = revision = total = 0
     for bucket, pairs in bbolt.walk_buckets(read, source):
@@ -128,6 +128,8 @@ def read_snapshot(file: IO[bytes], *, source: str = "snapshot", full: bool = Fal
     Raises FormatError when it is no etcd database. A checksum that is missing or wrong is a fact, not an error.
     """
     size = file.seek(0, 2)
-    body = size - TRAILER if has_trailer(size) else size
-    db = bbolt.read_facts(reader(file), source=source, size=body, attempts=1)
-    return SnapshotFacts(size, verify(file), db, status(file, source=source) if full else None)
+    body = size - TRAILER if has_checksum_trailer(size) else size
+    db = bbolt.read_db_facts(file_range_reader(file), source=source, size=body, attempts=1)
+    return SnapshotFacts(
+        size, verify_snapshot_checksum(file), db, compute_snapshot_status(file, source=source) if full else None
+    )

@@ -21,7 +21,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member
 from fleetrecover.language import _
-from fleetrecover.util.text import version_numbers
+from fleetrecover.util.text import parse_version_numbers
 
 
 @dataclass(frozen=True)
@@ -34,20 +34,20 @@ class Differences:
     moved: tuple[Member, ...] = ()
 
 
-def differences(log: Log, db: DbFacts, forgets: bool = False) -> Differences:
+def diff_wal_and_db_members(log: Log, db: DbFacts, promotions_unsaved: bool = False) -> Differences:
     """Compare the log's and the database's members at the applied index. Report nothing that cannot be determined.
 
-    `forgets` means that the running etcd does not write promotions to the database. Every committed promotion then
+    `promotions_unsaved` means that the running etcd does not write promotions to the database. Every committed promotion then
     counts, since a database without writes does not update its applied index either.
 
     On a running etcd the database is read after the log and may be ahead. The result still holds, because ids never
     return and no voter becomes a learner.
     """
-    at = _applied(log, db)
+    at = _membership_at_applied_index(log, db)
     if not db.members:
         return Differences()
-    voters = (log.configuration.voters if forgets else frozenset[int]()) | (at.voters if at else frozenset())
-    stale = tuple(_as_known(log, m) for m in db.members if m.learner and m.id in voters)
+    voters = (log.configuration.voters if promotions_unsaved else frozenset[int]()) | (at.voters if at else frozenset())
+    stale = tuple(_member_from_log(log, m) for m in db.members if m.learner and m.id in voters)
     if at is None:
         return Differences(stale_learners=stale)
     known = {member.id: member for member in at.members}
@@ -68,7 +68,7 @@ WITHOUT_SNAP = (3, 7)
 """The first version that starts without a .snap file."""
 
 
-def named(log: Log, db: DbFacts | None) -> Log:
+def complete_members_from_db(log: Log, db: DbFacts | None) -> Log:
     """Complete the log's membership from the database: further learners, and the names that a snapshot record lacks.
 
     Raises FormatError if the log has no .snap file and the database's version needs one. The log is then unusable for that
@@ -77,25 +77,29 @@ def named(log: Log, db: DbFacts | None) -> Log:
     if db is not None and log.configuration_at_end.over_limit:
         log = replace(
             log,
-            configuration=_with_learners(log.configuration, log, db),
-            configuration_at_end=_with_learners(log.configuration_at_end, log, db),
+            configuration=_reconcile_learners_with_db(log.configuration, log, db),
+            configuration_at_end=_reconcile_learners_with_db(log.configuration_at_end, log, db),
         )
     if not log.by_record:
         return log
-    if db is None or version_numbers(db.storage_version) < WITHOUT_SNAP:
+    if db is None or parse_version_numbers(db.storage_version) < WITHOUT_SNAP:
         raise FormatError(
             _("the .snap file is missing, and etcd before 3.7 cannot start without it"), source="member/snap"
         )
     known = {member.id: member for member in db.members}
 
-    def fill(configuration: Configuration) -> Configuration:
+    def fill_member_details(configuration: Configuration) -> Configuration:
         members = (m if m.peer_urls else replace(known.get(m.id, m), learner=m.learner) for m in configuration.members)
         return replace(configuration, members=tuple(members), removed=configuration.removed | db.removed)
 
-    return replace(log, configuration=fill(log.configuration), configuration_at_end=fill(log.configuration_at_end))
+    return replace(
+        log,
+        configuration=fill_member_details(log.configuration),
+        configuration_at_end=fill_member_details(log.configuration_at_end),
+    )
 
 
-def _with_learners(configuration: Configuration, log: Log, db: DbFacts) -> Configuration:
+def _reconcile_learners_with_db(configuration: Configuration, log: Log, db: DbFacts) -> Configuration:
     """Let the database decide which learners etcd accepted beyond its default limit."""
     listed = {member.id for member in db.members}
     accepted = [each for each in configuration.over_limit if each.id in listed - configuration.removed]
@@ -116,12 +120,12 @@ def _with_learners(configuration: Configuration, log: Log, db: DbFacts) -> Confi
     )
 
 
-def _as_known(log: Log, member: Member) -> Member:
+def _member_from_log(log: Log, member: Member) -> Member:
     """The member as the log has it, with its name."""
-    return log.configuration_at_end.member(member.id) or member
+    return log.configuration_at_end.member_by_id(member.id) or member
 
 
-def _applied(log: Log, db: DbFacts) -> Configuration | None:
+def _membership_at_applied_index(log: Log, db: DbFacts) -> Configuration | None:
     """Return the membership at the database's applied index, or None if the log does not determine it."""
     index = db.consistent_index
     above = [change.index for change in log.conf_changes_above_commit if not change.rejected]

@@ -8,8 +8,8 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.etcd._log_text import FORGOTTEN, shortened
-from fleetrecover.etcd.output import LogLevel, LogRecord, plain_line, read_logs
+from fleetrecover.etcd._log_text import FORGOTTEN, truncate_middle
+from fleetrecover.etcd.output import LogLevel, LogRecord, extract_log_message, parse_log_records
 
 WINDOW = 300.0
 """The seconds that count as recent."""
@@ -27,7 +27,7 @@ _FATAL = '"level":"(fatal|panic)"| C [|] |panic: |fatal error: | level=fatal |FA
 _NO_MEMBER = "the member has been permanently removed from the cluster"
 EVENTS = f"{_START}|{_SERVES}|{_SIGNAL}|{_ELECTION}|{_SLOW_FLUSH}|{_FATAL}|{_NO_MEMBER}|{REMOVED}|{RUN_ENDED}"
 WARNINGS = '"level":"(warn|error)"| [WE] [|] |rejected connection.*tls: '
-"""Extended regular expressions for the lines that `read_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
+"""Extended regular expressions for the lines that `parse_log_symptoms` needs, in JSON logs and in capnslog (before 3.5)."""
 
 _SLOW_REQUEST = re.compile("took too long|took too much time|overloaded|timed out waiting|request timed out")
 _DURATION = re.compile(r'(?:"took":"|sync duration of )(?:(\d{1,4})m(?=\d))?(\d{1,4}(?:\.\d+)?)s')
@@ -78,17 +78,17 @@ class Symptoms:
     removed: bool = field(default=False, kw_only=True)  # it was told that it is no member, and has not served since
 
 
-def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:
+def parse_log_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = True) -> Symptoms:
     """Read a log at the host's time `now`. `utc_offset` is the host's time zone, in seconds."""
-    dated = list(heapq.merge(*_with_ages(log, now, utc_offset), key=lambda each: -each[0]))
-    recent = [record.text for age, record in dated if age < WINDOW]
+    aged_records = list(heapq.merge(*_parse_records_with_ages(log, now, utc_offset), key=lambda each: -each[0]))
+    recent = [record.text for age, record in aged_records if age < WINDOW]
     stalls = []
     for line in recent:
         if re.search(_SLOW_FLUSH, line) and (took := _DURATION.search(line)):
             stalls.append(round(60 * int(took[1] or 0) + float(took[2]), 1))
-    stops, signalled = _stops(dated, running=running)
+    stops, signalled = _count_recent_stops(aged_records, running=running)
     elections: list[float] = []
-    for age, record in dated:
+    for age, record in aged_records:
         if re.search(_START, record.text):
             elections.clear()
         elif age < WINDOW and re.search(_ELECTION, record.text):
@@ -100,13 +100,13 @@ def read_symptoms(log: str, now: float, utc_offset: int = 0, *, running: bool = 
         elections=len(elections),
         elected_ago=round(min(elections, default=0)),
         is_slow=any(_SLOW_REQUEST.search(line) for line in recent),
-        rejections=_rejections(dated),
-        warnings=_last_warnings([record for __, record in dated]),
-        removed=_was_removed([record for __, record in dated]),
+        rejections=_find_rejected_connections(aged_records),
+        warnings=_last_distinct_warnings([record for __, record in aged_records]),
+        removed=_log_shows_member_removal([record for __, record in aged_records]),
     )
 
 
-def _was_removed(records: Sequence[LogRecord]) -> bool:
+def _log_shows_member_removal(records: Sequence[LogRecord]) -> bool:
     """Return whether a peer has told the member that it was removed, at any time. If it served later, it has other data."""
     for record in reversed(records):
         if _SERVES in record.text:
@@ -121,27 +121,32 @@ def has_served_since_panic(log: str) -> bool:
     return _SERVES in log.rpartition(FORGOTTEN)[2]
 
 
-def ends_before(log: str, started: float, now: float, utc_offset: int) -> bool:
-    """Return whether a log has no line since etcd was `started`, so that it cannot be that of the running process."""
-    ages = [age for dated in _with_ages(log, now, utc_offset) for age, record in dated if record.text != RUN_ENDED]
-    return now - started > _FIRST_LINE and all(age > now - started + _FIRST_LINE for age in ages)
+def log_predates_start(log: str, start_time: float, now: float, utc_offset: int) -> bool:
+    """Return whether a log has no line since etcd was `start_time`, so that it cannot be that of the running process."""
+    ages = [
+        age
+        for aged_records in _parse_records_with_ages(log, now, utc_offset)
+        for age, record in aged_records
+        if record.text != RUN_ENDED
+    ]
+    return now - start_time > _FIRST_LINE and all(age > now - start_time + _FIRST_LINE for age in ages)
 
 
-def _with_ages(output: str, now: float, utc_offset: int) -> Iterator[list[tuple[float, LogRecord]]]:
+def _parse_records_with_ages(output: str, now: float, utc_offset: int) -> Iterator[list[tuple[float, LogRecord]]]:
     """Yield the member's records in each log, with their ages in seconds. One of unknown age counts as old.
 
     In a plain file, capnslog names no time zone. It is UTC in most containers, and else the host's: the one that makes the
     log end last, but not in the future.
     """
-    for in_each_zone in zip(read_logs(output), read_logs(output, utc_offset), strict=True):
+    for in_each_zone in zip(parse_log_records(output), parse_log_records(output, utc_offset), strict=True):
         readings = []
         for records in in_each_zone:
-            readings.append([(now - (record.time or 0.0), record) for record in _of_the_member(records)])
+            readings.append([(now - (record.time or 0.0), record) for record in _filter_member_records(records)])
         possible = [reading for reading in readings if reading and reading[-1][0] > -60]
         yield min(possible, key=lambda reading: reading[-1][0], default=[])
 
 
-def _of_the_member(records: Sequence[LogRecord]) -> Iterator[LogRecord]:
+def _filter_member_records(records: Sequence[LogRecord]) -> Iterator[LogRecord]:
     """Leave out the records of etcd's clients in k3s and RKE2, and of the temporary etcd that they run at each start."""
     is_temporary = False
     for record in records:
@@ -151,11 +156,11 @@ def _of_the_member(records: Sequence[LogRecord]) -> Iterator[LogRecord]:
             yield record
 
 
-def _stops(dated: Sequence[tuple[float, LogRecord]], *, running: bool) -> tuple[int, bool]:
+def _count_recent_stops(aged_records: Sequence[tuple[float, LogRecord]], *, running: bool) -> tuple[int, bool]:
     """Return the recent stops of a serving etcd, and whether the last followed a signal. A kill shows only by the next start."""
     stops, removed, signalled = 0, 0, False
     serving: bool | None = None  # unknown at first: the start may be older than the lines that were read
-    for age, record in dated:
+    for age, record in aged_records:
         is_signal = re.search(_SIGNAL, record.text) is not None
         is_start = re.search(_START, record.text) is not None
         if age < WINDOW and ((is_signal and serving is not False) or (is_start and serving)):
@@ -176,10 +181,10 @@ def _stops(dated: Sequence[tuple[float, LogRecord]], *, running: bool) -> tuple[
     return (stops + removed if stops else 0), signalled
 
 
-def _rejections(dated: Sequence[tuple[float, LogRecord]]) -> tuple[Rejection, ...]:
+def _find_rejected_connections(aged_records: Sequence[tuple[float, LogRecord]]) -> tuple[Rejection, ...]:
     """Return the hosts that were rejected again and again in the last minute, and since our last run."""
     counts = Counter[Rejection]()
-    for age, record in dated:
+    for age, record in aged_records:
         if age >= _REJECTION_WINDOW or record.text == RUN_ENDED:
             counts.clear()
         elif found := _REJECTED.search(record.text):
@@ -191,14 +196,16 @@ def _rejections(dated: Sequence[tuple[float, LogRecord]]) -> tuple[Rejection, ..
     return tuple(each for each, count in counts.items() if count >= _REJECTIONS)
 
 
-def _last_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
+def _last_distinct_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
     """Return the last warnings that differ in more than their numbers. Quoted text may name a key, and is left out."""
     found: dict[str, str] = {}
     for record in reversed(records):
         if _PORT_CHECK.search(record.text):
             continue
         if record.level in (LogLevel.WARNING, LogLevel.ERROR) and len(found) < _MOST_WARNINGS:
-            text = shortened(re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", plain_line(record.text))[-1]), 160)
+            text = truncate_middle(
+                re.sub(r' ?"(.*"|.*)', "", re.split(r"\b[WE] \| ", extract_log_message(record.text))[-1]), 160
+            )
             found.setdefault(re.sub(r"[0-9a-f]*\d[0-9a-f.]*", "", text), text)
     return tuple(reversed(found.values()))
 
@@ -215,7 +222,7 @@ class FlushTimes:
     p99: float | None
 
 
-def read_flush_times(metrics: str) -> FlushTimes | None:
+def parse_wal_fsync_metrics(metrics: str) -> FlushTimes | None:
     """Read the histogram `FLUSH_METRIC`; None if it is absent or empty."""
     values = dict(re.findall(rf"^{FLUSH_METRIC}_(\S+) (\d[\d.e+-]{{0,24}})$", metrics, re.MULTILINE))
     count = int(float(values.get("count", 0)))

@@ -11,7 +11,7 @@ Format (server/wal of v3.5.16; the same in v3.3.25, v3.4.23 and server/storage/w
 - An entry with an index that was there before replaces it and everything after it.
 
 A *torn* tail of the last segment does not invalidate the log: it was never flushed, and etcd repairs it. Any other
-invalid record is corruption. etcd would not start on such a log, and it cannot be used as evidence. `frames.judge`
+invalid record is corruption. etcd would not start on such a log, and it cannot be used as evidence. `frames.classify_torn_or_corrupt`
 distinguishes the two.
 """
 
@@ -28,8 +28,8 @@ from itertools import islice, pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf, snap as snap_format
-from fleetrecover.etcd.clock import LEASES, last_certain_time
-from fleetrecover.etcd.crc import crc32c, rolling
+from fleetrecover.etcd.clock import LEASES, safe_last_renewal_time
+from fleetrecover.etcd.crc import crc32c, load_crc32c_function
 from fleetrecover.etcd.entries import (
     ASKED_V2,
     EMPTY,
@@ -41,12 +41,12 @@ from fleetrecover.etcd.entries import (
     PUBLISHED_V2,
     READ,
     READ_V2,
-    kind_name,
-    kind_of,
+    classify_read_only_entry,
+    entry_kind_from_tag,
+    entry_kind_name,
     parse_entry,
-    publication,
-    read_kind,
-    renewal_in,
+    parse_entry_lease_renewal,
+    parse_name_or_version_entry,
 )
 from fleetrecover.etcd.frames import (
     CRC,
@@ -56,12 +56,12 @@ from fleetrecover.etcd.frames import (
     SNAPSHOT,
     STATE,
     Damage,
-    check_end,
-    frame_record,
-    judge,
+    check_segment_tail,
+    classify_torn_or_corrupt,
+    encode_wal_frame,
+    mark_last_segment,
     parse_record,
-    span_of,
-    with_last,
+    record_span,
 )
 from fleetrecover.etcd.log import (
     Agreement,
@@ -84,14 +84,14 @@ from fleetrecover.etcd.membership import (
     ConfChange,
     Member,
     Roster,
-    changes_behind,
-    conf_change,
-    conf_state,
-    configurations,
-    removals_behind,
+    parse_conf_change,
+    parse_conf_state,
+    removal_indexes_in_snapshot,
+    replay_membership_changes,
+    voter_changes_in_snapshot,
 )
 from fleetrecover.etcd.outline import COMMITTED_LEASES, LEASE_WITHIN, MAX_LEASES, Outline, RecordRun
-from fleetrecover.etcd.protobuf import BYTES, VARINT, write_varint
+from fleetrecover.etcd.protobuf import BYTES, VARINT, encode_varint
 from fleetrecover.language import _
 
 __all__ = [
@@ -111,11 +111,11 @@ __all__ = [
     "Tail",
     "TermRun",
     "Torn",
+    "build_commit_advance_record",
+    "choose_files_to_read",
     "compare_logs",
     "load_log",
-    "needed_files",
-    "parse_name",
-    "raise_commit",
+    "parse_segment_name",
     "read_log",
     "try_read_log",
 ]
@@ -132,7 +132,7 @@ _NAME = re.compile(r"([0-9a-f]{16})-([0-9a-f]{16})\.wal")
 
 
 class SnapshotUnusable(FormatError):
-    """The `.snap` file that was to be used cannot be; call `needed_files` again with it among `unusable`."""
+    """The `.snap` file that was to be used cannot be; call `choose_files_to_read` again with it among `unusable`."""
 
     def __init__(self, snap: str, reason: str) -> None:
         super().__init__(reason, source=snap)
@@ -143,15 +143,15 @@ class NoSnapshot(FormatError):
     """The first segments are gone and no `.snap` file covers them. Up to 3.6, etcd cannot start on such a log."""
 
 
-def parse_name(name: str) -> tuple[int, int] | None:
+def parse_segment_name(name: str) -> tuple[int, int] | None:
     """Return (sequence number, index) of a segment's name; None for any other file."""
     match = _NAME.fullmatch(name)
     return (int(match[1], 16), int(match[2], 16)) if match else None
 
 
-def first_index(names: Iterable[str]) -> int:
+def oldest_segment_index(names: Iterable[str]) -> int:
     """Return the index in the name of the oldest segment. Raises FormatError if none of the names is a segment's."""
-    parsed = [each for name in names if (each := parse_name(name))]
+    parsed = [each for name in names if (each := parse_segment_name(name))]
     if not parsed:
         raise FormatError(_("there is no WAL segment"), source="wal")
     return min(parsed)[1]
@@ -184,7 +184,7 @@ class Bookmark:
     def __init__(self) -> None:
         self._reader: _Reader | None = None
 
-    def unread(self, needed: Needed, wal: Mapping[str, int]) -> Needed | None:
+    def unread_files(self, needed: Needed, wal: Mapping[str, int]) -> Needed | None:
         """Return the part of `needed` that is still to be read; None if the bookmark is of no use for these files."""
         reader = self._reader
         if reader is None or reader.tail.segment not in needed.segments or needed.segments[0] not in reader.names:
@@ -194,28 +194,28 @@ class Bookmark:
         rest = needed.segments[needed.segments.index(reader.tail.segment) :]
         return Needed(rest, needed.snap, needed.size, reader.tail.offset - len(reader.last_record))
 
-    def _read(self, needed: Needed, wal: Mapping[str, int], fetch: Fetch) -> Log:
-        if (rest := self.unread(needed, wal)) is not None and self._reader is not None:
+    def _resume_or_read_log(self, needed: Needed, wal: Mapping[str, int], fetch: Fetch) -> Log:
+        if (rest := self.unread_files(needed, wal)) is not None and self._reader is not None:
             try:
-                return self._finish(deepcopy(self._reader), rest, fetch)
+                return self._fetch_and_read_log(deepcopy(self._reader), rest, fetch)
             except SnapshotUnusable:
                 raise
             except FormatError:  # another log, or a damaged one: only all of it tells which
                 self._reader = None
-        return self._finish(_Reader(), needed, fetch)
+        return self._fetch_and_read_log(_Reader(), needed, fetch)
 
-    def _finish(self, reader: _Reader, needed: Needed, fetch: Fetch) -> Log:
+    def _fetch_and_read_log(self, reader: _Reader, needed: Needed, fetch: Fetch) -> Log:
         segments, snaps = fetch(needed)
-        reader.segments(segments, needed.segments[-1])
+        reader.read_segments(segments, needed.segments[-1])
         long = len(reader.names) > 1 or reader.tail.offset > _LONG
         self._reader = deepcopy(reader) if long and reader.last_record else None
-        return reader.finish(list(snaps), False)
+        return reader.build_log(list(snaps), False)
 
 
 Fetch = Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]]
 
 
-def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Iterable[str] = ()) -> Needed:
+def choose_files_to_read(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Iterable[str] = ()) -> Needed:
     """Choose what has to be read of a member's `wal/` and `snap/` directories, given as {name: size in bytes}.
 
     That is the newest .snap file that is not in `unusable`, and the segments since: from the last whose name's index is
@@ -223,14 +223,14 @@ def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Ite
     files are ignored, as etcd ignores them. Raises FormatError when there is no segment or one is missing in between.
     """
     barred = set(unusable)
-    segments = sorted(name for name in wal if parse_name(name))
+    segments = sorted(name for name in wal if parse_segment_name(name))
     if not segments:
         raise FormatError(_("there is no WAL segment"), source="wal")
-    usable = sorted((name for name in snaps if snap_format.parse_name(name) and name not in barred), reverse=True)
+    usable = sorted((name for name in snaps if snap_format.parse_snap_name(name) and name not in barred), reverse=True)
     chosen = usable[0] if usable else None
-    parsed = snap_format.parse_name(chosen) if chosen else None
+    parsed = snap_format.parse_snap_name(chosen) if chosen else None
     index = parsed[1] if parsed else 0
-    start = _search(segments, index)
+    start = _find_segment_for_index(segments, index)
     if start is None:
         what = (
             _("the snapshot {chosen} at index {index}", chosen=chosen, index=index)
@@ -238,35 +238,35 @@ def needed_files(wal: Mapping[str, int], snaps: Mapping[str, int], unusable: Ite
             else _("index 0, and there is no usable snapshot")
         )
         raise NoSnapshot(_("the first segment starts after {subject}", subject=what), source=segments[0])
-    picked = _contiguous(segments[start:])
+    picked = _require_contiguous_segments(segments[start:])
     size = sum(wal[name] for name in picked) + (snaps[chosen] if chosen else 0)
     return Needed(tuple(picked), chosen, size)
 
 
-def _contiguous(picked: Sequence[str]) -> Sequence[str]:
-    for before, after in pairwise(picked):
-        if _name(after)[0] != _name(before)[0] + 1:
+def _require_contiguous_segments(segment_names: Sequence[str]) -> Sequence[str]:
+    for before, after in pairwise(segment_names):
+        if _require_segment_name(after)[0] != _require_segment_name(before)[0] + 1:
             raise FormatError(
                 _("the segment between {before} and {after} is missing", before=before, after=after), source="wal"
             )
-    return picked
+    return segment_names
 
 
-def _name(name: str) -> tuple[int, int]:
-    parsed = parse_name(name)
+def _require_segment_name(name: str) -> tuple[int, int]:
+    parsed = parse_segment_name(name)
     if parsed is None:
         raise FormatError(_("not the name of a WAL segment"), source=name)
     return parsed
 
 
-def _search(segments: Sequence[str], index: int) -> int | None:
-    return next((at for at in reversed(range(len(segments))) if _name(segments[at])[1] <= index), None)
+def _find_segment_for_index(segments: Sequence[str], index: int) -> int | None:
+    return next((at for at in reversed(range(len(segments))) if _require_segment_name(segments[at])[1] <= index), None)
 
 
 def load_log(wal: Mapping[str, int], snaps: Mapping[str, int], fetch: Fetch, mark: Bookmark | None = None) -> Log:
     """Read a log through `fetch`, which is asked again when a .snap file turns out to be unusable.
 
-    `wal` and `snaps` are as in `needed_files`; `fetch` returns (segments, snaps), each as (name, content). Where no .snap
+    `wal` and `snaps` are as in `choose_files_to_read`; `fetch` returns (segments, snaps), each as (name, content). Where no .snap
     will do, the newest snapshot record is the base, as for etcd 3.7: `Log.by_record`. `mark` is used and moved on.
     Raises FormatError when the log proves nothing.
     """
@@ -274,20 +274,20 @@ def load_log(wal: Mapping[str, int], snaps: Mapping[str, int], fetch: Fetch, mar
     unusable: dict[str, str] = {}
     while True:
         try:
-            needed = needed_files(wal, snaps, unusable)
+            needed = choose_files_to_read(wal, snaps, unusable)
         except NoSnapshot as error:
-            return _by_record(wal, fetch, error)
+            return _read_from_snapshot_record(wal, fetch, error)
         try:
-            return mark._read(needed, wal, fetch)
+            return mark._resume_or_read_log(needed, wal, fetch)
         except SnapshotUnusable as error:
             if error.snap in unusable or error.snap not in snaps:
                 raise
             unusable[error.snap] = error.reason
 
 
-def _by_record(wal: Mapping[str, int], fetch: Fetch, why: NoSnapshot) -> Log:
+def _read_from_snapshot_record(wal: Mapping[str, int], fetch: Fetch, why: NoSnapshot) -> Log:
     """Read all segments. Raises `why` if none of their snapshot records is usable as the base either."""
-    names = tuple(_contiguous(sorted(name for name in wal if parse_name(name))))
+    names = tuple(_require_contiguous_segments(sorted(name for name in wal if parse_segment_name(name))))
     segments, _ = fetch(Needed(names, None, sum(wal[name] for name in names)))
     log = read_log(segments, by_record=True)
     if not log.by_record:
@@ -328,8 +328,8 @@ def read_log(
     FormatError when the log is damaged: in both cases with the file and offset.
     """
     reader = _Reader()
-    reader.segments(segments, last)
-    return reader.finish(list(snaps), partial or by_record, by_record)
+    reader.read_segments(segments, last)
+    return reader.build_log(list(snaps), partial or by_record, by_record)
 
 
 _OWN = (EMPTY, IS_CONF_CHANGE, READ, READ_V2)
@@ -348,14 +348,14 @@ class _Stretch:
     leases: deque[tuple[int, bytes]] = field(default_factory=lambda: deque(maxlen=MAX_LEASES))
 
     @property
-    def next(self) -> int:
+    def next_index(self) -> int:
         return self.first + len(self.digests)
 
-    def cut(self, index: int) -> None:
+    def truncate_from(self, index: int) -> None:
         """Drop the entries from `index` on, which is not the first one."""
-        keep = index - self.first
-        del self.digests[keep:]
-        del self.kinds[keep:]
+        retained_count = index - self.first
+        del self.digests[retained_count:]
+        del self.kinds[retained_count:]
         while self.runs[-1][1] >= index:
             self.runs.pop()
         while self.changes and self.changes[-1].index >= index:
@@ -363,48 +363,53 @@ class _Stretch:
         while self.leases and self.leases[-1][0] >= index:
             self.leases.pop()
 
-    def renewed(self, commit: int) -> float | None:
+    def last_lease_renewal_time(self, commit: int) -> float | None:
         """Return the time of the last committed Lease renewals. A leader that is cut off logs more, but commits none."""
-        found = (renewal_in(payload) for index, payload in reversed(self.leases) if index <= commit)
-        return last_certain_time(filter(None, islice(found, COMMITTED_LEASES)))
+        found = (parse_entry_lease_renewal(payload) for index, payload in reversed(self.leases) if index <= commit)
+        return safe_last_renewal_time(filter(None, islice(found, COMMITTED_LEASES)))
 
     def term_at(self, index: int) -> int:
         return self.runs[bisect_right(self.runs, index, key=lambda run: run[1]) - 1][0]
 
-    def grafted(self, base: Position) -> int:
+    def find_spliced_term_start(self, base: Position) -> int:
         """The first index at which a term begins with what is neither a leader's first entry nor a change of membership."""
         at_once = self.first == base.index + 1 and base.index > 0 and bool(self.runs) and self.runs[0][0] > base.term
         heads = [index for _, index in self.runs[0 if at_once else 1 :]]
         return next((index for index in heads if self.kinds[index - self.first] not in (EMPTY, IS_CONF_CHANGE)), 0)
 
-    def left_of_v2(self, kept: bool) -> V2Left:
+    def summarize_v2_usage(self, kept: bool) -> V2Left:
         """The last requests to the v2 store among these entries; `kept` is what the snapshot says."""
-        written = self.last_of(kind for kind in ASKED_V2 if kind != READ_V2)
-        return V2Left(self.last_of((*ASKED_V2, PUBLISHED_V2)), self.last_of(ASKED_V2), kept, written=written)
+        written = self.last_index_of_kinds(kind for kind in ASKED_V2 if kind != READ_V2)
+        return V2Left(
+            self.last_index_of_kinds((*ASKED_V2, PUBLISHED_V2)),
+            self.last_index_of_kinds(ASKED_V2),
+            kept,
+            written=written,
+        )
 
-    def last_of(self, kinds: Iterable[int]) -> int:
+    def last_index_of_kinds(self, kinds: Iterable[int]) -> int:
         """Return the index of the last entry of one of these kinds, or 0."""
         position = max(self.kinds.rfind(kind) for kind in kinds)
         return self.first + position if position >= 0 else 0
 
-    def writes(self) -> int:
+    def count_client_writes(self) -> int:
         """Count the clients' entries: all but etcd's own and its publications of names and versions."""
         published = sum(not isinstance(change, ConfChange) for change in self.changes)
         return len(self.kinds) - sum(self.kinds.count(kind) for kind in _OWN) - published
 
-    def last_write(self) -> int:
+    def last_client_write_index(self) -> int:
         """Return the index of the last client entry, or 0."""
         published = {change.index for change in self.changes}
-        indexes = range(self.next - 1, self.first - 1, -1)
+        indexes = range(self.next_index - 1, self.first - 1, -1)
         return next((at for at in indexes if self.kinds[at - self.first] not in _OWN and at not in published), 0)
 
-    def frozen(self) -> Entries:
-        ends = [run[1] - 1 for run in self.runs[1:]] + [self.next - 1]
+    def to_entries(self) -> Entries:
+        ends = [run[1] - 1 for run in self.runs[1:]] + [self.next_index - 1]
         runs = tuple(TermRun(term, first, last) for (term, first), last in zip(self.runs, ends, strict=False))
         return Entries(self.first, runs, self.digests)
 
 
-def _falling_term(index: int, term: int, previous: int) -> str:
+def _describe_decreasing_term(index: int, term: int, previous: int) -> str:
     return _(
         "entry {index} has term {term}, but the previous entry has term {previous}",
         index=index,
@@ -435,39 +440,39 @@ class _Reader:
 
     # -- records
 
-    def segments(self, segments: Iterable[tuple[str, bytes]], last: str) -> None:
+    def read_segments(self, segments: Iterable[tuple[str, bytes]], last: str) -> None:
         """Read segments. If this reader has read before, the first is the one in which it stopped."""
         offset = self.tail.offset
-        for name, data, is_last in with_last(segments, last):
+        for name, data, is_last in mark_last_segment(segments, last):
             if not offset:
-                sequence, __ = _name(name)
-                if self.names and sequence != _name(self.names[-1])[0] + 1:
+                sequence, __ = _require_segment_name(name)
+                if self.names and sequence != _require_segment_name(self.names[-1])[0] + 1:
                     raise FormatError(_("does not follow {names}", names=self.names[-1]), source=name)
                 self.names.append(name)
             elif data[offset - len(self.last_record) : offset] != self.last_record:
                 raise FormatError(_("the checksum does not match"), source=name, offset=offset)
-            self.segment(name, data, is_last, offset)
+            self.read_segment(name, data, is_last, offset)
             offset = 0
             del data  # before the next one is fetched
 
-    def segment(self, name: str, data: bytes, is_last: bool, offset: int) -> None:
+    def read_segment(self, name: str, data: bytes, is_last: bool, offset: int) -> None:
         """Read one segment from `offset` on. This is the hot loop of the reader."""
         view = memoryview(data)
         size = len(data)
         crc = self.crc
         previous = offset - len(self.last_record) if offset else 0
-        unpack, checksum = FRAME.unpack_from, rolling()
+        unpack, checksum = FRAME.unpack_from, load_crc32c_function()
         torn: Torn | None = None
         runs: Mapping[int, RecordRun] = data.runs if isinstance(data, Outline) else {}
         while offset + 8 <= size:
             if offset in runs:
-                crc = self._run(name, runs[offset], crc)
+                crc = self._add_record_run(name, runs[offset], crc)
                 previous = offset = runs[offset].end
                 continue
             (frame,) = unpack(data, offset)
             if frame == 0:
                 break
-            start, end, after = span_of(frame, offset)
+            start, end, after = record_span(frame, offset)
             length = end - start
             try:
                 if after & 7:
@@ -490,28 +495,28 @@ class _Reader:
                         raise Damage(_("the checksum does not match"))
                     crc = rolled
             except Damage as damage:
-                torn = judge(name, data, offset, damage.reason, is_last)
+                torn = classify_torn_or_corrupt(name, data, offset, damage.reason, is_last)
                 break
             if kind == ENTRY:
-                self._entry(name, data, view, body, body + span)
+                self._add_entry(name, data, view, body, body + span)
             elif kind == STATE:
                 self.state = data[body : body + span]
                 self.state_at = (name, body)
             elif kind != CRC:
-                self._other(name, kind, data[body : body + span], body)
+                self._add_metadata_or_snapshot(name, kind, data[body : body + span], body)
             previous, offset = offset, after
         if torn is None:
-            torn = check_end(name, data, offset, is_last)
+            torn = check_segment_tail(name, data, offset, is_last)
         self.crc, self.last_record = crc, data[previous:offset]
         self.tail = Tail(name, offset, crc)
         self.torn = torn
 
-    def _run(self, name: str, run: RecordRun, crc: int) -> int:
+    def _add_record_run(self, name: str, run: RecordRun, crc: int) -> int:
         """Take records whose checksums their host has verified, and return the checksum after them."""
-        first = run.entry_head + write_varint(run.first)
+        first = run.entry_head + encode_varint(run.first)
         term = parse_entry(name, first, 0, len(first))[1]
-        digests, state, crc = run.unroll(crc)
-        stretch = self._stretch_for(name, run.start, term, run.first)
+        digests, state, crc = run.compute_entry_digests(crc)
+        stretch = self._prepare_for_entry(name, run.start, term, run.first)
         stretch.digests.extend(digests)
         stretch.kinds.extend(run.entry_kinds)
         stretch.leases.extend(run.leases)
@@ -519,7 +524,7 @@ class _Reader:
             self.state, self.state_at = state, (name, run.start)
         return crc
 
-    def _stretch_for(self, name: str, start: int, term: int, index: int) -> _Stretch:
+    def _prepare_for_entry(self, name: str, start: int, term: int, index: int) -> _Stretch:
         """Return the entries that this one follows, after dropping those that it replaces."""
         if not 0 < index <= MAX_INDEX:
             raise FormatError(_("an entry has the index {index}", index=index), source=name, offset=start)
@@ -530,48 +535,50 @@ class _Reader:
             if not digests:
                 stretch.first = index
             elif stretch.first < index < expected:
-                stretch.cut(index)
+                stretch.truncate_from(index)
             else:
                 # A gap, or a rewrite of everything that was read; whether that is legitimate shows at the end.
                 self.stretch = stretch = _Stretch(first=index)
         if not stretch.runs or stretch.runs[-1][0] != term:
             if stretch.runs and term < stretch.runs[-1][0]:
-                raise FormatError(_falling_term(index, term, stretch.runs[-1][0]), source=name, offset=start)
+                raise FormatError(
+                    _describe_decreasing_term(index, term, stretch.runs[-1][0]), source=name, offset=start
+                )
             stretch.runs.append((term, index))
         return stretch
 
-    def _entry(self, name: str, data: bytes, view: memoryview, start: int, end: int) -> None:
+    def _add_entry(self, name: str, data: bytes, view: memoryview, start: int, end: int) -> None:
         """Take an entry record; `data[start:end]` is raftpb.Entry."""
         kind, term, index, payload, end = parse_entry(name, data, start, end)
-        stretch = self._stretch_for(name, start, term, index)
+        stretch = self._prepare_for_entry(name, start, term, index)
         stretch.digests.append(crc32c(view[payload:end], kind))
         if kind == ENTRY_NORMAL:
             if payload < end:
                 first = data[payload]
-                asks = kind_of(first)
+                asks = entry_kind_from_tag(first)
                 if first in MAY_PUBLISH:
-                    change = publication(data[payload:end], index, term, source=name, base=payload)
+                    change = parse_name_or_version_entry(data[payload:end], index, term, source=name, base=payload)
                     if change is not None:
-                        self._keep(change, name, payload)
+                        self._add_membership_change(change, name, payload)
                         asks = PUBLISHED_V2 if asks in ASKED_V2 else asks
                 if data.find(LEASES, payload, payload + LEASE_WITHIN) >= 0:
                     stretch.leases.append((index, data[payload:end]))
                 if first in MAY_READ:
-                    asks = read_kind(data[payload : payload + 32]) or asks
+                    asks = classify_read_only_entry(data[payload : payload + 32]) or asks
                 stretch.kinds.append(asks)
             else:
                 stretch.kinds.append(EMPTY)
         elif kind == ENTRY_CONF_CHANGE:
             if payload < end:  # an empty one changes nothing
-                change = conf_change(data[payload:end], index=index, term=term, source=name, base=payload)
-                self._keep(change, name, payload)
+                change = parse_conf_change(data[payload:end], index=index, term=term, source=name, base=payload)
+                self._add_membership_change(change, name, payload)
             stretch.kinds.append(IS_CONF_CHANGE)
         else:
             raise FormatError(
                 _("an entry of type {kind} is not one that etcd writes", kind=kind), source=name, offset=payload
             )
 
-    def _keep(self, change: Change, name: str, offset: int) -> None:
+    def _add_membership_change(self, change: Change, name: str, offset: int) -> None:
         self.change_count += 1
         if self.change_count > MAX_CHANGES:
             raise FormatError(
@@ -579,33 +586,33 @@ class _Reader:
             )
         self.stretch.changes.append(change)
 
-    def _other(self, name: str, kind: int, data: bytes, offset: int) -> None:
+    def _add_metadata_or_snapshot(self, name: str, kind: int, data: bytes, offset: int) -> None:
         if kind == METADATA:
             if self.metadata is not None and self.metadata != data:
                 raise FormatError(_("the metadata differs from that of earlier records"), source=name, offset=offset)
             self.metadata = data
         elif kind == SNAPSHOT:
-            self._snapshot(name, data, offset)
+            self._add_snapshot_record(name, data, offset)
         else:
             raise FormatError(
                 _("a record of type {kind} is not one that etcd writes", kind=kind), source=name, offset=offset
             )
 
-    def _snapshot(self, name: str, data: bytes, offset: int) -> None:
-        found = protobuf.message(data, {1: VARINT, 2: VARINT, 3: BYTES}, source=name, base=offset)
-        index, term = protobuf.number(found, 1), protobuf.number(found, 2)
+    def _add_snapshot_record(self, name: str, data: bytes, offset: int) -> None:
+        found = protobuf.parse_message(data, {1: VARINT, 2: VARINT, 3: BYTES}, source=name, base=offset)
+        index, term = protobuf.number_in_field(found, 1), protobuf.number_in_field(found, 2)
         if len(self.records) >= MAX_SNAPSHOTS:
             raise FormatError(
                 _("more than {max_snapshots} snapshots", max_snapshots=MAX_SNAPSHOTS), source=name, offset=offset
             )
         if index > MAX_INDEX:
             raise FormatError(_("a snapshot has the index {index}", index=index), source=name, offset=offset)
-        state = conf_state(found[3].data, source=name, base=found[3].offset) if 3 in found else None
+        state = parse_conf_state(found[3].data, source=name, base=found[3].offset) if 3 in found else None
         self.records.append(SnapshotRecord(term, index, state))
         stretch = self.stretch
         if not len(stretch.digests):
             return
-        if stretch.first <= index < stretch.next:
+        if stretch.first <= index < stretch.next_index:
             fits = stretch.term_at(index) == term
         elif index < stretch.first:
             fits = index + 1 < stretch.first or stretch.runs[0][0] >= term
@@ -618,24 +625,24 @@ class _Reader:
 
     # -- the end
 
-    def finish(self, snaps: Sequence[tuple[str, bytes]], partial: bool, by_record: bool = False) -> Log:
+    def build_log(self, snaps: Sequence[tuple[str, bytes]], partial: bool, by_record: bool = False) -> Log:
         """Assemble the Log from the records."""
         name = self.names[0]
         if self.metadata is None:
             raise FormatError(_("there is no metadata record"), source=name, offset=0)
-        metadata = protobuf.message(self.metadata, {1: VARINT, 2: VARINT}, source=name)
-        state = self._hard_state()
+        metadata = protobuf.parse_message(self.metadata, {1: VARINT, 2: VARINT}, source=name)
+        state = self._parse_hard_state()
         self._undo_invalid_snapshots(state.commit)
-        usable, snap, unusable = self._choose(snaps, state.commit)
+        usable, snap, unusable = self._choose_snap_file(snaps, state.commit)
         stretch = self.stretch
-        record = self._record_base(state.commit) if by_record else None
+        record = self._find_base_snapshot_record(state.commit) if by_record else None
         base = usable or (Position(record.term, record.index) if record else Position(0, 0))
-        complete = stretch.first <= base.index + 1 and (usable is not None or _name(name)[1] == 0)
+        complete = stretch.first <= base.index + 1 and (usable is not None or _require_segment_name(name)[1] == 0)
         if not complete and not partial:
-            self._explain_gap(stretch, base, unusable)
+            self._raise_gap_error(stretch, base, unusable)
         last = base
-        if stretch.digests and stretch.next - 1 > base.index:
-            last = Position(stretch.runs[-1][0], stretch.next - 1)
+        if stretch.digests and stretch.next_index - 1 > base.index:
+            last = Position(stretch.runs[-1][0], stretch.next_index - 1)
         if state.commit > last.index and (complete or record or stretch.digests):
             raise FormatError(
                 _(
@@ -646,46 +653,48 @@ class _Reader:
                 source=self.tail.segment,
                 offset=self.tail.offset,
             )
-        roster = snap.roster() if snap else self._roster_from_records(state.commit, complete, base)
+        roster = snap.to_roster() if snap else self._roster_from_records(state.commit, complete, base)
         behind = bisect_right(stretch.changes, base.index, key=lambda change: change.index)
-        hidden = changes_behind(roster.voters, stretch.changes[:behind])
-        roster.removed_at = removals_behind(roster, stretch.changes[:behind])
-        at_commit, at_end, above = configurations(roster, stretch.changes[behind:], state.commit)
+        hidden = voter_changes_in_snapshot(roster.voters, stretch.changes[:behind])
+        roster.removed_at = removal_indexes_in_snapshot(roster, stretch.changes[:behind])
+        at_commit, at_end, above = replay_membership_changes(roster, stretch.changes[behind:], state.commit)
         voter_changes = (*hidden, *roster.voter_changes)
         return Log(
-            node_id=protobuf.number(metadata, 1),
-            cluster_id=protobuf.number(metadata, 2),
+            node_id=protobuf.number_in_field(metadata, 1),
+            cluster_id=protobuf.number_in_field(metadata, 2),
             hard_state=state,
             last=last,
             snapshot=base,
             snap_name=snap.name if snap else "",
-            entries=stretch.frozen(),
+            entries=stretch.to_entries(),
             segments=tuple(self.names),
             tail=self.tail,
             torn=self.torn,
             configuration=at_commit,
             configuration_at_end=at_end,
             conf_changes_above_commit=above,
-            above_commit=self._above_commit(state.commit, last.index),
+            above_commit=self._count_uncommitted_by_kind(state.commit, last.index),
             snapshot_records=tuple(self.records),
             unusable_snaps=unusable,
             complete=complete,
-            writes=stretch.writes(),
-            last_write=stretch.last_write(),
+            writes=stretch.count_client_writes(),
+            last_write=stretch.last_client_write_index(),
             voters_before=at_end.voters ^ {voter_changes[-1].member_id} if voter_changes else None,
             voter_changes=voter_changes,
             removed_at=roster.removed_at,
             updated_at=roster.updated_at,
-            grafted=stretch.grafted(base),
+            grafted=stretch.find_spliced_term_start(base),
             by_record=record is not None,
-            v2=stretch.left_of_v2(snap is not None and snap.foreign),
-            renewed=stretch.renewed(state.commit),
+            v2=stretch.summarize_v2_usage(snap is not None and snap.foreign),
+            renewed=stretch.last_lease_renewal_time(state.commit),
         )
 
-    def _hard_state(self) -> HardState:
+    def _parse_hard_state(self) -> HardState:
         source, base = self.state_at
-        found = protobuf.message(self.state, {1: VARINT, 2: VARINT, 3: VARINT}, source=source, base=base)
-        return HardState(protobuf.number(found, 1), protobuf.number(found, 2), protobuf.number(found, 3))
+        found = protobuf.parse_message(self.state, {1: VARINT, 2: VARINT, 3: VARINT}, source=source, base=base)
+        return HardState(
+            protobuf.number_in_field(found, 1), protobuf.number_in_field(found, 2), protobuf.number_in_field(found, 3)
+        )
 
     def _undo_invalid_snapshots(self, commit: int) -> None:
         """Discard snapshots that were received but never reached the hard state, as etcd does."""
@@ -703,14 +712,14 @@ class _Reader:
                 )
             self.stretch = before
 
-    def _choose(
+    def _choose_snap_file(
         self, snaps: Sequence[tuple[str, bytes]], commit: int
     ) -> tuple[Position | None, snap_format.Snap | None, tuple[tuple[str, str], ...]]:
         recorded = {(record.term, record.index) for record in self.records if record.index <= commit}
         unusable: list[tuple[str, str]] = []
         for name, data in sorted(snaps, key=lambda item: item[0], reverse=True):
             try:
-                snap = snap_format.read_snap(name, data)
+                snap = snap_format.parse_snap_file(name, data)
             except FormatError as error:
                 unusable.append((name, error.reason))
                 continue
@@ -719,7 +728,7 @@ class _Reader:
             unusable.append((name, _("the WAL has no record of it at or below commit")))
         return None, None, tuple(unusable)
 
-    def _explain_gap(self, stretch: _Stretch, base: Position, unusable: tuple[tuple[str, str], ...]) -> None:
+    def _raise_gap_error(self, stretch: _Stretch, base: Position, unusable: tuple[tuple[str, str], ...]) -> None:
         if unusable and base.index == 0:
             raise SnapshotUnusable(*unusable[0])
         known = _("the snapshot at {index}", index=base.index) if base.index else _("the beginning")
@@ -728,7 +737,7 @@ class _Reader:
             source=self.names[0],
         )
 
-    def _record_base(self, commit: int) -> SnapshotRecord | None:
+    def _find_base_snapshot_record(self, commit: int) -> SnapshotRecord | None:
         """Return the latest snapshot record at or below commit that has the voters and no gap after it."""
         valid = [record for record in self.records if 0 < record.index <= commit and record.conf_state is not None]
         first = self.stretch.first if self.stretch.digests else 0
@@ -747,13 +756,13 @@ class _Reader:
         members = {each: Member(each, learner=each in state.learners) for each in (*state.voters, *state.learners)}
         return Roster(members, set(state.voters), set(state.learners), base=base.index)
 
-    def _above_commit(self, commit: int, last: int) -> dict[str, int]:
+    def _count_uncommitted_by_kind(self, commit: int, last: int) -> dict[str, int]:
         first = max(commit + 1, self.stretch.first)
         if first > last:
             return {}
         summary: Counter[str] = Counter()
         for kind, count in Counter(self.stretch.kinds[first - self.stretch.first :]).items():
-            summary[kind_name(kind)] += count
+            summary[entry_kind_name(kind)] += count
         return dict(sorted(summary.items()))
 
 
@@ -761,7 +770,7 @@ class _Reader:
 # Advancing the commit index
 
 
-def raise_commit(log: Log, term: int = 0) -> Append | None:
+def build_commit_advance_record(log: Log, term: int = 0) -> Append | None:
     """Build the record that makes `--force-new-cluster` keep the whole log: {term, vote, commit = last index}.
 
     The reset cuts the log at the commit on disk, which lags behind what was acknowledged. The term rises to `term`,
@@ -777,8 +786,8 @@ def raise_commit(log: Log, term: int = 0) -> Append | None:
     else:
         raised = HardState(state.term, state.vote, log.last.index)
     body = b"".join(
-        bytes([tag]) + write_varint(value)
+        bytes([tag]) + encode_varint(value)
         for tag, value in ((0x08, raised.term), (0x10, raised.vote), (0x18, raised.commit))
     )
-    data = frame_record(STATE, body, crc32c(body, log.tail.crc))
+    data = encode_wal_frame(STATE, body, crc32c(body, log.tail.crc))
     return Append(log.tail.segment, log.tail.offset, data, log.torn is not None, raised)

@@ -37,7 +37,7 @@ class EtcdProcess:
     flags_alone: bool = False
 
 
-def script_defaults(argv: Sequence[str]) -> dict[str, str]:
+def image_script_defaults(argv: Sequence[str]) -> dict[str, str]:
     """Return the settings that a known image's script gives etcd by default (Bitnami: scripts/etcd-env.sh)."""
     if not argv[0].startswith("/opt/bitnami/"):
         return {}
@@ -48,7 +48,7 @@ def script_defaults(argv: Sequence[str]) -> dict[str, str]:
     }
 
 
-def unwrap(argv: Sequence[str], environment: Mapping[str, str]) -> Wrapped | None:
+def unwrap_etcd_command(argv: Sequence[str], environment: Mapping[str, str]) -> Wrapped | None:
     """See through a wrapper; None where the words are neither a shell's nor a script's."""
     if not argv:
         return None
@@ -56,12 +56,12 @@ def unwrap(argv: Sequence[str], environment: Mapping[str, str]) -> Wrapped | Non
     shown = " ".join(argv)[:120]
     if base in SHELLS:
         script = next((argv[at + 1] for at, word in enumerate(argv[:-1]) if re.fullmatch(r"-\w*c", word)), None)
-        return Wrapped(shown, _of_script(script, environment) if script else None)
+        return Wrapped(shown, _extract_etcd_argv(script, environment) if script else None)
     found = next((at for at, word in enumerate(argv) if at and word.rpartition("/")[2] == "etcd"), None)
     return Wrapped(shown, tuple(argv[found:]) if found is not None else None)
 
 
-def _of_script(script: str, environment: Mapping[str, str]) -> tuple[str, ...] | None:
+def _extract_etcd_argv(script: str, environment: Mapping[str, str]) -> tuple[str, ...] | None:
     """The words of the last command, if it is etcd and nothing in it is computed."""
     last = _COMMANDS.split(script.replace("\\\n", " ").strip())[-1].strip().removeprefix("exec ").strip()
     filled = _EXPANSION.sub(lambda match: environment.get(match[1] or match[2], ""), last)

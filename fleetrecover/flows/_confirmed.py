@@ -11,7 +11,7 @@ _REPLACING = (s.Fence, s.KeepData, s.RemoveMember, s.AddMember)
 """The steps that stop or replace a member. A new one needs a new confirmation."""
 
 
-def is_confirmed(plan: Plan) -> bool:
+def was_plan_confirmed_earlier(plan: Plan) -> bool:
     """Return whether this workstation's journal shows that the run was confirmed, and the plan has only got shorter since."""
     path = state_directory() / plan.cluster / f"{plan.run}.jsonl"
     if not plan.resumed or not path.exists():

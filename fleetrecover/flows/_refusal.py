@@ -4,59 +4,61 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import by_cluster
+from fleetrecover.cluster.histories import histories_of_host_groups
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.hosts import obstacles
+from fleetrecover.diagnosis.rules.hosts import host_obstacle_findings
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, joined
-from fleetrecover.language.message import listed, map_fields
+from fleetrecover.language import _, join_text
+from fleetrecover.language.message import format_bullet_list, map_fields
 from fleetrecover.snapshots.catalogue import RESTORE_INSTEAD
 
 
-def refusal_of(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undetermined | None:
+def build_refusal_error(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undetermined | None:
     """Return the error if the diagnosis allows no safe action."""
-    if (forbids := diagnosis.refusal) is not None:
-        return Refused.unchanged(forbids.message, hint=forbids.advice or None)
+    if (forbids := diagnosis.forbidding_finding) is not None:
+        return Refused.with_nothing_changed(forbids.message, hint=forbids.advice or None)
     if diagnosis.remedy is not Remedy.BLOCKED:
         return None
     kind = Undetermined if diagnosis.verdict is Verdict.UNDETERMINED else Refused
     cause = diagnosis.cause
     if cause is None:
-        return kind.unchanged(diagnosis.why)
-    if (restore := _restore_instead(diagnosis, cause, survey)) is not None:
-        return kind.unchanged(restore.message, hint=restore.advice)
-    if others := _also_lacking(cause, survey):
+        return kind.with_nothing_changed(diagnosis.why)
+    if (restore := _restore_instead_finding(diagnosis, cause, survey)) is not None:
+        return kind.with_nothing_changed(restore.message, hint=restore.advice)
+    if others := _other_obstacle_findings(cause, survey):
         advice = dict.fromkeys(each.advice for each in (cause, *others) if each.advice)
-        also = listed([each.message for each in others], _("nothing was changed"))
-        error = kind(_("{problem}. Also: {others}", problem=diagnosis.why, others=also), hint=joined(". ", advice))
+        also = format_bullet_list([each.message for each in others], _("nothing was changed"))
+        error = kind(_("{problem}. Also: {others}", problem=diagnosis.why, others=also), hint=join_text(". ", advice))
         error.problem = diagnosis.why
         return error
-    return kind.unchanged(diagnosis.why, hint=cause.advice)
+    return kind.with_nothing_changed(diagnosis.why, hint=cause.advice)
 
 
-def harmless_command(survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, advice: str) -> Rerun | None:
+def find_harmless_next_command(
+    survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, advice: str
+) -> Rerun | None:
     """Return the command of a refusal's advice, if there is only one and it overwrites no client's write."""
     cause, commands = diagnosis.cause, suggested_commands(advice)
     if cause is None or len(commands) != 1:
         return None
     [command] = commands
-    if _restore_instead(diagnosis, cause, survey) is not None:
+    if _restore_instead_finding(diagnosis, cause, survey) is not None:
         # A host that was not read may have data. test_a_restore_is_not_begun_while_a_host_may_have_data
-        return command if all(node.accessible or node.name in options.dead for node in survey.nodes) else None
+        return command if all(node.is_accessible or node.name in options.dead for node in survey.nodes) else None
     # The operator has chosen a side, or must first mount a disk that may have the real data.
     if command.survivor is None or options.survivor is not None or any(absent_disk_findings(survey)):
         return None
-    given_up = by_cluster(survey, (side for side in cause.sides if command.survivor not in side))
+    given_up = histories_of_host_groups(survey, (side for side in cause.sides if command.survivor not in side))
     # Only the operator may choose between two sides with writes. test_two_sides_with_writes_are_refused
-    are_empty = bool(given_up) and all(side.empty and not side.has_v2_keys for side in given_up)
-    keeps_every_key = diagnosis.can_undelete and survey.node(command.survivor).healthy
-    return command if are_empty or keeps_every_key else None
+    are_empty = bool(given_up) and all(side.is_empty and not side.has_v2_keys for side in given_up)
+    preserves_every_key = diagnosis.can_undelete and survey.node(command.survivor).is_healthy
+    return command if are_empty or preserves_every_key else None
 
 
 def with_restore_options(advice: str, options: RecoverOptions) -> str:
@@ -64,26 +66,26 @@ def with_restore_options(advice: str, options: RecoverOptions) -> str:
     values = {"--like": options.like, "--image": options.image, "--bump-revision": options.bump}
     typed = tuple(word for option, value in values.items() if value for word in (option, str(value)))
 
-    def complete(command: object) -> object:
+    def add_options_to_restore(command: object) -> object:
         if not isinstance(command, Rerun) or command.arguments[:2] != ("snapshot", "restore"):
             return command
         return replace(command, dead=command.dead or tuple(sorted(options.dead)), typed=typed)
 
-    return map_fields(advice, complete)
+    return map_fields(advice, add_options_to_restore)
 
 
-def _restore_instead(diagnosis: Diagnosis, cause: Finding, survey: Survey | None) -> Finding | None:
+def _restore_instead_finding(diagnosis: Diagnosis, cause: Finding, survey: Survey | None) -> Finding | None:
     """Return the finding that names the restore, if no host has any data that could be newer than the snapshot."""
-    if cause.code != NO_SURVIVOR.code or survey is None or any(node.has_member for node in survey.nodes):
+    if cause.code != NO_SURVIVOR.code or survey is None or any(node.has_member_data for node in survey.nodes):
         return None
     return next((each for each in diagnosis.findings if each.code == RESTORE_INSTEAD.code and each.advice), None)
 
 
-def _also_lacking(cause: Finding, survey: Survey | None) -> list[Finding]:
+def _other_obstacle_findings(cause: Finding, survey: Survey | None) -> list[Finding]:
     """Return every other obstacle on any host, if the cause is one."""
     if survey is None:
         return []
-    found = [each for node in survey.nodes if node.accessible for each in obstacles(survey, node)]
+    found = [each for node in survey.nodes if node.is_accessible for each in host_obstacle_findings(survey, node)]
     if cause.code not in {each.code for each in found}:
         return []
     return [each for each in dict.fromkeys(found) if each.message not in cause.message]

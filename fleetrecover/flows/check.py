@@ -11,30 +11,30 @@ from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
-from fleetrecover.checks.image import wanted_images
-from fleetrecover.checks.table import CheckReport, check_all
-from fleetrecover.checks.without import without as judge_without
+from fleetrecover.checks.image import list_etcd_images
+from fleetrecover.checks.table import CheckReport, run_all_checks
+from fleetrecover.checks.without import assess_host_takedown as judge_without
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
-from fleetrecover.flows.observe import concluded, survey_for
+from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.records.journal import state_directory
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
-from fleetrecover.snapshots.advice import reachable
+from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
-from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
-from fleetrecover.snapshots.reach import history_reach
+from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
+from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.symptoms import flush_probe
+from fleetrecover.survey.symptoms import flush_times_probe
 from fleetrecover.util.files import is_directory
 
 AT_ONCE = 8
@@ -43,7 +43,7 @@ NEWEST = 1
 """The number of latest snapshots inspected on each host."""
 
 
-def check(fleet: Fleet, transport: Transport, without: str | None = None) -> CheckReport:
+def check_cluster(fleet: Fleet, transport: Transport, without: str | None = None) -> CheckReport:
     """Check one cluster. Raises InputError if `without` is not one of its hosts."""
     if without is not None and without not in {host.name for host in fleet.hosts}:
         names = ", ".join(host.name for host in fleet.hosts)
@@ -51,69 +51,75 @@ def check(fleet: Fleet, transport: Transport, without: str | None = None) -> Che
             _("--without {host}: there is no such host in the inventory", host=without),
             hint=_("hosts: {hosts}", hosts=names),
         )
-    survey, options = survey_for(fleet, transport, RecoverOptions())
-    conclusion = concluded(survey, diagnose(survey, options), transport, options)
-    observed = observe(fleet, transport, survey, conclusion)
-    return check_all(observed, judge_without(survey, conclusion, without) if without is not None else None)
+    survey, options = survey_for_recovery(fleet, transport, RecoverOptions())
+    conclusion = check_and_conclude(survey, diagnose(survey, options), transport, options)
+    observed = collect_check_inputs(fleet, transport, survey, conclusion)
+    return run_all_checks(observed, judge_without(survey, conclusion, without) if without is not None else None)
 
 
-def observe(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conclusion) -> Observed:
+def collect_check_inputs(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conclusion) -> Observed:
     """Collect what `check` needs in addition to the survey: images, snapshots and flush times."""
     bare = Observed(survey, conclusion)
-    there = reachable(fleet, survey)
-    images = _images(there, transport, survey, wanted_images(bare))
+    there = without_unreachable_hosts(fleet, survey)
+    images = _query_image_ids(there, transport, survey, list_etcd_images(bare))
     if not there.hosts:
         return Observed(survey, conclusion, images, (), _("no host was reached"))
-    snapshots = _snapshots(there, transport, survey)
-    return Observed(survey, conclusion, images, *snapshots, flush_times=_flush_times(survey, transport))
+    snapshots = _read_snapshot_status(there, transport, survey)
+    return Observed(survey, conclusion, images, *snapshots, flush_times=_read_member_flush_times(survey, transport))
 
 
-def _flush_times(survey: Survey, transport: Transport) -> dict[str, FlushTimes]:
+def _read_member_flush_times(survey: Survey, transport: Transport) -> dict[str, FlushTimes]:
     """Return the flush times by host, of the members whose metrics could be read."""
-    wanted = {node.host: probe for node in survey.nodes if (probe := flush_probe(survey.fleet, node)) is not None}
-    found = look_at(list(wanted), lambda host: NodeReader(host, transport).read(wanted[host])) if wanted else {}
+    wanted = {node.host: probe for node in survey.nodes if (probe := flush_times_probe(survey.fleet, node)) is not None}
+    found = probe_hosts(list(wanted), lambda host: NodeReader(host, transport).read(wanted[host])) if wanted else {}
     return {name: times for name, times in found.items() if isinstance(times, FlushTimes)}
 
 
-def _images(
-    fleet: Fleet, transport: Transport, survey: Survey, wanted: Sequence[str]
+def _query_image_ids(
+    fleet: Fleet, transport: Transport, survey: Survey, image_names: Sequence[str]
 ) -> dict[str, dict[str, str | None]]:
     """Return, by host, the id of each wanted image or None. Hosts that are inaccessible or fail are omitted."""
 
-    def one(host: Host) -> dict[str, str | None]:
+    def query_host_images(host: Host) -> dict[str, str | None]:
         reader, rt = NodeReader(host, transport), runtime_of(fleet, host)
-        asked = [rt.has_image(image) for image in wanted]
-        results = reader.batch(asked)
-        return {image: reader.parse(probe, result) for image, probe, result in zip(wanted, asked, results, strict=True)}
+        asked = [rt.has_image(image) for image in image_names]
+        results = reader.run_batch(asked)
+        return {
+            image: reader.parse(probe, result) for image, probe, result in zip(image_names, asked, results, strict=True)
+        }
 
-    hosts = [host for host in fleet.hosts if survey.node(host.name).accessible]
-    found = look_at(hosts, one) if wanted else {}
+    hosts = [host for host in fleet.hosts if survey.node(host.name).is_accessible]
+    found = probe_hosts(hosts, query_host_images) if image_names else {}
     return {name: images for name, images in found.items() if not isinstance(images, RemoteError)}
 
 
-def _snapshots(
+def _read_snapshot_status(
     fleet: Fleet, transport: Transport, survey: Survey
 ) -> tuple[tuple[SnapshotSeen, ...], str, HistoryReach | None]:
     """Return each host's latest snapshot and schedule problem, why none could be listed, and the reach of the history."""
     try:
-        with ContentCache.kept_in(state_directory() / fleet.cluster / "checked-snapshots-1.json") as contents:
+        with ContentCache.persist_in_file(state_directory() / fleet.cluster / "checked-snapshots-1.json") as contents:
             found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False, contents=contents)
-        late = {row.node: row.problem for row in schedule.status(fleet, transport) if row.status is not None}
+        late = {
+            row.node: row.problem
+            for row in schedule.query_schedule_statuses(fleet, transport)
+            if row.status is not None
+        }
     except FleetRecoverError as error:
         return (), error.message, None
-    seen = _newest(found)
+    seen = _latest_snapshot_by_location(found)
     rows = [replace(seen.get(h.name, SnapshotSeen(h.name)), late=late.get(h.name, "")) for h in fleet.hosts]
     rows += [row for place, row in seen.items() if place.startswith(S3)]
-    unread = joined("; ", (why for _, why in found.problems))
-    return tuple(rows), bucket_problem(found) if seen else unread, history_reach(survey, transport, found)
+    unread = join_text("; ", (why for _, why in found.problems))
+    return tuple(rows), bucket_listing_error(found) if seen else unread, probe_history_reach(survey, transport, found)
 
 
-def _newest(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
+def _latest_snapshot_by_location(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
     """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files.sort(key=lambda file: file.time)
     whole = SnapshotState.WHOLE
-    return {f.where: SnapshotSeen(f.where, f.name, f.time.timestamp(), f.state is whole) for f in files}
+    return {f.location: SnapshotSeen(f.location, f.name, f.time.timestamp(), f.state is whole) for f in files}
 
 
 @dataclass(frozen=True)
@@ -131,14 +137,14 @@ class ClusterRow:
     error: str = ""
 
 
-def check_many(
+def check_clusters_in_directory(
     directory: Path,
-    reach: Callable[[Fleet], Transport],
-    keep: Callable[[CheckReport], None] = lambda __: None,
+    connect: Callable[[Fleet], Transport],
+    on_report: Callable[[CheckReport], None] = lambda __: None,
     *,
     at_once: int = AT_ONCE,
 ) -> list[ClusterRow]:
-    """Return a row for each inventory (`*.toml`) in a directory, sorted by path. `keep` gets each report, one at a
+    """Return a row for each inventory (`*.toml`) in a directory, sorted by path. `on_report` gets each report, one at a
     time.
 
     Only the row is retained for a finished cluster, so at most `at_once` reports are in memory. An invalid inventory or
@@ -151,7 +157,7 @@ def check_many(
         raise InputError(_("--all {directory}: there is no inventory (*.toml) in it", directory=directory))
     todo: queue.SimpleQueue[Path] = queue.SimpleQueue()
     done: queue.SimpleQueue[tuple[Path, ClusterRow | BaseException]] = queue.SimpleQueue()
-    twice = _named_twice(paths)
+    twice = _duplicate_cluster_name_rows(paths)
     for path in paths:
         if path in twice:
             done.put((path, twice[path]))
@@ -159,23 +165,23 @@ def check_many(
             todo.put(path)
     lock = threading.Lock()
 
-    def work() -> None:
+    def check_queued_inventories() -> None:
         while True:
             try:
                 path = todo.get_nowait()
             except queue.Empty:
                 return
             try:
-                done.put((path, _one(path, reach, keep, lock)))
+                done.put((path, _check_inventory(path, connect, on_report, lock)))
             except BaseException as error:
                 done.put((path, error))
 
     for number in range(min(at_once, len(paths))):
-        threading.Thread(target=work, name=f"check {number}", daemon=True).start()
-    return _in_order(paths, done)
+        threading.Thread(target=check_queued_inventories, name=f"check {number}", daemon=True).start()
+    return _await_rows_in_order(paths, done)
 
 
-def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
+def _duplicate_cluster_name_rows(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
     """Return an error row for each inventory that repeats an earlier cluster name, since tables could not tell them
     apart.
     """
@@ -185,7 +191,7 @@ def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
         try:
             fleet = load_fleet(path)
         except FleetRecoverError:
-            continue  # `_one` reports this error in the inventory's row
+            continue  # `_check_inventory` reports this error in the inventory's row
         first = names.setdefault(fleet.cluster, path)
         if first != path:
             error = _(
@@ -198,7 +204,7 @@ def _named_twice(paths: Sequence[Path]) -> dict[Path, ClusterRow]:
     return found
 
 
-def _in_order(
+def _await_rows_in_order(
     paths: Sequence[Path], done: queue.SimpleQueue[tuple[Path, ClusterRow | BaseException]]
 ) -> list[ClusterRow]:
     rows: dict[Path, ClusterRow] = {}
@@ -213,29 +219,29 @@ def _in_order(
     return [rows[path] for path in paths]
 
 
-def _one(
+def _check_inventory(
     path: Path,
-    reach: Callable[[Fleet], Transport],
-    keep: Callable[[CheckReport], None],
+    connect: Callable[[Fleet], Transport],
+    on_report: Callable[[CheckReport], None],
     lock: threading.Lock,
 ) -> ClusterRow:
     cluster, hosts = path.stem, 0
     try:
         fleet = load_fleet(path)
         cluster, hosts = fleet.cluster, len(fleet.hosts)
-        with closing(reach(fleet)) as transport:
-            report = check(fleet, transport)
+        with closing(connect(fleet)) as transport:
+            report = check_cluster(fleet, transport)
     except FleetRecoverError as error:
         return ClusterRow(str(path), cluster, hosts, error.code, error=error.message)
     except Exception as error:  # a bug must not lose the other clusters' rows
         message = _("internal error: {kind}: {error}", kind=type(error).__name__, error=error)
         return ClusterRow(str(path), cluster, hosts, FleetRecoverError.code, error=message)
     with lock:
-        keep(report)
-    return row_of(str(path), report)
+        on_report(report)
+    return summarize_report_as_row(str(path), report)
 
 
-def row_of(inventory: str, report: CheckReport) -> ClusterRow:
+def summarize_report_as_row(inventory: str, report: CheckReport) -> ClusterRow:
     """Summarize a report as a row."""
     found = report.findings
     first = next((each.message for each in found if each.severity.value != "info"), "")
@@ -254,11 +260,11 @@ def row_of(inventory: str, report: CheckReport) -> ClusterRow:
 _WORST = (11, 12, 10, 0)
 
 
-def worst(rows: Sequence[ClusterRow]) -> int:
+def worst_exit_code(rows: Sequence[ClusterRow]) -> int:
     """Return the exit code for many clusters: quorum lost, else undetermined, else degraded, else the highest other
     code.
 
-    >>> worst([ClusterRow("a", "a", 3, 0), ClusterRow("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
+    >>> worst_exit_code([ClusterRow("a", "a", 3, 0), ClusterRow("b", "b", 3, 12), ClusterRow("c", "c", 3, 10)])
     12
     """
     codes = {row.exit_code for row in rows}

@@ -19,36 +19,43 @@ from pathlib import Path
 from typing import IO
 
 from fleetrecover import limits
-from fleetrecover.apply.distributions import provide_binaries
+from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.deletions import Deletion, deletions
-from fleetrecover.diagnosis.advice import refuse_without_rights
-from fleetrecover.diagnosis.terminating import terminating
+from fleetrecover.cluster.deletions import Deletion, list_deletions
+from fleetrecover.diagnosis.advice import refuse_missing_permissions
+from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.bbolt import Ranges
-from fleetrecover.etcd.clock import LEASES, Renewal, RevisionClock, disagreement, read_renewal, without_fast_clocks
+from fleetrecover.etcd.clock import (
+    LEASES,
+    Renewal,
+    RevisionClock,
+    drop_fast_clock_renewals,
+    find_worst_clock_skew,
+    parse_lease_renewal,
+)
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.etcd.replay import check_reach, replay
-from fleetrecover.etcd.rewind import write_database, write_snapshot
+from fleetrecover.etcd.replay import replay_wal, require_wal_covers_index
+from fleetrecover.etcd.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Transport
 from fleetrecover.planning._lost_writes import LostWrites
-from fleetrecover.snapshots.archive import base_name
+from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow
 from fleetrecover.snapshots.listing import hosts_by_name
-from fleetrecover.snapshots.reach import snapshots_by_name
-from fleetrecover.snapshots.save import source_of, take
-from fleetrecover.snapshots.store import obtain
-from fleetrecover.snapshots.transfer import Obtained, Progress, look_inside, sha256_of
+from fleetrecover.snapshots.reach import list_snapshots_unopened
+from fleetrecover.snapshots.save import choose_source_member, take_and_download_snapshot
+from fleetrecover.snapshots.store import fetch_first_readable_copy
+from fleetrecover.snapshots.transfer import Obtained, Progress, extract_and_inspect_db, sha256_of
 from fleetrecover.snapshots.wal_copy import WalCopier, WalCopy
 from fleetrecover.survey.live import RunningMember
-from fleetrecover.util.moments import Moment, zoned
-from fleetrecover.util.run_names import short_id
-from fleetrecover.util.signals import scratch
-from fleetrecover.util.text import version_numbers
+from fleetrecover.util.moments import Moment, format_time_with_zone
+from fleetrecover.util.run_names import short_run_id
+from fleetrecover.util.signals import scratch_directory
+from fleetrecover.util.text import parse_version_numbers
 
 
 class _OutOfReach(FormatError):
@@ -74,28 +81,28 @@ class OpenHistory:
     lost: LostWrites | None = field(default=None, kw_only=True)
 
     @cached_property
-    def _renewals(self) -> list[Renewal]:
+    def _lease_renewals(self) -> list[Renewal]:
         renewals = []
-        for write in self.keys.writes(LEASES):
-            if renewal := read_renewal(write.key, self.keys.value(write), write.revision):
+        for write in self.keys.iter_writes(LEASES):
+            if renewal := parse_lease_renewal(write.key, self.keys.read_value(write), write.revision):
                 renewals.append(renewal)
         return renewals
 
     @cached_property
     def clock(self) -> RevisionClock:
         """The times of the revisions; empty without Kubernetes."""
-        times = ((each.revision, each.time) for each in without_fast_clocks(self._renewals))
+        times = ((each.revision, each.time) for each in drop_fast_clock_renewals(self._lease_renewals))
         return RevisionClock(times, time.time() + AHEAD.total_seconds())
 
     @cached_property
     def deletions(self) -> list[Deletion]:
         """The rows of `history`, newest first."""
-        return deletions(self.keys, self.clock)
+        return list_deletions(self.keys, self.clock)
 
     @property
     def clock_warning(self) -> str:
         """A message if the nodes' clocks disagree, else empty."""
-        found = disagreement(self._renewals)
+        found = find_worst_clock_skew(self._lease_renewals)
         if found is None:
             return ""
         ahead, behind = found
@@ -108,10 +115,12 @@ class OpenHistory:
         )
 
     @property
-    def source(self) -> str:
+    def source_description(self) -> str:
         """Where the history comes from, for a person."""
         if self.lost is not None:
-            return _("the writes in {backup} that run {run} lacks", backup=self.snapshot, run=short_id(self.lost.run))
+            return _(
+                "the writes in {backup} that run {run} lacks", backup=self.snapshot, run=short_run_id(self.lost.run)
+            )
         wal = _("the WAL of {member}", member=self.member)
         if self.replayed and self.snapshot:
             return _("snapshot {name} and {wal}", name=self.snapshot, wal=wal)
@@ -121,51 +130,57 @@ class OpenHistory:
             return _("snapshot {name}", name=self.snapshot)
         return _("the revisions that {member} has not compacted", member=self.member)
 
-    def dated(self, revision: int) -> str:
+    def format_revision_with_time(self, revision: int) -> str:
         """Return a revision with its approximate time, if that is known."""
-        moment = self.clock.time_of(revision)
+        moment = self.clock.time_of_revision(revision)
         if moment is None:
             return _("revision {revision}", revision=revision)
-        when = zoned(datetime.fromtimestamp(moment).astimezone())
+        when = format_time_with_zone(datetime.fromtimestamp(moment).astimezone())
         return _("revision {revision} (about {time})", revision=revision, time=when)
 
     @property
-    def reach(self) -> str:
+    def range_description(self) -> str:
         """The moments that can be reached."""
-        return _("{first} to {last}", first=self.dated(self.keys.first), last=self.dated(self.keys.last))
+        return _(
+            "{first} to {last}",
+            first=self.format_revision_with_time(self.keys.first),
+            last=self.format_revision_with_time(self.keys.last),
+        )
 
     def revision_at(self, moment: Moment, hint: str, *, versions: Sequence[int] = ()) -> int:
         """Return the revision that a moment means. Raises Refused with `hint` if it is before the history.
 
         The time that `history` prints for a deletion, or for one of these `versions` of an object, means that row.
         """
-        revision = self.since(moment)
+        revision = self.first_revision_since(moment)
         if moment.time is not None:
-            revision = self._row_at(moment.time, versions) or revision
+            revision = self._find_row_revision_at(moment.time, versions) or revision
         if self.keys.first <= revision <= self.keys.last:
             return revision
-        asked = zoned(moment.time) if moment.time else _("revision {revision}", revision=revision)
+        asked = format_time_with_zone(moment.time) if moment.time else _("revision {revision}", revision=revision)
         problem = _("{moment} cannot be reached", moment=asked)
-        raise self.refusal(problem, hint if revision < self.keys.first else None)
+        raise self.build_out_of_range_error(problem, hint if revision < self.keys.first else None)
 
-    def _row_at(self, when: datetime, versions: Sequence[int]) -> int | None:
+    def _find_row_revision_at(self, when: datetime, versions: Sequence[int]) -> int | None:
         """Return the revision of the row that is printed with this time. Raises Refused if there are several."""
         reachable = [row for row in self.deletions if row.undelete]
-        single = [row.before for row in reachable if not row.series]
-        recurring = [row.before for row in reachable if row.series]
-        unfinished = [row.before for row in terminating(self.keys) if row.before >= self.keys.first]
+        single = [row.revision_before for row in reachable if not row.series]
+        recurring = [row.revision_before for row in reachable if row.series]
+        unfinished = [row.before for row in list_terminating_objects(self.keys) if row.before >= self.keys.first]
         for revisions in (single, versions, unfinished, recurring):
-            found = sorted({each for each in revisions if self.clock.second_for(each) == when.timestamp()})
+            found = sorted(
+                {each for each in revisions if self.clock.whole_second_for_revision(each) == when.timestamp()}
+            )
             if len(found) > 1:
-                raise Refused.unchanged(
-                    _("several rows of `history` have the time {time}", time=zoned(when)),
+                raise Refused.with_nothing_changed(
+                    _("several rows of `history` have the time {time}", time=format_time_with_zone(when)),
                     hint=_("give --at one of their revisions: {revisions}", revisions=", ".join(map(str, found))),
                 )
             if found:
                 return found[0]
         return None
 
-    def since(self, moment: Moment) -> int:
+    def first_revision_since(self, moment: Moment) -> int:
         """Return the first revision that may be at or after a moment. Raises Refused for a time if there is no clock."""
         if moment.time is None:
             return moment.revision
@@ -174,23 +189,26 @@ class OpenHistory:
                 _("the history has no times, because it has no readable Kubernetes Lease; nothing was changed"),
                 hint=_("give a revision from {first} to {last}", first=self.keys.first, last=self.keys.last),
             )
-        return self.clock.before(moment.time.timestamp()) or 0
+        return self.clock.last_revision_before(moment.time.timestamp()) or 0
 
-    def refusal(self, problem: str, hint: str | None) -> Refused:
+    def build_out_of_range_error(self, problem: str, hint: str | None) -> Refused:
         """Return the error for something that the history lacks. It says which moments can be reached."""
-        parts = [problem, _("the history has {reach}, from {source}", reach=self.reach, source=self.source)]
+        parts = [
+            problem,
+            _("the history has {reach}, from {source}", reach=self.range_description, source=self.source_description),
+        ]
         if self.failure:
             parts.append(self.failure)
         elif self.unpaired:
-            parts.append(_does_not_pair(*list(self.unpaired.items())[-1]))
-        return Refused(joined("; ", (*parts, _("nothing was changed"))), hint=hint)
+            parts.append(_describe_snapshot_wal_mismatch(*list(self.unpaired.items())[-1]))
+        return Refused(join_text("; ", (*parts, _("nothing was changed"))), hint=hint)
 
 
-def _does_not_pair(name: str, reason: str) -> str:
+def _describe_snapshot_wal_mismatch(name: str, reason: str) -> str:
     return _("{name} does not pair with the WAL: {reason}", name=name, reason=reason)
 
 
-def _reason(error: InputError | Refused) -> str:
+def _error_reason(error: InputError | Refused) -> str:
     return error.reason if isinstance(error, FormatError) else error.message
 
 
@@ -206,43 +224,45 @@ class HistoryReader:
     index: sqlite3.Connection
     rows: IO[bytes]
 
-    def widest(self, at: Moment | None = None) -> OpenHistory:
+    def open_longest_history(self, at: Moment | None = None) -> OpenHistory:
         """Return the history that reaches furthest back, or just the live one if that has `at`. Raises Refused."""
-        refuse_without_rights(self.survey.nodes, write=False)
+        refuse_missing_permissions(self.survey.nodes, write=False)
         if at is not None and at.revision and self._is_uncompacted(at.revision):
-            live = self._live()
+            live = self._open_live_history()
             if live.keys.first <= at.revision:  # else a compaction came in between
                 return live
-        with scratch() as directory:
-            return self._from_oldest_base(self._copy_wal(directory))
+        with scratch_directory() as directory:
+            return self._replay_on_oldest_base(self._copy_wal(directory))
 
-    def complete(self, at: Moment | None) -> OpenHistory:
+    def open_longest_or_live_history(self, at: Moment | None) -> OpenHistory:
         """Return the history that reaches furthest back, or without a readable WAL the live one if that has `at`."""
         try:
-            return self.widest()
+            return self.open_longest_history()
         except Refused as error:
             if at is None or not at.revision or not self._is_uncompacted(at.revision):
                 raise
             self.events.note(error.problem)
-        return self._live()
+        return self._open_live_history()
 
-    def alone(self, file: Obtained) -> OpenHistory:
+    def open_snapshot_only(self, file: Obtained) -> OpenHistory:
         """Return the revisions that a snapshot has itself."""
         with file.path.open("rb") as opened:
-            return OpenHistory(self.load(opened, file.name), base_name(file.name))
+            return OpenHistory(self.load_key_history(opened, file.name), strip_archive_suffix(file.name))
 
-    def rewind(self, file: Obtained, moment: Moment) -> tuple[Obtained, OpenHistory]:
+    def rebuild_snapshot_at_moment(self, file: Obtained, moment: Moment) -> tuple[Obtained, OpenHistory]:
         """Replace a fetched snapshot with the database of a moment in its history. Raises Refused."""
         if 0 < moment.revision <= file.content.revision:
-            found = self.alone(file)
+            found = self.open_snapshot_only(file)
         else:
-            found = self._extended(file)
+            found = self._extend_snapshot_with_wal(file)
         hint = _("`fleetrecover history` shows which snapshot reaches furthest back")
         revision = found.revision_at(moment, hint)
         if moment.time is not None:
             # Without the WAL, every later time would silently mean the snapshot's last revision.
-            if found.unpaired and moment.time.timestamp() > (found.clock.time_of(found.keys.last) or 0):
-                raise found.refusal(_("{moment} cannot be reached", moment=zoned(moment.time)), hint)
+            if found.unpaired and moment.time.timestamp() > (found.clock.time_of_revision(found.keys.last) or 0):
+                raise found.build_out_of_range_error(
+                    _("{moment} cannot be reached", moment=format_time_with_zone(moment.time)), hint
+                )
             if found.clock_warning:
                 self.events.note(found.clock_warning)
         # The restored database would have the snapshot's users, and so let in someone who had been locked out.
@@ -251,121 +271,127 @@ class HistoryReader:
             raise Refused(
                 _(
                     "etcd's users or roles were changed at {moment}, and that is not replayed; nothing was changed",
-                    moment=found.dated(changed),
+                    moment=found.format_revision_with_time(changed),
                 ),
                 hint=_("name a later snapshot or an earlier moment, or use `fleetrecover undelete`"),
             )
         written = self.directory / "moment"
         with written.open("w+b") as sink:
-            write_snapshot(found.keys, revision, sink)
-        content = look_inside(written, file.name, file.path)
+            write_snapshot_at_revision(found.keys, revision, sink)
+        content = extract_and_inspect_db(written, file.name, file.path)
         return replace(file, size=content.size, sha256=sha256_of(file.path), content=content), found
 
     def _copy_wal(self, directory: Path) -> WalCopy:
-        return WalCopier(self.survey, self.transport, self.events, self.progress, directory).best()
+        return WalCopier(self.survey, self.transport, self.events, self.progress, directory).copy_best_wal()
 
-    def _extended(self, file: Obtained) -> OpenHistory:
+    def _extend_snapshot_with_wal(self, file: Obtained) -> OpenHistory:
         """Return a snapshot with the WAL replayed on it, or else alone and with the reason."""
         try:
-            with scratch() as directory:
+            with scratch_directory() as directory:
                 copy = self._copy_wal(directory)
-                return self._replayed(self.alone(file).keys, file.name, copy)
+                return self._replay_and_verify(self.open_snapshot_only(file).keys, file.name, copy)
         except (InputError, Refused) as error:
-            unpaired = {base_name(file.name): _reason(error)}
-        return replace(self.alone(file), unpaired=unpaired)
+            unpaired = {strip_archive_suffix(file.name): _error_reason(error)}
+        return replace(self.open_snapshot_only(file), unpaired=unpaired)
 
-    def _from_oldest_base(self, copy: WalCopy) -> OpenHistory:
+    def _replay_on_oldest_base(self, copy: WalCopy) -> OpenHistory:
         """Replay the WAL on an empty database, or else on the oldest snapshot that fits. Fall back to the live history."""
         failure = ""
-        if copy.first == 1 and not copy.wal.log.restored_at:
+        if copy.first_index == 1 and not copy.wal.log.restore_index:
             try:
-                return self._replayed(self._empty(), "", copy)
+                return self._replay_and_verify(self._load_empty_history(), "", copy)
             except FormatError as error:
                 if not isinstance(error, _OutOfReach):
                     failure = error.reason
-        stored = snapshots_by_name(self.survey, self.transport)
-        names = [base_name(row.names[0]) for row in stored]
+        stored = list_snapshots_unopened(self.survey, self.transport)
+        names = [strip_archive_suffix(row.names[0]) for row in stored]
         taken = {name: row.time for name, row in zip(names, stored, strict=True)}
         unpaired: dict[str, str] = dict.fromkeys(names, _("the WAL does not reach back to it"))
         # File times only save downloads. They can be wrong, so the newest snapshot that looks too old is tried last.
-        too_old = [row for row in stored if row.first.mtime < copy.created]
+        too_old = [row for row in stored if row.first_copy.mtime < copy.created]
         for row in (*stored[len(too_old) :], *too_old[-1:]):
-            name = base_name(row.names[0])
+            name = strip_archive_suffix(row.names[0])
             try:
-                found = self._paired(row, copy)
+                found = self._fetch_snapshot_and_replay(row, copy)
             except (InputError, Refused) as error:
-                unpaired[name] = _reason(error)
+                unpaired[name] = _error_reason(error)
                 if not isinstance(error, _OutOfReach):
-                    failure = _does_not_pair(name, unpaired[name])
+                    failure = _describe_snapshot_wal_mismatch(name, unpaired[name])
                 continue
             earlier = {each: unpaired[each] for each in names[: names.index(name)]}
             return replace(found, unpaired=earlier, failure=failure, taken=taken)
-        return replace(self._live(), unpaired=unpaired, failure=failure, taken=taken)
+        return replace(self._open_live_history(), unpaired=unpaired, failure=failure, taken=taken)
 
-    def _counter(self, text: str) -> Callable[[float], None]:
+    def _build_progress_reporter(self, text: str) -> Callable[[float], None]:
         """Return a function that takes the finished share of some local work, and reports it now and then."""
         due = time.monotonic() + limits.TELL_AFTER
 
-        def count(share: float) -> None:
+        def report_share(share: float) -> None:
             nonlocal due
             if time.monotonic() >= due:
                 due = time.monotonic() + limits.TELL_AGAIN
-                self.events.note(formatted("{}: {:.0%}", text, min(share, 1)))
+                self.events.note(format_text("{}: {:.0%}", text, min(share, 1)))
 
-        return count
+        return report_share
 
-    def load(self, file: IO[bytes], name: str) -> KeyHistory:
+    def load_key_history(self, file: IO[bytes], name: str) -> KeyHistory:
         """Return the revisions of a database. Raises FormatError."""
         size = file.seek(0, io.SEEK_END)
-        read = snapshot.reader(file)
-        count = self._counter(_("reading the keys"))
+        read = snapshot.file_range_reader(file)
+        count = self._build_progress_reporter(_("reading the keys"))
         done = 0
 
-        def counted(ranges: Ranges) -> list[bytes]:
+        def read_and_report_progress(ranges: Ranges) -> list[bytes]:
             nonlocal done
             done += sum(length for __, length in ranges)
             count(done / size)
             return read(ranges)
 
-        return KeyHistory(self.index, self.rows, counted, name)
+        return KeyHistory(self.index, self.rows, read_and_report_progress, name)
 
-    def _empty(self) -> KeyHistory:
+    def _load_empty_history(self) -> KeyHistory:
         file = io.BytesIO()
         write_database(file, {b"key": (), b"meta": ()})
-        return self.load(file, "")
+        return self.load_key_history(file, "")
 
-    def _paired(self, row: SnapshotRow, copy: WalCopy) -> OpenHistory:
+    def _fetch_snapshot_and_replay(self, row: SnapshotRow, copy: WalCopy) -> OpenHistory:
         fleet = self.survey.fleet
-        self.events.note(_("reading snapshot {name}", name=base_name(row.names[0])))
+        self.events.note(_("reading snapshot {name}", name=strip_archive_suffix(row.names[0])))
         bucket = BucketStore(fleet.s3, self.progress, self.transport) if fleet.s3 else None
-        with scratch() as directory:
-            fetched = obtain(row, hosts_by_name(fleet.hosts), self.transport, directory, self.progress, bucket)
+        with scratch_directory() as directory:
+            fetched = fetch_first_readable_copy(
+                row, hosts_by_name(fleet.hosts), self.transport, directory, self.progress, bucket
+            )
             try:
-                check_reach(copy.wal, fetched.content.index, copy.end)  # before the long work of loading it
+                require_wal_covers_index(
+                    copy.wal, fetched.content.index, copy.last_committed_index
+                )  # before the long work of loading it
             except FormatError as error:
                 raise _OutOfReach(error.reason) from error
-            history = self.alone(fetched).keys
-        return self._replayed(history, fetched.name, copy)
+            history = self.open_snapshot_only(fetched).keys
+        return self._replay_and_verify(history, fetched.name, copy)
 
     def _is_uncompacted(self, revision: int) -> bool:
-        if not self.survey.healthy:
+        if not self.survey.healthy_nodes:
             return False
-        return RunningMember(self.survey, self.transport, self.survey.healthy[0]).has_revision(revision)
+        return RunningMember(self.survey, self.transport, self.survey.healthy_nodes[0]).has_revision(revision)
 
     def _take_snapshot(self, node: NodeFacts, directory: Path) -> Path:
-        provide_binaries(self.survey, self.transport, self.events, [node])
-        take(self.survey.fleet, self.transport, node, f"history-{directory.name}", directory / "db", self.progress)
+        upload_missing_binaries(self.survey, self.transport, self.events, [node])
+        take_and_download_snapshot(
+            self.survey.fleet, self.transport, node, f"history-{directory.name}", directory / "db", self.progress
+        )
         return directory / "db"
 
-    def _live(self) -> OpenHistory:
-        node = source_of(self.survey)
+    def _open_live_history(self) -> OpenHistory:
+        node = choose_source_member(self.survey)
         self.events.note(_("reading the revisions that {node} has not compacted", node=node.name))
-        with scratch() as directory, self._take_snapshot(node, directory).open("rb") as file:
-            return OpenHistory(self.load(file, node.name), member=node.name)
+        with scratch_directory() as directory, self._take_snapshot(node, directory).open("rb") as file:
+            return OpenHistory(self.load_key_history(file, node.name), member=node.name)
 
-    def _replayed(self, history: KeyHistory, name: str, copy: WalCopy) -> OpenHistory:
+    def _replay_and_verify(self, history: KeyHistory, name: str, copy: WalCopy) -> OpenHistory:
         """Replay the WAL, and compare the result with the member's keys. Raises FormatError if they differ."""
-        reached = self._replay(history, copy)
+        reached = self._replay_wal(history, copy)
         differs = _(
             "the replay does not arrive at the data of {node}. A restore, a revision bump or a write that "
             "etcd denied lies between them",
@@ -373,28 +399,39 @@ class HistoryReader:
         )
         if not history.base.revision <= copy.keys.revision <= reached:
             raise _OutOfReach(differs)
-        if reached != copy.keys.revision or not copy.keys.match(history) or not self._values_match(history, copy):
+        if (
+            reached != copy.keys.revision
+            or not copy.keys.matches_history(history)
+            or not self._do_values_match_member(history, copy)
+        ):
             raise FormatError(differs)
-        return OpenHistory(history, base_name(name), copy.node.name, replayed=True)
+        return OpenHistory(history, strip_archive_suffix(name), copy.node.name, replayed=True)
 
-    def _replay(self, history: KeyHistory, copy: WalCopy) -> int:
+    def _replay_wal(self, history: KeyHistory, copy: WalCopy) -> int:
         """Replay the WAL. Return the revision at the point where the member's keys were read."""
         start = history.base.consistent_index
-        count = self._counter(_("replaying the WAL"))
+        count = self._build_progress_reporter(_("replaying the WAL"))
         reached = history.last
 
-        def applied(index: int) -> None:
+        def on_entry_applied(index: int) -> None:
             nonlocal reached
-            count((index - start) / (copy.end - start))
+            count((index - start) / (copy.last_committed_index - start))
             if index <= copy.keys.commit:
                 reached = history.last
 
         # A running member's later writes could not be checked. A stopped one's are needed: only its WAL has them.
-        until = copy.keys.revision if copy.node.healthy else None
-        replay(history, copy.wal, copy.end, applied, until=until, version=version_numbers(copy.keys.version, 2))
+        until = copy.keys.revision if copy.node.is_healthy else None
+        replay_wal(
+            history,
+            copy.wal,
+            copy.last_committed_index,
+            on_entry_applied,
+            until=until,
+            version=parse_version_numbers(copy.keys.version, 2),
+        )
         return reached
 
-    def _values_match(self, history: KeyHistory, copy: WalCopy) -> bool:
+    def _do_values_match_member(self, history: KeyHistory, copy: WalCopy) -> bool:
         """Compare the values too, if they are on this machine or if etcd may have denied a write.
 
         A denied creation and then a permitted one leave the right revision with the wrong value.
@@ -402,16 +439,18 @@ class HistoryReader:
         had_auth = history.base.auth_enabled or history.users_changed is not None
         if copy.keys.database is None and not had_auth:
             return True
-        with scratch() as directory:
+        with scratch_directory() as directory:
             database = copy.keys.database or self._take_snapshot(copy.node, directory)
             with database.open("rb") as file:
-                return history.has_rows_of(snapshot.reader(file))
+                return history.matches_database(snapshot.file_range_reader(file))
 
 
 @contextmanager
-def history_reader(survey: Survey, transport: Transport, events: Events, progress: Progress) -> Iterator[HistoryReader]:
+def open_history_reader(
+    survey: Survey, transport: Transport, events: Events, progress: Progress
+) -> Iterator[HistoryReader]:
     """Yield a reader whose files are removed however the block ends. Raises Refused if they do not fit on this machine."""
-    with scratch() as directory, ExitStack() as opened:
+    with scratch_directory() as directory, ExitStack() as opened:
         index = opened.enter_context(closing(sqlite3.connect(directory / "index")))
         rows = opened.enter_context((directory / "rows").open("w+b"))
         try:

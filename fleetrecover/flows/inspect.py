@@ -8,37 +8,37 @@ from pathlib import Path
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import local
 from fleetrecover.etcd.local import Inspection
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.snapshots import archive
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 SPARE = 256 << 20
 """Bytes of local disk space to leave free when unpacking."""
 
 
-def inspect(path: Path, *, full: bool = False) -> Inspection:
+def inspect_local_path(path: Path, *, full: bool = False) -> Inspection:
     """Find out what `path` is and read it. Raises InputError, FormatError."""
     try:
-        kind = _packing(path)
+        kind = _detect_file_archive_kind(path)
         if kind is not None:
-            return _unpacked(path, kind, full)
-        return _bare(path, full)
+            return _inspect_local_archive(path, kind, full)
+        return _inspect_uncompressed(path, full)
     except OSError as error:
-        raise InputError(formatted("{}: {}", path, error.strerror or error)) from error
+        raise InputError(format_text("{}: {}", path, error.strerror or error)) from error
 
 
-def _bare(path: Path, full: bool) -> Inspection:
+def _inspect_uncompressed(path: Path, full: bool) -> Inspection:
     try:
-        return local.inspect(path, full=full)
+        return local.inspect_path(path, full=full)
     except FormatError:
         known = path.is_dir() or ".wal" in path.name or ".snap" in path.name
         if not known:  # `recognise` gives a more useful error than "not a database"
             with path.open("rb") as file:
-                archive.recognise(file.read(archive.HEAD), path.stat().st_size, path.name)
+                archive.identify_archive_kind(file.read(archive.HEAD), path.stat().st_size, path.name)
         raise
 
 
-def _packing(path: Path) -> archive.ArchiveKind | None:
+def _detect_file_archive_kind(path: Path) -> archive.ArchiveKind | None:
     """Return a file's archive format, from its first bytes and not its name; None if it is not an archive."""
     if not path.is_file():
         return None
@@ -46,11 +46,11 @@ def _packing(path: Path) -> archive.ArchiveKind | None:
         head = file.read(archive.HEAD)
     if not head.startswith((b"PK", b"\x1f\x8b")):
         return None
-    return archive.recognise(head, path.stat().st_size, path.name)
+    return archive.identify_archive_kind(head, path.stat().st_size, path.name)
 
 
-def _unpacked(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
-    with scratch() as directory:
+def _inspect_local_archive(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
+    with scratch_directory() as directory:
         plain = directory / "db"
         room = shutil.disk_usage(directory).free - SPARE
         if room <= 0:
@@ -59,5 +59,5 @@ def _unpacked(path: Path, kind: archive.ArchiveKind, full: bool) -> Inspection:
                 hint=_("set TMPDIR to a directory with more free space"),
             )
         with path.open("rb") as file, plain.open("xb") as sink:
-            archive.unpack(file, sink, path.name, limit=room)
+            archive.extract_database(file, sink, path.name, limit=room)
         return local.inspect_database(path, plain, full, kind.value)

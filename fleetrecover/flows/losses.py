@@ -2,7 +2,7 @@
 
 A WAL entry is a request whose comparison may have failed, so only databases are read: a running member through etcdctl,
 without values, and a stopped one from a temporary copy of its file. The keys are compared in SQLite on disk. The writes of a
-member that missed a recovery come from `_lost_writes`.
+member that missed a recovery come from `_describe_lost_writes`.
 """
 
 from __future__ import annotations
@@ -16,25 +16,25 @@ from itertools import islice
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.cluster.histories import ahead_of_cluster, best_disk
-from fleetrecover.cluster.lineage import is_original
-from fleetrecover.cluster.losses import Effect, Losses, summarize
+from fleetrecover.cluster.histories import best_node_ahead_of_cluster, find_nodes_ahead_of_cluster
+from fleetrecover.cluster.lineage import is_original_data
+from fleetrecover.cluster.losses import Effect, Losses, summarize_losses
 from fleetrecover.cluster.replica import Replica, have_diverged
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.facts import Hashes, NodeFacts, Survey
-from fleetrecover.flows._lost_writes import lost_in_place
-from fleetrecover.flows._v2_losses import with_v2_keys_of_restore, with_v2_keys_of_salvage
-from fleetrecover.language import _, counted, ngettext
+from fleetrecover.flows._lost_writes import read_lost_writes_on_hosts
+from fleetrecover.flows._v2_losses import collect_v2_losses_of_restore, collect_v2_losses_of_salvage
+from fleetrecover.language import _, ngettext, pluralize
 from fleetrecover.model import Transport
-from fleetrecover.snapshots.transfer import fetch
-from fleetrecover.survey.contents import Difference, differences
+from fleetrecover.snapshots.transfer import download_from_node
+from fleetrecover.survey.contents import Difference, find_differing_keys
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import take_hashes
+from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.choice import Choice
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 _DIFFERENCES = """
     SELECT DISTINCT key, CASE WHEN target.revision IS NULL THEN 'removed' ELSE 'reverted' END
@@ -71,34 +71,37 @@ class _SnapshotFile:
     path: Path
 
 
-def losses_of_restore(survey: Survey, transport: Transport, name: str, file: Path) -> Losses | None:
+def compute_restore_losses(survey: Survey, transport: Transport, name: str, file: Path) -> Losses | None:
     """Compare the most recent data of the cluster with the snapshot in `file`. None if no member has data."""
-    sources = _replaced_data(survey, transport)
+    sources = _find_data_to_be_replaced(survey, transport)
     target = _SnapshotFile(_("snapshot {name}", name=name), file)
-    found = _compare(survey, transport, sources, target) if sources else None
-    return with_v2_keys_of_restore(found, survey, transport, target.label)
+    found = _diff_keys_into_losses(survey, transport, sources, target) if sources else None
+    return collect_v2_losses_of_restore(found, survey, transport, target.label)
 
 
-def losses_of_undo(survey: Survey, transport: Transport, run: str) -> Losses | None:
+def compute_undo_losses(survey: Survey, transport: Transport, run: str) -> Losses | None:
     """Compare the most recent data of the cluster with the best backup of the run. None if either does not exist."""
     backups = [
         (
             data.revision,
             _MemberData(
-                _("the backup on {node}", node=node.name), node, _database(f"{data.part}/member"), data.written or 0
+                _("the backup on {node}", node=node.name),
+                node,
+                _database_path(f"{data.part}/member"),
+                data.written or 0,
             ),
         )
         for node in survey.nodes
-        if (run_dir := node.keep(run)) is not None
+        if (run_dir := node.run_dir(run)) is not None
         for data in run_dir.kept or ()
-        if is_original(data) and data.revision is not None
+        if is_original_data(data) and data.revision is not None
     ]
-    if not backups or not (sources := _replaced_data(survey, transport)):
+    if not backups or not (sources := _find_data_to_be_replaced(survey, transport)):
         return None
-    return _compare(survey, transport, sources, max(backups, key=lambda pair: pair[0])[1])
+    return _diff_keys_into_losses(survey, transport, sources, max(backups, key=lambda pair: pair[0])[1])
 
 
-def losses_of_choice(
+def compute_survivor_choice_losses(
     survey: Survey, transport: Transport, choice: Choice | None, survivor: str | None
 ) -> Losses | None:
     """Compare the most recent data of the other members with that of `--survivor`. None if it gives nothing up.
@@ -108,44 +111,49 @@ def losses_of_choice(
     """
     if choice is not None:
         salvaged = survey.node(choice.survivor)
-        if damaged := with_v2_keys_of_salvage(_losses_of_damage(salvaged), salvaged, transport):
+        if damaged := collect_v2_losses_of_salvage(_list_damage_losses(salvaged), salvaged, transport):
             return damaged
-    if survey.same_content and (differing := _losses_of_differing(survey, transport)):
+    if survey.same_content and (differing := _compute_divergence_losses(survey, transport)):
         return differing
     if survivor is None:
         return None
     chosen = survey.node(survivor)
-    returned = [node.name for node in ahead_of_cluster(survey)] if chosen.healthy else []
-    if (lost := lost_in_place(survey, transport, returned)) is not None:
-        return replace(lost.losses(survivor), backed_up=tuple(returned) if lost.predates_recovery else ())
+    returned = [node.name for node in find_nodes_ahead_of_cluster(survey)] if chosen.is_healthy else []
+    if (lost := read_lost_writes_on_hosts(survey, transport, returned)) is not None:
+        return replace(lost.summarize_losses(survivor), backed_up=tuple(returned) if lost.predates_recovery else ())
     ahead = {*choice.beyond, *(choice.ranking if choice.loses else ())} if choice is not None else set()
 
     def is_given_up(node: NodeFacts) -> bool:
-        apart = Replica.of(node).cluster_id not in (None, Replica.of(chosen).cluster_id) or have_diverged(node, chosen)
-        return node is not chosen and _revision(node) > 1 and (node.name in ahead or apart)
+        apart = Replica.from_node(node).cluster_id not in (None, Replica.from_node(chosen).cluster_id) or have_diverged(
+            node, chosen
+        )
+        return node is not chosen and _node_revision(node) > 1 and (node.name in ahead or apart)
 
-    source, target = _latest([node for node in survey.nodes if is_given_up(node)]), _latest([chosen])
+    source, target = (
+        _choose_latest_data([node for node in survey.nodes if is_given_up(node)]),
+        _choose_latest_data([chosen]),
+    )
     if source is None or target is None:
         return None
     # Clients already see the keys of a survivor that serves, so those do not come back.
-    keeps_serving = chosen.healthy and not source.node.healthy
-    return _compare(survey, transport, [source], target, only_lost=keeps_serving)
+    stays_available = chosen.is_healthy and not source.node.is_healthy
+    return _diff_keys_into_losses(survey, transport, [source], target, only_lost=stays_available)
 
 
-def _losses_of_damage(node: NodeFacts) -> Losses | None:
+def _list_damage_losses(node: NodeFacts) -> Losses | None:
     """List the keys that a survivor's accepted damage is known to cost. None if no damage was accepted."""
     if node.check is None or node.pair is None or not node.pair.lossy:
         return None
     keys = ((key.encode(), Effect(effect)) for key, effect in node.check.lost_keys)
-    found = summarize(_("{survivor} before the damage", survivor=node.name), node.name, keys)
+    found = summarize_losses(_("{survivor} before the damage", survivor=node.name), node.name, keys)
     # There is no upper bound: a destroyed page may hold keys older than the WAL, and one lost request may delete any number.
     # test_the_loss_of_a_truncated_database_is_called_unknown
     return replace(found, problem=_("the damage may affect more keys than the WAL names"))
 
 
-def _losses_of_differing(survey: Survey, transport: Transport) -> Losses | None:
+def _compute_divergence_losses(survey: Survey, transport: Transport) -> Losses | None:
     """List the keys that change for the clients of the serving members that are replaced. None if there is no such member."""
-    replaced = [node for node in survey.healthy if node.damage]
+    replaced = [node for node in survey.healthy_nodes if node.damage]
     if not replaced or survey.hashes is None:
         return None
     kept = RunningMember(survey, transport, survey.node(min(survey.same_content)))
@@ -154,8 +162,8 @@ def _losses_of_differing(survey: Survey, transport: Transport) -> Losses | None:
     older = set()
     statuses = set()
     try:
-        for node in _distinct(replaced, survey.hashes):
-            for key, how in differences(RunningMember(survey, transport, node), kept, survey.hashes.revision):
+        for node in _one_node_per_hash(replaced, survey.hashes):
+            for key, how in find_differing_keys(RunningMember(survey, transport, node), kept, survey.hashes.revision):
                 if how is Difference.OLDER:
                     older.add(key)
                 elif how is Difference.NODE_STATUS:
@@ -171,11 +179,11 @@ def _losses_of_differing(survey: Survey, transport: Transport) -> Losses | None:
         count=len(older),
         source=source,
     )
-    found = summarize(source, target, effects.items())
+    found = summarize_losses(source, target, effects.items())
     return replace(found, heartbeats=found.heartbeats + len(statuses), notes=(note,) if older else ())
 
 
-def _distinct(nodes: Iterable[NodeFacts], hashes: Hashes) -> list[NodeFacts]:
+def _one_node_per_hash(nodes: Iterable[NodeFacts], hashes: Hashes) -> list[NodeFacts]:
     """Return the first node of each content. A node without a hash counts as different from all."""
     first: dict[object, NodeFacts] = {}
     for node in nodes:
@@ -183,35 +191,35 @@ def _distinct(nodes: Iterable[NodeFacts], hashes: Hashes) -> list[NodeFacts]:
     return list(first.values())
 
 
-def _replaced_data(survey: Survey, transport: Transport) -> list[_MemberData]:
+def _find_data_to_be_replaced(survey: Survey, transport: Transport) -> list[_MemberData]:
     """Return the data that a restore or an undo replaces: a disk that is ahead of the cluster, and each content it serves."""
-    serving = sorted(survey.healthy, key=_revision, reverse=True)
-    hashes = take_hashes(survey, transport) if len(serving) > 1 else None
-    nodes = _distinct(serving, hashes) if hashes is not None and hashes.equal is False else serving[:1]
-    if (ahead := best_disk(survey)) is not None:
-        nodes = [ahead, *(node for node in nodes if Replica.of(node).has_revisions)]
-    found = [_latest([node]) for node in nodes] or [_latest(survey.nodes)]
+    serving = sorted(survey.healthy_nodes, key=_node_revision, reverse=True)
+    hashes = collect_member_hashes(survey, transport) if len(serving) > 1 else None
+    nodes = _one_node_per_hash(serving, hashes) if hashes is not None and hashes.are_equal is False else serving[:1]
+    if (ahead := best_node_ahead_of_cluster(survey)) is not None:
+        nodes = [ahead, *(node for node in nodes if Replica.from_node(node).has_revisions)]
+    found = [_choose_latest_data([node]) for node in nodes] or [_choose_latest_data(survey.nodes)]
     return [data for data in found if data is not None]
 
 
-def _revision(node: NodeFacts) -> int:
-    return Replica.of(node).revision or 0
+def _node_revision(node: NodeFacts) -> int:
+    return Replica.from_node(node).revision or 0
 
 
-def _database(member: str) -> str:
-    return posixpath.join(member, "snap", "db")
+def _database_path(member_dir: str) -> str:
+    return posixpath.join(member_dir, "snap", "db")
 
 
-def _latest(nodes: Sequence[NodeFacts]) -> _MemberData | None:
+def _choose_latest_data(nodes: Sequence[NodeFacts]) -> _MemberData | None:
     """Return the data that clients see, or else the data with the highest revision."""
-    node = max(nodes, key=lambda each: (each.healthy, _revision(each), each.status is not None), default=None)
-    if node is None or not _revision(node):
+    node = max(nodes, key=lambda each: (each.is_healthy, _node_revision(each), each.status is not None), default=None)
+    if node is None or not _node_revision(node):
         return None
-    last_write = (node.log.last_write or 0) if node.log and not node.healthy else 0
-    return _MemberData(node.name, node, None if node.status else _database(node.log_path or ""), last_write)
+    last_write = (node.log.last_write or 0) if node.log and not node.is_healthy else 0
+    return _MemberData(node.name, node, None if node.status else _database_path(node.log_path or ""), last_write)
 
 
-def _compare(
+def _diff_keys_into_losses(
     survey: Survey,
     transport: Transport,
     sources: Sequence[_MemberData],
@@ -225,21 +233,21 @@ def _compare(
     if len(sources) > 1:
         notes = (_("{members} differ, so a key may be listed although its value is the same.", members=source),)
     try:
-        with scratch() as directory, closing(sqlite3.connect(directory / "keys")) as index:
+        with scratch_directory() as directory, closing(sqlite3.connect(directory / "keys")) as index:
             index.executescript("PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF")
             loader = _Loader(survey, transport, index, directory / "db")
             for number, each in enumerate(sources):
-                notes += loader.load_member(f"source{number}", each)
+                notes += loader.load_member_keys(f"source{number}", each)
             tables = " UNION ALL ".join(f"SELECT * FROM source{number}" for number in range(len(sources)))
             index.execute(f"CREATE VIEW source AS {tables}")
             if isinstance(target, _MemberData):
-                notes += loader.load_member("target", target)
+                notes += loader.load_member_keys("target", target)
             else:
-                loader.load_file("target", target.path, label)
+                loader.load_file_keys("target", target.path, label)
             changes = ((key, Effect(effect)) for key, effect in index.execute(_DIFFERENCES))
             if only_lost:
                 changes = ((key, effect) for key, effect in changes if effect is not Effect.RESTORED)
-            return replace(summarize(source, label, changes), notes=notes)
+            return replace(summarize_losses(source, label, changes), notes=notes)
     except FleetRecoverError as error:
         return Losses(source, label, problem=error.message)
     except (OSError, OverflowError, sqlite3.Error) as error:
@@ -255,18 +263,18 @@ class _Loader:
     index: sqlite3.Connection
     copy: Path
 
-    def load_member(self, table: str, data: _MemberData) -> tuple[str, ...]:
+    def load_member_keys(self, table: str, data: _MemberData) -> tuple[str, ...]:
         """Return a note if the member's WAL has requests that its database has not applied."""
         if data.path is None:
-            __, keys = RunningMember(self.survey, self.transport, data.node).key_revisions()
-            self._insert(table, keys, data.label)
+            __, keys = RunningMember(self.survey, self.transport, data.node).list_key_revisions()
+            self._create_key_table(table, keys, data.label)
             applied = data.node.status.commit if data.node.status else 0
         else:
-            self._download(data.node, data.path)
-            applied = self.load_file(table, self.copy, data.label)
+            self._download_database(data.node, data.path)
+            applied = self.load_file_keys(table, self.copy, data.label)
         if data.last_write <= applied:
             return ()
-        entries = counted(data.last_write - applied, "WAL entry")
+        entries = pluralize(data.last_write - applied, "WAL entry")
         return (
             _(
                 "The list does not cover {entries} that {data} has not applied to its database.",
@@ -275,14 +283,14 @@ class _Loader:
             ),
         )
 
-    def load_file(self, table: str, file: Path, label: str) -> int:
+    def load_file_keys(self, table: str, file: Path, label: str) -> int:
         """Return the index of the last entry that the database has applied."""
         with file.open("rb") as handle:
-            read = snapshot.reader(handle)
-            self._insert(table, bbolt.key_revisions(read, label), label)
-            return bbolt.read_facts(read, source=label).consistent_index
+            read = snapshot.file_range_reader(handle)
+            self._create_key_table(table, bbolt.iter_key_revisions(read, label), label)
+            return bbolt.read_db_facts(read, source=label).consistent_index
 
-    def _insert(self, table: str, rows: Iterable[tuple[bytes, int | None]], label: str) -> None:
+    def _create_key_table(self, table: str, rows: Iterable[tuple[bytes, int | None]], label: str) -> None:
         pending = iter(rows)
         self.index.execute(f"CREATE TABLE {table} (key BLOB PRIMARY KEY, revision INTEGER) WITHOUT ROWID")
         self.index.executemany(f"INSERT OR REPLACE INTO {table} VALUES (?, ?)", islice(pending, bounds.COMPARED_KEYS))
@@ -291,13 +299,13 @@ class _Loader:
                 _("it has more than {compared_keys:,} keys", compared_keys=bounds.COMPARED_KEYS), source=label
             )
 
-    def _download(self, node: NodeFacts, path: str) -> None:
+    def _download_database(self, node: NodeFacts, path: str) -> None:
         reader = NodeReader(node.host, self.transport)
-        size = reader.read(commands.file_size(path))
+        size = reader.read(commands.read_file_size(path))
         if size > bounds.COMPARED_DATABASE:
             raise FormatError(
                 _("it is larger than {compared_database} GiB", compared_database=bounds.COMPARED_DATABASE >> 30),
                 source=f"{node.name}:{path}",
             )
-        digest = reader.read(commands.digest(path, size, checksum=False)).body
-        fetch(node.host, self.transport, path, size, digest, self.copy)
+        digest = reader.read(commands.hash_snapshot_file(path, size, checksum=False)).body
+        download_from_node(node.host, self.transport, path, size, digest, self.copy)

@@ -11,25 +11,25 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover import __version__
-from fleetrecover.apply.actions import read_bundle
-from fleetrecover.apply.distributions import provided_tools
+from fleetrecover.apply.actions import read_like_certificates
+from fleetrecover.apply.distributions import predict_restore_tools
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.authentication import missing_rights
-from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.instances import own_of
+from fleetrecover.cluster.authentication import describe_missing_root_role
+from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.obstacles import cannot_run
+from fleetrecover.cluster.obstacles import cannot_run_etcd
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.cluster.supervisors import dependents_of
-from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
+from fleetrecover.cluster.supervisors import dependent_names_of
+from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.restore import RestoreState, RestoreTool, restore_state
-from fleetrecover.diagnosis.advice import refuse_without_rights, to_get_image
+from fleetrecover.commands.restore import RestoreState, RestoreTool, read_restore_progress
+from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_permissions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import (
     FormatError,
     InputError,
@@ -38,36 +38,41 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.flows._rke_sources import attachments_of
-from fleetrecover.flows.history import history_reader
-from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready, with_definitions, with_like_certificates
-from fleetrecover.flows.salvage import more_than_a_restore, with_crash_loops
-from fleetrecover.flows.session import new_run, unless_held
+from fleetrecover.flows._rke_sources import read_snapshot_attachments
+from fleetrecover.flows.history import open_history_reader
+from fleetrecover.flows.new_hosts import (
+    DefinitionFinder,
+    collect_definition_needs,
+    collect_missing_certificates,
+    require_files_and_images,
+)
+from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
+from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
 from fleetrecover.inventory.rke_state import has_encryption_key
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.new_hosts import Made, data_places
+from fleetrecover.planning.new_hosts import Made, data_and_wal_dirs_by_host
 from fleetrecover.planning.restore_inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
-from fleetrecover.planning.restore_preflight import check_accounted
-from fleetrecover.records.journal import journaled_revision
-from fleetrecover.remote import look_at
+from fleetrecover.planning.restore_preflight import require_old_cluster_down
+from fleetrecover.records.journal import read_highest_journaled_revision
+from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import SnapshotState, named_time
+from fleetrecover.snapshots.catalogue import SnapshotState, parse_time_in_name
 from fleetrecover.snapshots.finder import SnapshotFinder
-from fleetrecover.snapshots.from_member import MemberFetcher, named_member
-from fleetrecover.snapshots.kubernetes import read_content
+from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
+from fleetrecover.snapshots.kubernetes import read_kubernetes_content
 from fleetrecover.snapshots.listing import (
-    local_file,
+    resolve_local_file,
 )
-from fleetrecover.snapshots.transfer import Obtained, Progress, silent
+from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.etcd_users import etcd_users, own_definitions
+from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
 from fleetrecover.survey.reader import NodeReader, ReadCache
-from fleetrecover.util.clock import now
+from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 
 @dataclass(frozen=True)
@@ -78,7 +83,7 @@ class RestoreEnvironment:
     transport: Transport
     events: Events
     confirm: Callable[[Survey, RestorePlan], None]
-    progress: Progress = silent
+    progress: Progress = ignore_progress
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
 
@@ -103,105 +108,115 @@ class RestoreOptions:
 class RestorePlanner:
     """Surveys and plans. The snapshot is fetched and checked once, and kept as `file`.
 
-    `known` caches each image's restore tool by image id.
+    `tools_by_image_id` caches each image's restore tool by image id.
     """
 
-    means: RestoreEnvironment
-    wanted: RestoreOptions
+    env: RestoreEnvironment
+    options: RestoreOptions
     directory: Path
     file: Obtained | None = None
     chosen: ChosenSnapshot | None = None
-    known: dict[str, RestoreTool] = field(default_factory=dict)
+    tools_by_image_id: dict[str, RestoreTool] = field(default_factory=dict)
     finder: DefinitionFinder | None = None
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     later_writes: tuple[str, ...] | None = None
     attached: Attachments | None = field(default=None, kw_only=True)
 
-    def look(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
+    def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        survey = take_survey(self.means.fleet, self.means.transport, memory=ReadCache(places=self.places))
-        refuse_without_rights(survey.nodes)
-        survey = with_crash_loops(survey, self.means.transport)
-        transport, like, attached = self.means.transport, self.wanted.like, partial(self.attachments, survey)
-        survey = with_like_certificates(survey, transport, like, attached=attached)
-        with unless_held(self.means, survey):
-            fresh = run or new_run(survey)
-            inputs = self.inputs(survey, fresh)
-            places = data_places(survey, inputs.definitions)
+        survey = take_survey(self.env.fleet, self.env.transport, cache=ReadCache(places=self.places))
+        refuse_missing_permissions(survey.nodes)
+        survey = check_unresponsive_for_damage(survey, self.env.transport)
+        transport, like, attached = self.env.transport, self.options.like, partial(self.read_attachments_once, survey)
+        survey = collect_missing_certificates(survey, transport, like, attached=attached)
+        with raise_held_if_run_is_active(self.env, survey):
+            fresh = run or generate_run_id(survey)
+            inputs = self.collect_inputs(survey, fresh)
+            places = data_and_wal_dirs_by_host(survey, inputs.definitions)
             if places != self.places and any(place != (DEFAULT_DATA, "") for place in places.values()):
                 self.places = places  # The survey read the default data directory, which these definitions do not use.
-                return self.look(run, token)
+                return self.survey_and_plan(run, token)
             made = {name: definition for name, (definition, __) in inputs.definitions.items()}
-            survey = with_definitions(survey, transport, made, like, attached=attached) if made else survey
-            return survey, self.plan(survey, inputs, fresh, token)
+            survey = collect_definition_needs(survey, transport, made, like, attached=attached) if made else survey
+            return survey, self.check_and_make_plan(survey, inputs, fresh, token)
 
-    def inputs(self, survey: Survey, run: str) -> RestoreInputs:
+    def collect_inputs(self, survey: Survey, run: str) -> RestoreInputs:
         """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
         under_way = find_open_run(survey)
-        mine = under_way if under_way is not None and under_way.kind == KIND else None
-        states = self.states(survey, mine.run) if mine else {}
-        refuse_living_dead(survey, RecoverOptions(self.wanted.dead))
-        declared = self.wanted.dead | self.remembered(survey, states, mine.dead if mine else ())
-        dead = resolved(survey, RecoverOptions(declared)).dead
+        open_restore = under_way if under_way is not None and under_way.kind == KIND else None
+        states = self.read_restore_states(survey, open_restore.run) if open_restore else {}
+        refuse_dead_hosts_that_respond(survey, RecoverOptions(self.options.dead))
+        declared = self.options.dead | self.dead_hosts_of_open_run(
+            survey, states, open_restore.dead if open_restore else ()
+        )
+        dead = resolve_dead_arguments(survey, RecoverOptions(declared)).dead
         note = next((state.note for state in states.values() if state.note), None)
-        chosen = self.choose(survey, note, states, mine.run if mine else run)
+        chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
         diagnosis = diagnose(survey, RecoverOptions(dead))
         inputs = RestoreInputs(
             chosen=chosen,
             dead=dead,
             states=states,
             tools={},
-            neighbours=self.neighbours(survey),
-            seats=diagnosis.seats,
+            neighbours=self.query_dependent_containers(survey),
+            seats=diagnosis.members,
             open_run=under_way,
-            replace_living=self.wanted.replace_living,
-            other_cluster=self.wanted.other_cluster,
-            bump=self.wanted.bump,
-            journaled_revision=journaled_revision(survey.fleet.cluster, mine.run if mine else run),
-            like_file=str(self.wanted.like) if self.wanted.like else None,
+            replace_living=self.options.replace_living,
+            other_cluster=self.options.other_cluster,
+            bump=self.options.bump,
+            journaled_revision=read_highest_journaled_revision(
+                survey.fleet.cluster, open_restore.run if open_restore else run
+            ),
+            like_file=str(self.options.like) if self.options.like else None,
         )
-        check_accounted(survey, inputs)
-        return replace(inputs, definitions=self.new_definitions(survey, diagnosis.seats, dead))
+        require_old_cluster_down(survey, inputs)
+        return replace(inputs, definitions=self.build_definitions_if_no_etcd(survey, diagnosis.members, dead))
 
-    def plan(self, survey: Survey, situation: RestoreInputs, run: str, token: str) -> RestorePlan:
+    def check_and_make_plan(self, survey: Survey, inputs: RestoreInputs, run: str, token: str) -> RestorePlan:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
         # If some hosts are ready, the others are left out.
-        if situation.definitions and all(cannot_run(survey.node(name)) for name in situation.definitions):
-            check_ready(survey, self.means.transport, situation.definitions, supplied=read_bundle(self.wanted.like))
-        self.check_rights(survey, situation)
-        situation = self.with_keys(survey, self.with_tools(survey, situation))
+        if inputs.definitions and all(cannot_run_etcd(survey.node(name)) for name in inputs.definitions):
+            require_files_and_images(
+                survey, self.env.transport, inputs.definitions, supplied=read_like_certificates(self.options.like)
+            )
+        self.require_etcd_auth_access(survey, inputs)
+        inputs = self.collect_encryption_keys(survey, self.collect_restore_tools(survey, inputs))
         tool = f"fleetrecover {__version__}"
-        plan = r.make_restore_plan(survey, situation, run=run, token=token, started=now(), tool=tool)
+        plan = r.make_restore_plan(survey, inputs, run=run, token=token, started=utc_now_iso(), tool=tool)
         if self.later_writes is None and self.file is not None:
-            self.later_writes = more_than_a_restore(
-                survey, self.means.transport, self.file.path, situation.chosen.index
+            self.later_writes = describe_writes_after_snapshot(
+                survey, self.env.transport, self.file.path, inputs.chosen.index
             )
         return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
 
-    def with_keys(self, survey: Survey, situation: RestoreInputs) -> RestoreInputs:
+    def collect_encryption_keys(self, survey: Survey, inputs: RestoreInputs) -> RestoreInputs:
         """Add the API servers' encryption keys, if the snapshot has encrypted objects."""
-        if not situation.chosen.encrypted:
-            return situation
+        if not inputs.chosen.encrypted:
+            return inputs
 
-        def look(host: Any) -> EncryptionKeys | None:
-            return NodeReader(host, self.means.transport).read(encryption_keys(runtime_of(survey.fleet, host).cli))
+        def read_host_keys(host: Any) -> EncryptionKeys | None:
+            return NodeReader(host, self.env.transport).read(
+                read_encryption_key_names(runtime_of(survey.fleet, host).cli)
+            )
 
-        found = _good(look_at([node.host for node in survey.nodes if node.accessible], look))
+        found = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], read_host_keys)
+        )
         state = self.file.attachments.rke_state if self.file and self.file.attachments else b""
         return replace(
-            situation,
+            inputs,
             api_keys={host: keys for host, keys in found.items() if keys is not None},
-            zip_keys=frozenset(k for k in situation.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
-            accept_missing_keys=self.wanted.accept_missing_keys,
+            zip_keys=frozenset(k for k in inputs.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
+            accept_missing_keys=self.options.accept_missing_keys,
         )
 
-    def check_rights(self, survey: Survey, situation: RestoreInputs) -> None:
+    def require_etcd_auth_access(self, survey: Survey, inputs: RestoreInputs) -> None:
         """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
         if self.file is None or not self.file.content.auth:
             return
-        definitions = own_definitions(survey) | {host: made for host, (made, __) in situation.definitions.items()}
-        users = etcd_users(survey.fleet, self.means.transport, definitions)
-        if problem := missing_rights(survey.fleet, self.file.content.admins, users):
+        definitions = etcd_definitions_by_node(survey) | {host: made for host, (made, __) in inputs.definitions.items()}
+        users = read_etcd_users(survey.fleet, self.env.transport, definitions)
+        if problem := describe_missing_root_role(survey.fleet, self.file.content.admins, users):
             message = _(
                 "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
             )
@@ -209,34 +224,39 @@ class RestorePlanner:
             refusal.needs_etcd_user = True
             raise refusal
 
-    def states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
+    def read_restore_states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
         """Return how far the run has come on each accessible host."""
-        nodes = [node for node in survey.nodes if node.accessible]
+        nodes = [node for node in survey.nodes if node.is_accessible]
         by_name = {node.name: node for node in nodes}
 
-        def one(host: Any) -> RestoreState:
+        def read_host_state(host: Any) -> RestoreState:
             node = by_name[host.name]
-            return NodeReader(host, self.means.transport).read(restore_state(run_paths(node, run)))
+            return NodeReader(host, self.env.transport).read(read_restore_progress(run_paths(node, run)))
 
-        return _good(look_at([node.host for node in nodes], one))
+        return _require_all_hosts_answered(probe_hosts([node.host for node in nodes], read_host_state))
 
-    def remembered(self, survey: Survey, states: Mapping[str, RestoreState], told: tuple[str, ...]) -> frozenset[str]:
+    def dead_hosts_of_open_run(
+        self, survey: Survey, states: Mapping[str, RestoreState], declared_dead: tuple[str, ...]
+    ) -> frozenset[str]:
         """Return the unreachable hosts that the open run declared dead, once that run has moved any data."""
-        if not any("original" in state.parts or state.adopted for state in states.values()):
+        if not any("original" in state.parts or state.is_installed for state in states.values()):
             return frozenset()
-        return frozenset(told) & {node.name for node in survey.nodes if not node.reachable}
+        return frozenset(declared_dead) & {node.name for node in survey.nodes if not node.reachable}
 
-    def choose(
+    def fetch_and_check_snapshot(
         self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
     ) -> ChosenSnapshot:
         """Find, fetch and check the snapshot. A resumed restore uses the snapshot that it recorded."""
         if self.chosen is not None:
             return self.chosen
-        path, member = local_file(self.wanted.snapshot), named_member(survey, self.wanted.snapshot)
-        name = self.wanted.snapshot
-        members = MemberFetcher(survey, self.means.transport, self.directory, self.means.progress)
+        path, member = (
+            resolve_local_file(self.options.snapshot),
+            parse_member_db_location(survey, self.options.snapshot),
+        )
+        name = self.options.snapshot
+        members = MemberFetcher(survey, self.env.transport, self.directory, self.env.progress)
         sent = None
-        at = self.wanted.at
+        at = self.options.at
         if note is not None and at is not None and at.revision not in (0, note.get("revision")):
             raise Refused(
                 _("the open run restores revision {revision}; nothing was changed", revision=note.get("revision")),
@@ -244,18 +264,20 @@ class RestorePlanner:
             )
         if note is not None and (at is not None or (path is None and note.get("snapshot") == name)):
             # Prefer the copy already on the nodes: the workstation or host that had the original may be gone.
-            sent = members.sent(run, states, note)
+            sent = members.fetch_uploaded_snapshot(run, states, note)
         if sent is not None:
             self.file = sent
         elif path is None and member is not None:
-            self.file = members.database(*member)
+            self.file = members.fetch_member_database(*member)
         else:
-            name, self.file = self.from_stores(survey, note, self.directory)
+            name, self.file = self.fetch_stored_snapshot(survey, note, self.directory)
         if sent is None and at is not None:
-            self.file, self.later_writes = self.at_moment(survey, self.file, note), ()
-        content, values = self.file.content, read_content(self.file.path)
+            self.file, self.later_writes = self.rebuild_snapshot_at_moment(survey, self.file, note), ()
+        content, values = self.file.content, read_kubernetes_content(self.file.path)
         named = (
-            named_time(posixpath.basename(self.file.name)) if sent is None and member is None and at is None else None
+            parse_time_in_name(posixpath.basename(self.file.name))
+            if sent is None and member is None and at is None
+            else None
         )
         taken = named.timestamp() if named else values.renewed
         self.chosen = ChosenSnapshot(
@@ -278,49 +300,55 @@ class RestorePlanner:
         )
         return self.chosen
 
-    def from_stores(self, survey: Survey, note: Mapping[str, Any] | None, directory: Path) -> tuple[str, Obtained]:
+    def fetch_stored_snapshot(
+        self, survey: Survey, note: Mapping[str, Any] | None, directory: Path
+    ) -> tuple[str, Obtained]:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
-        env, wanted = self.means, self.wanted
+        env, wanted = self.env, self.options
         finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey)
-        return finder.fetch(wanted.snapshot, directory, note)
+        return finder.find_and_fetch(wanted.snapshot, directory, note)
 
-    def at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
+    def rebuild_snapshot_at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
         """Return the database of the moment that `--at` names. A time such as "20m ago" means what it did when the run began."""
-        assert self.wanted.at is not None
-        moment = Moment(int(note["revision"])) if note is not None and self.wanted.at.time else self.wanted.at
-        with history_reader(survey, self.means.transport, self.means.events, self.means.progress) as reader:
-            rewound, history = reader.rewind(file, moment)
-            dated = history.dated(rewound.content.revision)
-            self.means.events.note(_("restoring {moment}, from {source}", moment=dated, source=history.source))
+        assert self.options.at is not None
+        moment = Moment(int(note["revision"])) if note is not None and self.options.at.time else self.options.at
+        with open_history_reader(survey, self.env.transport, self.env.events, self.env.progress) as reader:
+            rewound, history = reader.rebuild_snapshot_at_moment(file, moment)
+            dated = history.format_revision_with_time(rewound.content.revision)
+            self.env.events.note(
+                _("restoring {moment}, from {source}", moment=dated, source=history.source_description)
+            )
         return rewound
 
-    def neighbours(self, survey: Survey) -> dict[str, tuple[str, ...]]:
+    def query_dependent_containers(self, survey: Survey) -> dict[str, tuple[str, ...]]:
         """Return the containers that depend on etcd, by host."""
-        hosts = [node.host for node in survey.nodes if node.accessible]
+        hosts = [node.host for node in survey.nodes if node.is_accessible]
 
-        def look(host: Any) -> Any:
-            names = dependents_of(self.means.fleet, survey.node(host.name))
-            return NodeReader(host, self.means.transport).read(runtime_of(survey.fleet, host).neighbours(names))
+        def query_host_dependents(host: Any) -> Any:
+            names = dependent_names_of(self.env.fleet, survey.node(host.name))
+            return NodeReader(host, self.env.transport).read(runtime_of(survey.fleet, host).neighbours(names))
 
-        found = _good(look_at(hosts, look))
+        found = _require_all_hosts_answered(probe_hosts(hosts, query_host_dependents))
         return {name: tuple(each.name for each in there) for name, there in found.items()}
 
-    def with_tools(self, survey: Survey, situation: RestoreInputs) -> RestoreInputs:
+    def collect_restore_tools(self, survey: Survey, inputs: RestoreInputs) -> RestoreInputs:
         """Add each target's restore tool or why it has none, and a source for each target that lacks the image.
 
         Raises Refused if no target has a tool: no node has the image, or the image cannot restore a snapshot.
         """
-        targets = [n for n in survey.nodes if n.accessible and n.name not in situation.dead]
-        provided = provided_tools(survey, targets)
-        wanted = {node.name: self.image(survey, situation, node) for node in targets if node.name not in provided}
+        targets = [n for n in survey.nodes if n.is_accessible and n.name not in inputs.dead]
+        provided = predict_restore_tools(survey, targets)
+        wanted = {node.name: self.etcd_image_for(survey, inputs, node) for node in targets if node.name not in provided}
 
-        def look(host: Any) -> dict[str, str]:
-            reader = NodeReader(host, self.means.transport)
+        def query_host_image_ids(host: Any) -> dict[str, str]:
+            reader = NodeReader(host, self.env.transport)
             rt = runtime_of(survey.fleet, host)
             found = {image: reader.read(rt.has_image(image)) for image in sorted(set(wanted.values()))}
             return {image: identity for image, identity in found.items() if identity is not None}
 
-        there = _good(look_at([node.host for node in survey.nodes if node.accessible], look))
+        there = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], query_host_image_ids)
+        )
         givers: dict[str, tuple[str, str]] = {}
         lacking: dict[str, Refused] = {}
         for name, image in wanted.items():
@@ -328,8 +356,8 @@ class RestorePlanner:
                 continue
             giver = next((other for other, images in there.items() if image in images), None)
             if giver is None:
-                fetch = to_get_image(survey, survey.node(name), image)
-                lacking[name] = Refused.unchanged(
+                fetch = pull_image_advice(survey, survey.node(name), image)
+                lacking[name] = Refused.with_nothing_changed(
                     _(
                         "the snapshot cannot be restored on {name}: no node has the image {image}",
                         name=name,
@@ -345,60 +373,70 @@ class RestorePlanner:
             if name not in lacking
         }
         tools = dict(provided)
-        for name, tool in self.tools_in_images(survey, asked, there).items():
+        for name, tool in self.probe_restore_tools_in_images(survey, asked, there).items():
             if isinstance(tool, RestoreTool):
                 tools[name] = tool
             else:
-                details = formatted("{}: {}", name, tool)
-                lacking[name] = Refused.unchanged(
+                details = format_text("{}: {}", name, tool)
+                lacking[name] = Refused.with_nothing_changed(
                     _("the snapshot cannot be restored there: {details}", details=details)
                 )
         if lacking and not tools:
             raise next(iter(lacking.values()))
         without_tool = {name: refusal.problem for name, refusal in lacking.items()}
-        return replace(situation, tools=tools, givers=givers, without_tool=without_tool)
+        return replace(inputs, tools=tools, givers=givers, without_tool=without_tool)
 
-    def tools_in_images(
-        self, survey: Survey, asked: dict[str, tuple[str, str]], there: dict[str, dict[str, str]]
+    def probe_restore_tools_in_images(
+        self, survey: Survey, image_by_target: dict[str, tuple[str, str]], image_ids_by_host: dict[str, dict[str, str]]
     ) -> dict[str, RestoreTool | str]:
         """Return each target's restore tool, or why it has none.
 
-        `asked` has its (host, image), and `there` each host's image ids.
+        `image_by_target` has its (host, image), and `image_ids_by_host` each host's image ids.
         """
 
-        def ask(host: Any) -> dict[str, RestoreTool | str]:
-            reader = NodeReader(host, self.means.transport)
+        def probe_host_images(host: Any) -> dict[str, RestoreTool | str]:
+            reader = NodeReader(host, self.env.transport)
             found: dict[str, RestoreTool | str] = {}
-            for image in sorted({image for giver, image in asked.values() if giver == host.name}):
-                identity = there[host.name][image]
+            for image in sorted({image for giver, image in image_by_target.values() if giver == host.name}):
+                identity = image_ids_by_host[host.name][image]
                 try:
-                    if identity not in self.known:
-                        self.known[identity] = reader.read(runtime_of(survey.fleet, host).restore_tool(image))
-                    found[image] = self.known[identity]
+                    if identity not in self.tools_by_image_id:
+                        self.tools_by_image_id[identity] = reader.read(
+                            runtime_of(survey.fleet, host).restore_tool(image)
+                        )
+                    found[image] = self.tools_by_image_id[identity]
                 except FormatError as error:
                     found[image] = error.message
             return found
 
-        answers = _good(look_at([node.host for node in survey.nodes if node.accessible], ask))
-        return {name: answers[giver][image] for name, (giver, image) in asked.items()}
+        answers = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], probe_host_images)
+        )
+        return {name: answers[giver][image] for name, (giver, image) in image_by_target.items()}
 
-    def image(self, survey: Survey, situation: RestoreInputs, node: NodeFacts) -> str:
+    def etcd_image_for(self, survey: Survey, inputs: RestoreInputs, node: NodeFacts) -> str:
         """Return the image that etcd will run from on a host."""
-        if node.name in situation.definitions:
-            return situation.definitions[node.name][0].image
-        return next(own.image for each in (node, *survey.nodes) if (own := own_of(survey.fleet, each)) is not None)
+        if node.name in inputs.definitions:
+            return inputs.definitions[node.name][0].image
+        return next(
+            own.image
+            for each in (node, *survey.nodes)
+            if (own := own_container_in_fleet(survey.fleet, each)) is not None
+        )
 
-    def new_definitions(self, survey: Survey, seats: Sequence[ClusterMember], dead: frozenset[str]) -> dict[str, Made]:
+    def build_definitions_if_no_etcd(
+        self, survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str]
+    ) -> dict[str, Made]:
         """Return each target's definition if no node has an etcd to copy one from; otherwise nothing."""
-        targets = [node for node in survey.nodes if node.accessible and node.name not in dead]
-        if not targets or any(own_of(survey.fleet, node) is not None for node in survey.nodes):
+        targets = [node for node in survey.nodes if node.is_accessible and node.name not in dead]
+        if not targets or any(own_container_in_fleet(survey.fleet, node) is not None for node in survey.nodes):
             return {}
         if self.finder is None:
-            env, wanted = self.means, self.wanted
+            env, wanted = self.env, self.options
             self.finder = DefinitionFinder(env.fleet, env.transport, env.events, wanted.like, wanted.image)
-        return self.finder.definitions(survey, seats, targets, lambda: self.attachments(survey))
+        return self.finder.build_definitions(survey, members, targets, lambda: self.read_attachments_once(survey))
 
-    def attachments(self, survey: Survey) -> Attachments:
+    def read_attachments_once(self, survey: Survey) -> Attachments:
         """Return what is stored with the snapshot. It is read once."""
         if self.attached is None:
             self.attached = self._read_attachments(survey)
@@ -407,21 +445,23 @@ class RestorePlanner:
     def _read_attachments(self, survey: Survey) -> Attachments:
         """Read the attachments. The copy that a resumed restore takes from a node has none, so the original is fetched."""
         if self.file is not None and self.file.attachments is not None:
-            return attachments_of(survey, self.means.transport, self.file)
-        if named_member(survey, self.wanted.snapshot) is not None:
+            return read_snapshot_attachments(survey, self.env.transport, self.file)
+        if parse_member_db_location(survey, self.options.snapshot) is not None:
             return Attachments()
         try:
-            with scratch() as directory:
-                return attachments_of(survey, self.means.transport, self.from_stores(survey, None, directory)[1])
+            with scratch_directory() as directory:
+                return read_snapshot_attachments(
+                    survey, self.env.transport, self.fetch_stored_snapshot(survey, None, directory)[1]
+                )
         except (InputError, Refused) as error:
             return Attachments(problem=error.message)
 
 
-def _good(found: Mapping[str, Any]) -> dict[str, Any]:
+def _require_all_hosts_answered(results_by_host: Mapping[str, Any]) -> dict[str, Any]:
     """Return every host's value. Raises Undetermined if a node has failed since the survey, as its state is then unknown."""
-    for value in found.values():
+    for value in results_by_host.values():
         if isinstance(value, RemoteError):
             raise Undetermined(
                 _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
             ) from value
-    return dict(found)
+    return dict(results_by_host)

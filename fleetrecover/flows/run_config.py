@@ -9,14 +9,14 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from fleetrecover.cluster.instances import ambiguous_instances, model_for, own_of
+from fleetrecover.cluster.instances import choose_template_node, find_ambiguous_instances, own_container_in_fleet
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.planner import definition_like
-from fleetrecover.runtime import Defined, hand_of, runtime_of, wanted_name
+from fleetrecover.planning.planner import derive_definition_from_node
+from fleetrecover.runtime import Defined, configured_instance_name, manual_commands_of, runtime_of
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 
@@ -36,7 +36,7 @@ class RunConfig:
     like: str = ""
 
 
-def read_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> RunConfig:
+def read_run_config(fleet: Fleet, transport: Transport, host: str, container: str | None = None) -> RunConfig:
     """Return the named container's definition, else that of the node's etcd or its backup, else one derived from a
     peer's.
 
@@ -52,9 +52,9 @@ def read_config(fleet: Fleet, transport: Transport, host: str, container: str | 
         ) from None
     reader, rt = NodeReader(target, transport), runtime_of(fleet, target)
     try:
-        found = _defined(fleet, reader, container)
+        found = _read_instance_definition(fleet, reader, container)
     except _Bare as bare:
-        return _like_another(fleet, transport, target, bare)
+        return _derive_from_other_host(fleet, transport, target, bare)
     return RunConfig(target, found.name, found.status, rt.pasted(found.definition), rt.document(found.definition))
 
 
@@ -62,7 +62,7 @@ class _Bare(InputError):
     """The host has no etcd, and no candidate under another name."""
 
 
-def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -> RunConfig:
+def _derive_from_other_host(fleet: Fleet, transport: Transport, host: Host, no_etcd_error: _Bare) -> RunConfig:
     """Derive a definition from another host's, with this host's name and addresses.
 
     Where possible the command creates the instance without starting it. Started on old data, it could form a quorum
@@ -70,38 +70,40 @@ def _like_another(fleet: Fleet, transport: Transport, host: Host, bare: _Bare) -
     """
     survey = take_survey(fleet, transport)
     node = survey.node(host.name)
-    model = model_for(survey, node)
+    model = choose_template_node(survey, node)
     if model is None:
-        raise bare
-    definition = definition_like(survey, node, model)
+        raise no_etcd_error
+    definition = derive_definition_from_node(survey, node, model)
     rt = runtime_of(fleet, host)
     command = rt.created(definition) or rt.pasted(definition)
-    return RunConfig(host, wanted_name(fleet, host), "missing", command, rt.document(definition), model.name)
+    return RunConfig(
+        host, configured_instance_name(fleet, host), "missing", command, rt.document(definition), model.name
+    )
 
 
-def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined:
-    rt, wanted = runtime_of(fleet, reader.host), wanted_name(fleet, reader.host)
+def _read_instance_definition(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined:
+    rt, wanted = runtime_of(fleet, reader.host), configured_instance_name(fleet, reader.host)
     found = rt.defined(container or wanted, reader.read)
     if found is not None:
         return found
-    name, candidates = None, _others(fleet, reader)
+    name, candidates = None, _list_candidate_instances(fleet, reader)
     if container is None:
         there = rt.instances(reader.read(rt.listing(wanted)), reader.read)
         name = max((each.name for each in there if each.name.startswith(wanted + KEPT_INFIX)), default=None)
         if name is None and there:
             # Only the other hosts show whether an etcd with another name is this cluster's.
             node = take_survey(fleet, reader.transport, logs=False).node(reader.host.name)
-            own, is_certain = own_of(fleet, node), not ambiguous_instances(fleet, node)
+            own, is_certain = own_container_in_fleet(fleet, node), not find_ambiguous_instances(fleet, node)
             if is_certain and own is not None:
                 name = own.name
-            elif is_certain and node.accessible:
+            elif is_certain and node.is_accessible:
                 candidates = ()
     found = rt.defined(name, reader.read) if name is not None else None
     if found is None:
         hint = (
             _("candidates: {names}", names=", ".join(sorted(candidates)))
             if candidates
-            else _listing_advice(fleet, reader)
+            else _list_instances_advice(fleet, reader)
         )
         kind = _Bare if container is None and candidates == () else InputError
         raise kind(
@@ -111,18 +113,18 @@ def _defined(fleet: Fleet, reader: NodeReader, container: str | None) -> Defined
     return found
 
 
-def _listing_advice(fleet: Fleet, reader: NodeReader) -> str:
+def _list_instances_advice(fleet: Fleet, reader: NodeReader) -> str:
     """Return the advice that lists the host's instances. A static pod's command depends on its container engine."""
     probe = runtime_of(fleet, reader.host).version()
-    version, __ = reader.attempt(probe, reader.batch([probe])[0])
-    hand = hand_of(fleet, NodeFacts(reader.host, reachable=True, cli_version=version))
-    return _("see `{command}`", command=OnHost(fleet, reader.host, hand.list()))
+    version, __ = reader.try_parse(probe, reader.run_batch([probe])[0])
+    manual_commands = manual_commands_of(fleet, NodeFacts(reader.host, reachable=True, cli_version=version))
+    return _("see `{command}`", command=OnHost(fleet, reader.host, manual_commands.list()))
 
 
-def _others(fleet: Fleet, reader: NodeReader) -> tuple[str, ...] | None:
+def _list_candidate_instances(fleet: Fleet, reader: NodeReader) -> tuple[str, ...] | None:
     """Return the names of the instances that may be an etcd; None if they cannot be listed."""
     rt = runtime_of(fleet, reader.host)
     try:
-        return tuple(rt.names(reader.read(rt.listing(wanted_name(fleet, reader.host)))))
+        return tuple(rt.names(reader.read(rt.listing(configured_instance_name(fleet, reader.host)))))
     except RemoteError:
         return None

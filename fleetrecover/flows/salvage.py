@@ -19,125 +19,137 @@ from itertools import chain
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.apply.driver import Driver, scrubbed
+from fleetrecover.apply.driver import Driver, mask_secrets_in_output
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.leaders import leads_without_wal
+from fleetrecover.cluster.leaders import is_leader_on_restarted_wal
 from fleetrecover.cluster.losses import Effect
 from fleetrecover.cluster.options import AUTO, RecoverOptions
-from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot
-from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot_index
+from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes, salvage as commands, seed, snapshots
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import can_compare_contents, with_contents_compared
+from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
-from fleetrecover.etcd.output import STACK_LINES, fatal_error
+from fleetrecover.etcd.output import STACK_LINES, find_fatal_error
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
     Database,
     LogFiles,
     Salvaged,
-    best_pair,
-    check_tree,
-    database_damage,
-    same_content,
-    visible_damage,
+    check_tree_against_wal,
+    choose_database_for_wal,
+    describe_obvious_damage,
+    find_database_damage,
+    have_same_content,
 )
 from fleetrecover.facts import RESEED, UNREAD, DataCheck, NodeFacts, Problem, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, specify_reseed
-from fleetrecover.remote import look_at
-from fleetrecover.snapshots.bucket import object_at
+from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, build_reseed_spec
+from fleetrecover.remote import probe_hosts
+from fleetrecover.snapshots.bucket import resolve_s3_url
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
-from fleetrecover.snapshots.transfer import fetch, look_inside, sha256_of
+from fleetrecover.snapshots.transfer import download_from_node, extract_and_inspect_db, sha256_of
 from fleetrecover.steps import AssemblePair
-from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, read_remote_db, remote_pages
-from fleetrecover.survey.symptoms import member_log
-from fleetrecover.survey.verify import take_hashes
-from fleetrecover.survey.wal import received_name
-from fleetrecover.util.signals import scratch
+from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, make_remote_page_reader, read_remote_db
+from fleetrecover.survey.symptoms import member_log_probe
+from fleetrecover.survey.verify import collect_member_hashes
+from fleetrecover.survey.wal import received_snapshot_file_name
+from fleetrecover.util.signals import scratch_directory
 
 SNAPSHOTS = 4
 """How many of the newest snapshots on the hosts are tried as a base."""
 _ATTEMPTS = 3
 
 
-def examined(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
+def check_files_and_compare_hashes(
+    survey: Survey, transport: Transport, options: RecoverOptions, cache: ReadCache
+) -> Survey:
     """Return the survey with its files checked, and with the serving members marked whose content differs."""
-    survey = with_files_checked(survey, transport, wish, memory)
+    survey = check_data_files_for_damage(survey, transport, options, cache)
     if not can_compare_contents(survey):
         return survey
-    return with_contents_compared(survey, take_hashes(survey, transport), wish.survivor)
+    return apply_hash_comparison(survey, collect_member_hashes(survey, transport), options.survivor)
 
 
-def with_files_checked(survey: Survey, transport: Transport, wish: RecoverOptions, memory: ReadCache) -> Survey:
+def check_data_files_for_damage(
+    survey: Survey, transport: Transport, options: RecoverOptions, cache: ReadCache
+) -> Survey:
     """Return the survey with damage marked, and with a pair for each damaged member that has one.
 
     A member that responded earlier in this process was stopped by the fence. It is checked only if it would be the survivor.
     """
-    if wish.base is not None and not wish.base.startswith(S3) and not Path(wish.base).is_file():
+    if options.base is not None and not options.base.startswith(S3) and not Path(options.base).is_file():
         raise InputError(
-            _("--base {base}: there is no such file on this machine", base=wish.base), hint=_("name a snapshot file")
+            _("--base {base}: there is no such file on this machine", base=options.base), hint=_("name a snapshot file")
         )
-    memory.responded.update(node.name for node in survey.nodes if node.status is not None)
+    cache.responded.update(node.name for node in survey.nodes if node.status is not None)
     run = find_open_run(survey)
-    if run is not None and any(adopted(node, run.run) for node in survey.nodes):
+    if run is not None and any(is_reset_copy_installed(node, run.run) for node in survey.nodes):
         return survey  # the data in place was checked and proven before it was put there
     deleted = DataCheck(_("wal/ was deleted, and etcd applies no writes on the new one that it started"))
-    nodes = (replace(node, check=deleted) if leads_without_wal(node) else node for node in survey.nodes)
+    nodes = (replace(node, check=deleted) if is_leader_on_restarted_wal(node) else node for node in survey.nodes)
     survey = replace(survey, nodes=tuple(nodes))
-    silent = {node.name for node in survey.nodes if _is_silent(node)}
-    due = {name for name in silent if name not in memory.responded or _visible_damage(survey.node(name))}
+    silent = {node.name for node in survey.nodes if _has_files_but_no_response(node)}
+    due = {name for name in silent if name not in cache.responded or _describe_visible_damage(survey.node(name))}
     due |= {name for name in silent if _has_stale_database(survey, survey.node(name))}
-    with _reading_files(transport) as files_of:
+    with _open_member_file_cache(transport) as files_of:
         while True:
-            survey = _each(survey, due, lambda seen, node: _checked(seen, node, transport, files_of, memory))
-            if survey.healthy:
+            survey = _update_nodes_in_parallel(
+                survey, due, lambda seen, node: _check_node_for_damage(seen, node, transport, files_of, cache)
+            )
+            if survey.healthy_nodes:
                 return survey  # a damaged member is replaced through the quorum
-            if any(_lost_pages(survey.node(name)) for name in due):
-                due |= {node.name for node in survey.nodes if _needs_witness(node)}
-                survey = _witnessed(survey, transport, files_of, memory)
+            if any(_has_lost_pages(survey.node(name)) for name in due):
+                due |= {node.name for node in survey.nodes if _needs_cross_check(node)}
+                survey = _cross_check_databases(survey, transport, files_of, cache)
             damaged = {name for name in due if survey.node(name).damage or survey.node(name).database_doubt}
-            survey = _each(survey, damaged, lambda seen, node: _paired(seen, files_of(node), node, wish, memory))
+            survey = _update_nodes_in_parallel(
+                survey, damaged, lambda seen, node: _salvage_damaged_node(seen, files_of(node), node, options, cache)
+            )
             silent -= due
-            choice = diagnose(survey, wish).choice if silent else None
+            choice = diagnose(survey, options).choice if silent else None
             if choice is None or choice.survivor not in silent:
                 return survey
             due = {choice.survivor}
 
 
-def check_ahead(survey: Survey, *, transport: Transport, memory: ReadCache) -> None:
+def precheck_databases(survey: Survey, *, transport: Transport, cache: ReadCache) -> None:
     """Remember which databases of a cluster without quorum are intact, so that a later survey need not check them."""
 
-    def check(__: Survey, node: NodeFacts) -> NodeFacts:
-        key = (_state(node), False)
-        if key not in memory.checked and files_of(node).passes_on_host():
-            memory.checked[key] = ""
+    def cache_if_intact(__: Survey, node: NodeFacts) -> NodeFacts:
+        key = (_database_cache_key(node), False)
+        if key not in cache.checked and files_of(node).is_database_intact_on_host():
+            cache.checked[key] = ""
         return node
 
     at_rest = {node.name for node in survey.nodes if node.log_path and node.db is not None and node.db.stable}
-    with _reading_files(transport) as files_of:
-        _each(survey, set() if survey.healthy else at_rest, check)
+    with _open_member_file_cache(transport) as files_of:
+        _update_nodes_in_parallel(survey, set() if survey.healthy_nodes else at_rest, cache_if_intact)
 
 
-def with_crash_loops(survey: Survey, transport: Transport) -> Survey:
+def check_unresponsive_for_damage(survey: Survey, transport: Transport) -> Survey:
     """Mark the damage of members that run without responding, so that a restore may stop them. All other facts stay."""
 
-    def marked(seen: Survey, node: NodeFacts) -> NodeFacts:
-        with _reading_files(transport) as files_of:
-            return replace(node, check=_checked(seen, node, transport, files_of, ReadCache()).check)
+    def check_node(seen: Survey, node: NodeFacts) -> NodeFacts:
+        with _open_member_file_cache(transport) as files_of:
+            return replace(node, check=_check_node_for_damage(seen, node, transport, files_of, ReadCache()).check)
 
-    return _each(survey, {node.name for node in survey.nodes if node.up and _is_silent(node)}, marked)
+    return _update_nodes_in_parallel(
+        survey,
+        {node.name for node in survey.nodes if node.running_containers and _has_files_but_no_response(node)},
+        check_node,
+    )
 
 
-def more_than_a_restore(survey: Survey, transport: Transport, path: Path, index: int) -> tuple[str, ...]:
+def describe_writes_after_snapshot(survey: Survey, transport: Transport, path: Path, index: int) -> tuple[str, ...]:
     """Return a note if a damaged member's WAL can be replayed past the snapshot at `path`, which ends at entry `index`."""
-    if survey.healthy or find_open_run(survey) is not None:
+    if survey.healthy_nodes or find_open_run(survey) is not None:
         return ()
-    for node in examined(survey, transport, RecoverOptions(base=str(path)), ReadCache()).nodes:
+    for node in check_files_and_compare_hashes(survey, transport, RecoverOptions(base=str(path)), ReadCache()).nodes:
         if node.pair is not None and node.log is not None and (node.log.last_write or 0) > index:
             return (
                 _(
@@ -149,41 +161,43 @@ def more_than_a_restore(survey: Survey, transport: Transport, path: Path, index:
     return ()
 
 
-def _is_silent(node: NodeFacts) -> bool:
+def _has_files_but_no_response(node: NodeFacts) -> bool:
     """Return whether a node has files that can be checked, and no etcd that responds."""
     has_files = node.log is not None or node.db is not None or _is_corrupt(node.log_problem)
-    return node.accessible and node.status is None and bool(node.log_path) and has_files
+    return node.is_accessible and node.status is None and bool(node.log_path) and has_files
 
 
 def _is_corrupt(problem: Problem | None) -> bool:
     return problem is not None and problem.kind == "corrupt"
 
 
-def _each(survey: Survey, names: set[str], work: Callable[[Survey, NodeFacts], NodeFacts]) -> Survey:
+def _update_nodes_in_parallel(
+    survey: Survey, names: set[str], work: Callable[[Survey, NodeFacts], NodeFacts]
+) -> Survey:
     """Replace the facts of these nodes, all at once. A node whose files cannot be read keeps its facts, and says so."""
 
-    def attempt(host: Host) -> NodeFacts:
+    def run_on_host(host: Host) -> NodeFacts:
         try:
             return work(survey, survey.node(host.name))
         except (Refused, OSError) as error:
             raise RemoteError(host.name, str(error)) from error
 
-    found = look_at([node.host for node in survey.nodes if node.name in names], attempt) if names else {}
+    found = probe_hosts([node.host for node in survey.nodes if node.name in names], run_on_host) if names else {}
 
-    def row(node: NodeFacts) -> NodeFacts:
+    def merge_node_result(node: NodeFacts) -> NodeFacts:
         result = found.get(node.name, node)
         if isinstance(result, NodeFacts):
             return result
         return replace(node, check=replace(node.check or DataCheck(), failure=result.reason))
 
-    return replace(survey, nodes=tuple(map(row, survey.nodes))) if found else survey
+    return replace(survey, nodes=tuple(map(merge_node_result, survey.nodes))) if found else survey
 
 
 # --- a member's files ---
 
 
 @contextmanager
-def _reading(host: Host) -> Iterator[None]:
+def _treat_as_remote_error(host: Host) -> Iterator[None]:
     """Keep a failure to fetch a file from being taken for damage in it, which is a FormatError too."""
     try:
         yield
@@ -205,13 +219,18 @@ class _MemberFiles:
     def __post_init__(self) -> None:
         self.reader = NodeReader(self.node.host, self.transport)
         place = self.node.log_path or "", self.node.log_wal or ""
-        self.reader.foresee([probes.stamps(*place), probes.member_files(*place)])
-        with _reading(self.node.host):
-            self.stamps, files = self.reader.read(probes.stamps(*place)), self.reader.read(probes.member_files(*place))
+        self.reader.prefetch([probes.read_file_stamps(*place), probes.list_member_files(*place)])
+        with _treat_as_remote_error(self.node.host):
+            self.stamps, files = (
+                self.reader.read(probes.read_file_stamps(*place)),
+                self.reader.read(probes.list_member_files(*place)),
+            )
         self.listed = {posixpath.basename(file.path): file for file in files}
         # If the database in place is of no use, the one that a leader sent for this WAL is the member's own.
         log = self.node.log
-        self.received = received_name(log.snapshot.index) if log is not None and self.node.db is None else ""
+        self.received = (
+            received_snapshot_file_name(log.snapshot.index) if log is not None and self.node.db is None else ""
+        )
         if self.received in self.listed:
             self.listed["db"] = self.listed[self.received]
         else:
@@ -219,60 +238,65 @@ class _MemberFiles:
 
     @property
     def log_files(self) -> LogFiles:
-        def sizes(suffix: str) -> dict[str, int]:
+        def sizes_by_suffix(suffix: str) -> dict[str, int]:
             return {name: file.size for name, file in self.listed.items() if name.endswith(suffix)}
 
-        return LogFiles(sizes(".wal"), sizes(".snap"), self.content, self.part)
+        return LogFiles(sizes_by_suffix(".wal"), sizes_by_suffix(".snap"), self.read_file, self.read_file_range)
 
-    def content(self, name: str) -> bytes:
+    def read_file(self, name: str) -> bytes:
         copy = self.directory / name
         if not copy.exists():
-            with _reading(self.node.host):
-                copy.write_bytes(self.reader.read(probes.wal_file(self.listed[name].path)))
+            with _treat_as_remote_error(self.node.host):
+                copy.write_bytes(self.reader.read(probes.read_wal_file(self.listed[name].path)))
         return copy.read_bytes()
 
-    def part(self, name: str, offset: int, size: int) -> bytes:
+    def read_file_range(self, name: str, offset: int, size: int) -> bytes:
         if (self.directory / name).exists():
             with (self.directory / name).open("rb") as file:
-                return snapshot.reader(file)([(offset, size)])[0]
-        with _reading(self.node.host):
-            return self.reader.read(commands.file_part(self.listed[name].path, offset, size))
+                return snapshot.file_range_reader(file)([(offset, size)])[0]
+        with _treat_as_remote_error(self.node.host):
+            return self.reader.read(commands.read_file_part(self.listed[name].path, offset, size))
 
-    def passes_on_host(self) -> bool:
+    def is_database_intact_on_host(self) -> bool:
         """Return whether the host itself finds the database intact, which sends a few rows instead of the file."""
         if "db" not in self.listed:
             return False
         file, db = self.listed["db"], self.node.db
 
-        def walk(wanted: Set[bytes]) -> integrity.Tree:
+        def walk_tree_on_host(wanted: Set[bytes]) -> integrity.Tree:
             assert db is not None
-            rows = self.reader.read(commands.intact_rows(file.path, meta, integrity.gapless_above(db), wanted))
+            rows = self.reader.read(
+                commands.verify_tree_and_read_rows(file.path, meta, integrity.compaction_floor(db), wanted)
+            )
             if rows is None:
                 raise FormatError(_("it did not pass on its host"))
-            return integrity.intact_tree(rows, wanted)
+            return integrity.build_intact_tree(rows, wanted)
 
         try:
-            meta = bbolt.read_meta(read := commits.cached(remote_pages(self.reader, file.path)))
+            meta = bbolt.read_meta(read := commits.caching_page_reader(make_remote_page_reader(self.reader, file.path)))
             if db is None or db.txid != meta.txid:  # an etcd that is crash-looping commits at each start
                 db = read_remote_db(self.reader, file)
-            return db.txid == meta.txid and not check_tree(db, walk, self.node.log, self.log_files, read=read).damage
+            return (
+                db.txid == meta.txid
+                and not check_tree_against_wal(db, walk_tree_on_host, self.node.log, self.log_files, read=read).damage
+            )
         except FormatError:
             return False
 
-    def database(self, kind: BaseKind) -> Database | None:
+    def download_database(self, kind: BaseKind) -> Database | None:
         """Download the database; None if there is none. Raises RemoteError if etcd keeps writing to it."""
         if "db" not in self.listed or self.downloaded is not None:
             return self.downloaded
         host, path, copy = self.node.host, self.listed["db"].path, self.directory / "db"
         for __ in range(_ATTEMPTS):
-            with _reading(host):
-                fetch(host, self.transport, path, self.listed["db"].size + 32 * bounds.MIB, "", copy)
-                [metas] = self.reader.read(probes.ranges(path, [METAS]))
+            with _treat_as_remote_error(host):
+                download_from_node(host, self.transport, path, self.listed["db"].size + 32 * bounds.MIB, "", copy)
+                [metas] = self.reader.read(probes.read_byte_ranges(path, [METAS]))
             file = self.opened.enter_context(copy.open("rb"))
             # bbolt writes a meta page last, and until then leaves the pages of the current transaction alone
             if file.read(METAS[1]) == metas:
                 base = Base(kind, host.name, self.received, size=copy.stat().st_size, sha256=sha256_of(copy))
-                self.downloaded = Database(base, snapshot.reader(file), self.node.log)
+                self.downloaded = Database(base, snapshot.file_range_reader(file), self.node.log)
                 return self.downloaded
         raise RemoteError(host.name, _("etcd keeps writing to its database"))
 
@@ -281,14 +305,14 @@ _FilesOf = Callable[[NodeFacts], _MemberFiles]
 
 
 @contextmanager
-def _reading_files(transport: Transport) -> Iterator[_FilesOf]:
+def _open_member_file_cache(transport: Transport) -> Iterator[_FilesOf]:
     """Yield a function that returns a member's files. What is fetched stays on this machine until the block ends."""
     known: dict[str, _MemberFiles] = {}
     with ExitStack() as opened:
 
         def files_of(node: NodeFacts) -> _MemberFiles:
             if node.name not in known:
-                known[node.name] = _MemberFiles(node, transport, opened.enter_context(scratch()), opened)
+                known[node.name] = _MemberFiles(node, transport, opened.enter_context(scratch_directory()), opened)
             return known[node.name]
 
         yield files_of
@@ -299,31 +323,35 @@ def _reading_files(transport: Transport) -> Iterator[_FilesOf]:
 
 def _has_stale_database(survey: Survey, node: NodeFacts) -> bool:
     """Return whether a recovery would spread a database that only looks current. With a quorum, a repair installs the other."""
-    return not survey.healthy and bool(uninstalled_snapshot(node))
+    return not survey.healthy_nodes and bool(uninstalled_snapshot_index(node))
 
 
-def _visible_damage(node: NodeFacts) -> str:
+def _describe_visible_damage(node: NodeFacts) -> str:
     if node.log is None and node.log_problem is not None and node.log_problem.kind not in ("corrupt", "missing"):
         return ""  # nobody could read it, which is reported elsewhere
     if node.db_problem is not None and node.db_problem.kind == UNREAD:
         return ""
-    return visible_damage(node.log or _reason(node.log_problem), node.db or _reason(node.db_problem), node.received)
+    return describe_obvious_damage(
+        node.log or _corruption_message(node.log_problem),
+        node.db or _corruption_message(node.db_problem),
+        node.received,
+    )
 
 
-def _reason(problem: Problem | None) -> str | None:
+def _corruption_message(problem: Problem | None) -> str | None:
     return problem.message if problem is not None and _is_corrupt(problem) else None
 
 
-def _with_database(damage: str, reason: str | None) -> str:
-    return joined(_("; its "), filter(None, (damage, reason and _("database is damaged: {reason}", reason=reason))))
+def _append_database_damage(damage: str, reason: str | None) -> str:
+    return join_text(_("; its "), filter(None, (damage, reason and _("database is damaged: {reason}", reason=reason))))
 
 
-def _checked(
+def _check_node_for_damage(
     survey: Survey,
     node: NodeFacts,
     transport: Transport,
     files_of: _FilesOf,
-    memory: ReadCache,
+    cache: ReadCache,
     *,
     thorough: bool = False,
 ) -> NodeFacts:
@@ -332,14 +360,14 @@ def _checked(
         return replace(node, check=DataCheck(stale), db=None, db_problem=Problem("missing", stale))
     if node.db is not None and not node.db.stable:
         return node  # its etcd is at work, and only failed to respond
-    damage = _visible_damage(node)
-    if node.db is not None and (reason := _tree_damage(node, files_of, memory, thorough=thorough)):
-        damage = _with_database(damage, reason)
+    damage = _describe_visible_damage(node)
+    if node.db is not None and (reason := _check_database_tree(node, files_of, cache, thorough=thorough)):
+        damage = _append_database_damage(damage, reason)
         node = replace(node, db=None, db_problem=Problem("corrupt", reason))
-    return replace(node, check=DataCheck(damage, _last_words(survey, node, transport))) if damage else node
+    return replace(node, check=DataCheck(damage, _read_last_fatal_error(survey, node, transport))) if damage else node
 
 
-def _state(node: NodeFacts) -> Hashable:
+def _database_cache_key(node: NodeFacts) -> Hashable:
     """Return the cache key of a database's check. It ignores the commit that etcd makes when the fence stops it.
 
     That commit changes no key, and only a reboot can tear a commit.
@@ -347,114 +375,122 @@ def _state(node: NodeFacts) -> Hashable:
     return node.name, node.boot, node.db and replace(node.db, txid=0, size=0), node.log is None
 
 
-def _tree_damage(node: NodeFacts, files_of: _FilesOf, memory: ReadCache, *, thorough: bool) -> str:
-    key = (_state(node), thorough)
-    if key not in memory.checked:
+def _check_database_tree(node: NodeFacts, files_of: _FilesOf, cache: ReadCache, *, thorough: bool) -> str:
+    key = (_database_cache_key(node), thorough)
+    if key not in cache.checked:
         files = files_of(node)
-        own = None if not thorough and files.passes_on_host() else files.database(BaseKind.OWN)
-        found = own and database_damage(own.read, own.base.size, node.log, files.log_files, thorough=thorough)
-        memory.checked[key] = found or ""
-    return memory.checked[key]
+        own = None if not thorough and files.is_database_intact_on_host() else files.download_database(BaseKind.OWN)
+        found = own and find_database_damage(own.read, own.base.size, node.log, files.log_files, thorough=thorough)
+        cache.checked[key] = found or ""
+    return cache.checked[key]
 
 
 _UNVERIFIED = _("the database cannot be verified, and these disks are known to drop writes")
 
 
-def _lost_pages(node: NodeFacts) -> bool:
+def _has_lost_pages(node: NodeFacts) -> bool:
     """Return whether a member's database is damaged in a way that shows a disk to drop writes."""
-    return bool(node.damage) and (_is_corrupt(node.db_problem) or Replica.on_disk(node).db_fault is DbFault.OUTDATED)
+    return bool(node.damage) and (
+        _is_corrupt(node.db_problem) or Replica.from_node_disk(node).db_fault is DbFault.OUTDATED
+    )
 
 
-def _needs_witness(node: NodeFacts) -> bool:
-    has_data = node.accessible and bool(node.log_path) and node.db is not None and not Replica.of(node).is_empty
+def _needs_cross_check(node: NodeFacts) -> bool:
+    has_data = (
+        node.is_accessible and bool(node.log_path) and node.db is not None and not Replica.from_node(node).is_empty
+    )
     return has_data and node.pair is None
 
 
-def _witnessed(survey: Survey, transport: Transport, files_of: _FilesOf, memory: ReadCache) -> Survey:
+def _cross_check_databases(survey: Survey, transport: Transport, files_of: _FilesOf, cache: ReadCache) -> Survey:
     """Check the remaining databases thoroughly, and mark those that no other member confirms."""
-    suspects = {node.name for node in survey.nodes if _needs_witness(node)}
-    survey = _each(
-        survey, suspects, lambda seen, node: _checked(seen, node, transport, files_of, memory, thorough=True)
+    suspects = {node.name for node in survey.nodes if _needs_cross_check(node)}
+    survey = _update_nodes_in_parallel(
+        survey,
+        suspects,
+        lambda seen, node: _check_node_for_damage(seen, node, transport, files_of, cache, thorough=True),
     )
-    holders = [node for node in survey.nodes if node.accessible and node.log_path and (node.db or node.damage)]
+    holders = [node for node in survey.nodes if node.is_accessible and node.log_path and (node.db or node.damage)]
 
-    def marked(node: NodeFacts) -> NodeFacts:
-        if not _needs_witness(node):
+    def mark_if_unverified(node: NodeFacts) -> NodeFacts:
+        if not _needs_cross_check(node):
             return node
-        key = (node.name, *map(_state, holders))
-        if key not in memory.checked:
+        key = (node.name, *map(_database_cache_key, holders))
+        if key not in cache.checked:
             others = sorted((each for each in holders if each is not node), key=lambda each: each.db is None)
-            memory.checked[key] = "" if any(_confirms(each, node, files_of) for each in others) else _UNVERIFIED
-        doubt = _UNVERIFIED if node.check is not None and node.check.failure else memory.checked[key]
+            cache.checked[key] = (
+                "" if any(_has_same_database_content(each, node, files_of) for each in others) else _UNVERIFIED
+            )
+        doubt = _UNVERIFIED if node.check is not None and node.check.failure else cache.checked[key]
         return replace(node, check=replace(node.check or DataCheck(), unverified=doubt)) if doubt else node
 
-    return replace(survey, nodes=tuple(map(marked, survey.nodes)))
+    return replace(survey, nodes=tuple(map(mark_if_unverified, survey.nodes)))
 
 
-def _confirms(witness: NodeFacts, node: NodeFacts, files_of: _FilesOf) -> bool:
+def _has_same_database_content(witness: NodeFacts, node: NodeFacts, files_of: _FilesOf) -> bool:
     """Return whether the witness's database, or its previous transaction, has the content of the node's."""
     try:
-        own, other = (files_of(each).database(BaseKind.OWN) for each in (node, witness))
+        own, other = (files_of(each).download_database(BaseKind.OWN) for each in (node, witness))
     except (RemoteError, Refused, OSError):
         return False  # the check of its own files reports that
     if own is None or other is None:
         return False
-    trees = dict.fromkeys(((), integrity.previous_transaction(other.read)))
-    return any(same_content(own.read, integrity.patched(other.read, patches)) for patches in trees)
+    trees = dict.fromkeys(((), integrity.previous_transaction_patches(other.read)))
+    return any(have_same_content(own.read, integrity.patched_page_reader(other.read, patches)) for patches in trees)
 
 
-def _last_words(survey: Survey, node: NodeFacts, transport: Transport) -> str:
+def _read_last_fatal_error(survey: Survey, node: NodeFacts, transport: Transport) -> str:
     """Return the last panic or fatal error in the log of the node's etcd; empty if there is none."""
     own = own_container(survey, node)
     if own is None:
         return ""
-    reader, probe = NodeReader(node.host, transport), member_log(survey.fleet, node, own, STACK_LINES)
-    text, _ = reader.attempt(probe, reader.batch([probe])[0])
-    return fatal_error(scrubbed(survey, text or ""), restarted=True)[:200]
+    reader, probe = NodeReader(node.host, transport), member_log_probe(survey.fleet, node, own, STACK_LINES)
+    text, _ = reader.try_parse(probe, reader.run_batch([probe])[0])
+    return find_fatal_error(mask_secrets_in_output(survey, text or ""), restarted=True)[:200]
 
 
 # --- the pair ---
 
 
-def _paired(
-    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions, memory: ReadCache
+def _salvage_damaged_node(
+    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions, cache: ReadCache
 ) -> NodeFacts:
     """Return the facts of a damaged or unverified member. With a pair, its log and database are those of the pair."""
     assert node.check is not None
     # A recovery surveys three times. The stamps are empty for files that were just written.
     others = ((each.db and each.db.consistent_index, each.database_doubt) for each in survey.nodes)
     key = (node.name, files.stamps, options.base, *others)
-    if not files.stamps or key not in memory.paired or _base_changed(survey, memory.paired[key][0]):
-        memory.paired[key] = _search(survey, files, node, options)
-    found, rejected = memory.paired[key]
+    if not files.stamps or key not in cache.paired or _has_base_database_changed(survey, cache.paired[key][0]):
+        cache.paired[key] = _find_best_database_wal_pair(survey, files, node, options)
+    found, rejected = cache.paired[key]
     check = replace(node.check, rejected=rejected)
-    if found is None or not (node.damage or _is_better(found, survey, node, options)):
+    if found is None or not (node.damage or _can_replace_unverified_db(found, survey, node, options)):
         return replace(node, check=check)
     if found.last_record_torn and node.log is None:
-        damage = _with_database(_("last WAL record fails its checksum"), _reason(node.db_problem))
+        damage = _append_database_damage(_("last WAL record fails its checksum"), _corruption_message(node.db_problem))
         check = replace(check, damage=damage)
     if found.pair.lossy and not options.accept_damage:
         extent = _("the number of affected keys is unknown")
         if found.lost:
             extent += _(" (the WAL names {count:,} of them)", count=len(found.lost))
-        return replace(node, check=replace(check, last_resort=joined("; ", [*found.pair.doubts, extent])))
-    check = replace(check, lost_keys=tuple(map(_named, found.lost)))
+        return replace(node, check=replace(check, last_resort=join_text("; ", [*found.pair.data_loss_risks, extent])))
+    check = replace(check, lost_keys=tuple(map(_lost_key_name_and_effect, found.lost)))
     return replace(
         node, check=check, pair=found.pair, log=found.log, log_problem=None, db=found.db, db_problem=None, received=()
     )
 
 
-def _is_better(found: Salvaged, survey: Survey, node: NodeFacts, options: RecoverOptions) -> bool:
+def _can_replace_unverified_db(found: Salvaged, survey: Survey, node: NodeFacts, options: RecoverOptions) -> bool:
     """Return whether a replay can take the place of an unverified database. Only a reseed can use it."""
     run = find_open_run(survey)
-    method = run.method if run is not None and run.pinned else options.method
-    if found.pair.doubts or method not in (AUTO, RESEED) or options.work_dir is not None:
+    method = run.method if run is not None and run.has_moved_data else options.method
+    if found.pair.data_loss_risks or method not in (AUTO, RESEED) or options.work_dir is not None:
         return False
     nodes = tuple(replace(each, pair=found.pair) if each is node else each for each in survey.nodes)
-    return isinstance(specify_reseed(replace(survey, nodes=nodes), options, node.name), ReseedSpec)
+    return isinstance(build_reseed_spec(replace(survey, nodes=nodes), options, node.name), ReseedSpec)
 
 
-def _base_changed(survey: Survey, found: Salvaged | None) -> bool:
+def _has_base_database_changed(survey: Survey, found: Salvaged | None) -> bool:
     """Return whether the base is another member's database that etcd has written to since, as it does when it stops."""
     if found is None or found.pair.base.kind is not BaseKind.MEMBER:
         return False
@@ -462,79 +498,90 @@ def _base_changed(survey: Survey, found: Salvaged | None) -> bool:
     return now is None or now.txid != found.db.txid
 
 
-def _named(lost: LostKey) -> tuple[str, str]:
+def _lost_key_name_and_effect(lost: LostKey) -> tuple[str, str]:
     effect = Effect.RESTORED if lost.deleted else Effect.REVERTED if lost.exists else Effect.REMOVED
     return lost.key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace"), effect.value
 
 
-def _search(
+def _find_best_database_wal_pair(
     survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions
 ) -> tuple[Salvaged | None, tuple[str, ...]]:
     """Return a member's best pair, and the reason against each database from elsewhere that does not fit."""
     reasons: dict[str, str] = {}
 
-    def rejected(base: Base, reason: str) -> None:
+    def record_rejection(base: Base, reason: str) -> None:
         if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) or (base.kind is BaseKind.OWN and node.db is not None):
             reasons[base.label] = reason
 
-    with closing(_bases(survey, node, files.transport, options, rejected)) as others:
+    with closing(_open_candidate_databases(survey, node, files.transport, options, record_rejection)) as others:
         try:
-            found = best_pair(files.log_files, _doubted(files.database(BaseKind.OWN), node), others, rejected)
+            found = choose_database_for_wal(
+                files.log_files,
+                _with_unverified_note(files.download_database(BaseKind.OWN), node),
+                others,
+                record_rejection,
+            )
         except FormatError as error:
             found, reasons[_("its WAL")] = None, error.reason
     if found is not None:
         reasons.pop(found.pair.base.label, None)
-    return found, tuple(formatted("{}: {}", label, reason) for label, reason in reasons.items())
+    return found, tuple(format_text("{}: {}", label, reason) for label, reason in reasons.items())
 
 
-def _doubted(database: Database | None, node: NodeFacts) -> Database | None:
+def _with_unverified_note(database: Database | None, node: NodeFacts) -> Database | None:
     doubt = node.check.unverified if node.check is not None else ""
     return database and replace(database, base=replace(database.base, doubt=doubt))
 
 
-def _bases(
+def _open_candidate_databases(
     survey: Survey,
     node: NodeFacts,
     transport: Transport,
     options: RecoverOptions,
-    rejected: Callable[[Base, str], None],
+    on_rejected: Callable[[Base, str], None],
 ) -> Generator[Database, None, None]:
     """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
-    members = [each for each in survey.nodes if each is not node and each.accessible and each.db and not each.pair]
+    members = [each for each in survey.nodes if each is not node and each.is_accessible and each.db and not each.pair]
     # One unverified database is no better than another.
     members = [each for each in members if not (each.database_doubt and node.database_doubt and not node.damage)]
     members.sort(key=lambda each: each.db.consistent_index if each.db else 0, reverse=True)
     named = [Base(BaseKind.SNAPSHOT, path=options.base)] if options.base is not None else []
-    for base in chain(named, (Base(BaseKind.MEMBER, each.name) for each in members), _snapshots(survey, transport)):
+    for base in chain(
+        named, (Base(BaseKind.MEMBER, each.name) for each in members), _list_newest_snapshots(survey, transport)
+    ):
         try:
-            with _opened(survey, transport, base) as database:
-                yield from [_with_restore(survey, database)] if database is not None else []
+            with _open_base_database(survey, transport, base) as database:
+                yield from [_with_bump_of_last_restore(survey, database)] if database is not None else []
         except FleetRecoverError as error:
-            rejected(base, error.message)
+            on_rejected(base, error.message)
 
 
-def _with_restore(survey: Survey, database: Database) -> Database:
+def _with_bump_of_last_restore(survey: Survey, database: Database) -> Database:
     """Add the bump of the latest restore, if its record on the hosts says that the cluster was restored from this snapshot."""
     clusters = {node.log.cluster_id for node in survey.nodes if node.log is not None}
-    runs = [each for node in survey.nodes for each in node.keeps if each.pin is not None and not each.undone]
-    records = {each.run: each.pin.restored for each in runs if each.pin is not None and each.pin.restored is not None}
+    runs = [each for node in survey.nodes for each in node.run_dirs if each.manifest is not None and not each.undone]
+    records = {
+        each.run: each.manifest.restored
+        for each in runs
+        if each.manifest is not None and each.manifest.restored is not None
+    }
     if (
         database.base.kind is not BaseKind.SNAPSHOT
         or not records
         or (last := records[max(records)]).cluster not in clusters
     ):
         return database
-    db = bbolt.read_facts(database.read, attempts=1)
+    db = bbolt.read_db_facts(database.read, attempts=1)
     return replace(
         database, raised=last.raised if (db.revision, db.consistent_index) == (last.revision, last.index) else None
     )
 
 
-def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
+def _list_newest_snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
     found: dict[tuple[str, int], tuple[float, Base]] = {}
-    for node in (each for each in survey.nodes if each.accessible):
-        reader, probe = NodeReader(node.host, transport), snapshots.listing(survey.fleet.etcd.snapshots)
-        directory, _ = reader.attempt(probe, reader.batch([probe])[0])
+    for node in (each for each in survey.nodes if each.is_accessible):
+        reader, probe = NodeReader(node.host, transport), snapshots.list_snapshot_dir(survey.fleet.etcd.snapshots)
+        directory, _ = reader.try_parse(probe, reader.run_batch([probe])[0])
         for file in directory.files if directory is not None else ():
             if file.readable and file.name not in NOT_SNAPSHOTS:
                 found.setdefault((file.name, file.size), (file.mtime, Base(BaseKind.SNAPSHOT, node.name, file.path)))
@@ -542,60 +589,69 @@ def _snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
 
 
 @contextmanager
-def _opened(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
+def _open_base_database(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
     if base.kind is BaseKind.MEMBER:
-        with _reading_files(transport) as files_of:
-            yield _doubted(files_of(survey.node(base.host)).database(BaseKind.MEMBER), survey.node(base.host))
+        with _open_member_file_cache(transport) as files_of:
+            yield _with_unverified_note(
+                files_of(survey.node(base.host)).download_database(BaseKind.MEMBER), survey.node(base.host)
+            )
     else:
-        with _unpacked(survey, transport, base) as (measured, path), path.open("rb") as file:
-            yield Database(measured, snapshot.reader(file))
+        with _fetch_and_unpack_base(survey, transport, base) as (measured, path), path.open("rb") as file:
+            yield Database(measured, snapshot.file_range_reader(file))
 
 
 @contextmanager
-def _unpacked(survey: Survey, transport: Transport, base: Base) -> Iterator[tuple[Base, Path]]:
+def _fetch_and_unpack_base(survey: Survey, transport: Transport, base: Base) -> Iterator[tuple[Base, Path]]:
     """Fetch and unpack a snapshot. Yields the base with the size and hash of its database, and the unpacked file."""
-    with scratch() as directory:
+    with scratch_directory() as directory:
         packed, plain = Path(base.path), directory / "db"
         if base.host:
             host, packed = survey.node(base.host).host, directory / "packed"
-            fetch(
-                host, transport, base.path, NodeReader(host, transport).read(snapshots.file_size(base.path)), "", packed
+            download_from_node(
+                host,
+                transport,
+                base.path,
+                NodeReader(host, transport).read(snapshots.read_file_size(base.path)),
+                "",
+                packed,
             )
         elif base.path.startswith(S3):
-            store, file = object_at(survey.fleet, transport, base.path)
+            store, file = resolve_s3_url(survey.fleet, transport, base.path)
             packed = store.fetch(file, directory / "packed")
-        content = look_inside(packed, posixpath.basename(base.path), plain, count_keys=False)
+        content = extract_and_inspect_db(packed, posixpath.basename(base.path), plain, count_keys=False)
         if content.state is SnapshotState.DAMAGED:
             raise FormatError(content.reason)
-        size = content.size - (snapshot.TRAILER if snapshot.has_trailer(content.size) else 0)
+        size = content.size - (snapshot.TRAILER if snapshot.has_checksum_trailer(content.size) else 0)
         yield replace(base, size=size, sha256=content.identity), plain
 
 
-def assemble(driver: Driver, step: AssemblePair) -> str:
+def assemble_database_and_wal(driver: Driver, step: AssemblePair) -> str:
     """Run `AssemblePair`. It is handled here because a snapshot is unpacked on the workstation, above the layer of `apply`."""
     base = step.pair.base
-    receive = commands.receive_base(step.paths, base.size)
-    driver.act(step, commands.begin(step.paths, step.need))
+    receive = commands.receive_base_database(step.paths, base.size)
+    driver.run_action(step, commands.create_salvage_dirs(step.paths, step.need))
     if base.kind is BaseKind.SNAPSHOT:
         try:
-            with _unpacked(driver.survey, driver.transport, base) as (__, path):
-                driver.push(step, receive, lambda: path.open("rb"))
+            with _fetch_and_unpack_base(driver.survey, driver.transport, base) as (__, path):
+                driver.run_action_with_upload(step, receive, lambda: path.open("rb"))
         except (InputError, OSError) as error:
             raise CommandFailed(
                 step.node, _("cannot read {base}: {error}", base=base.label, error=error), exit_code=0
             ) from error
     elif base.host == step.node:
         database = posixpath.join(seed.SNAP, base.path) if base.path else seed.DATABASE
-        driver.act(step, commands.copy_base(step.paths, posixpath.join(step.source, database), base.size))
+        driver.run_action(
+            step, commands.copy_base_database(step.paths, posixpath.join(step.source, database), base.size)
+        )
     elif base.host:
-        read = seed.send(step.source, [(seed.DATABASE, 0, base.size)])
-        driver.relay(
+        read = seed.send_ranges(step.source, [(seed.DATABASE, 0, base.size)])
+        driver.pipe_between_hosts(
             step,
             base.host,
             read,
             receive,
             _("database from {host} to {node}", host=base.host, node=step.node),
-            again=True,
+            retry=True,
         )
-    driver.act(step, commands.assemble(step.paths, step.pair, step.need))
+    driver.run_action(step, commands.assemble_salvaged_data(step.paths, step.pair, step.need))
     return base.label

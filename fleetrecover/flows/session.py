@@ -21,22 +21,29 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
-from fleetrecover.apply._commits import with_commits
+from fleetrecover.apply._commits import probe_which_members_commit
 from fleetrecover.apply.events import Events
-from fleetrecover.apply.lease import NodeLease, make_holder
+from fleetrecover.apply.lease import NodeLease, build_lock_holder
 from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.obstacles import cannot_write
+from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.errors import CheckFailed, FleetRecoverError, Refused, StoppedPartWay, Undetermined, changing
+from fleetrecover.errors import (
+    CheckFailed,
+    FleetRecoverError,
+    Refused,
+    StoppedPartWay,
+    Undetermined,
+    report_as_stopped_part_way,
+)
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.planning.ending import LastLook, ending
+from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import ReadCache
-from fleetrecover.util.run_names import started_at
+from fleetrecover.util.run_names import parse_run_start_time
 
 P = TypeVar("P")
 R = TypeVar("R")
@@ -98,7 +105,7 @@ class Flow(ABC, Generic[P, R]):
 
     command: str
     """The command's name in the journal."""
-    memory: ReadCache | None = None
+    cache: ReadCache | None = None
     """The read cache that its surveys share, if any."""
     stopped = "stopped"
     """The outcome that the journal records if the run ends with an error."""
@@ -106,7 +113,7 @@ class Flow(ABC, Generic[P, R]):
     """Whether there is no prompt. One survey is then enough, if the nodes are locked right after it."""
 
     @abstractmethod
-    def look(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
+    def survey_and_plan(self, agreed: Observation[P] | None) -> Observation[P] | NothingToDo[R]:
         """Survey the nodes and plan. The second call gets the confirmed observation. Raises Refused, Undetermined."""
 
     def list_losses(self, seen: Observation[P]) -> Losses | None:
@@ -118,154 +125,156 @@ class Flow(ABC, Generic[P, R]):
         """Ask the operator to confirm. Raises Refused otherwise."""
 
     @abstractmethod
-    def compare(self, agreed: Observation[P], fresh: Observation[P]) -> None:
+    def refuse_changed_plan(self, agreed: Observation[P], fresh: Observation[P]) -> None:
         """Raise Refused if the fresh plan differs from the confirmed one."""
 
     @abstractmethod
-    def begun(self, seen: Observation[P]) -> Mapping[str, Any]:
+    def build_begin_record(self, seen: Observation[P]) -> Mapping[str, Any]:
         """Return the fields of the journal's `begin` record."""
 
     @abstractmethod
-    def work(self, seen: Observation[P], grip: RunHandle) -> R:
+    def apply_plan(self, seen: Observation[P], handle: RunHandle) -> R:
         """Apply the plan. Nodes may change from here on."""
 
     @abstractmethod
-    def ended(self, result: R) -> Mapping[str, Any]:
+    def build_end_record(self, result: R) -> Mapping[str, Any]:
         """Return the fields of the journal's `end` record, including `outcome`."""
 
-    def judged(self, result: R) -> R:
+    def raise_unless_succeeded(self, result: R) -> R:
         """Return the result if it is a success; otherwise raise the matching error."""
         return result
 
-    def last_look(self, env: Environment) -> LastLook:
+    def survey_after_stop(self, env: Environment) -> FinalState:
         """Survey the nodes after the run has stopped."""
-        return LastLook(survey=take_survey(env.fleet, env.transport, logs=False))
+        return FinalState(survey=take_survey(env.fleet, env.transport, logs=False))
 
 
-def carry_out(flow: Flow[P, R], means: Environment) -> R:
+def run_flow(flow: Flow[P, R], env: Environment) -> R:
     """Run a flow from its first survey to its end.
 
     Raises Refused, Undetermined, Held or InputError before any change, and StoppedPartWay or CheckFailed after.
     """
     surveyed_at = time.monotonic()
-    agreed = flow.look(None)
+    agreed = flow.survey_and_plan(None)
     if isinstance(agreed, NothingToDo):
         return agreed.result
     agreed = replace(agreed, losses=flow.list_losses(agreed))
     flow.confirm(agreed)
 
     # If a second survey will follow, its probes can travel with the requests for the locks, which saves a round trip.
-    prefetch = None if _is_current(flow, surveyed_at) else flow.memory
+    prefetch = None if _is_survey_still_fresh(flow, surveyed_at) else flow.cache
     # A host that cannot be locked must not stop the others. A plan with a step there is refused.
-    lockable = [node for node in agreed.survey.nodes if not cannot_write(node) or node.keep(agreed.run) is not None]
-    with hold_nodes(means, lockable, agreed.run, prefetch) as lock:
+    lockable = [
+        node for node in agreed.survey.nodes if not cannot_write_run_files(node) or node.run_dir(agreed.run) is not None
+    ]
+    with lock_nodes(env, lockable, agreed.run, prefetch) as lock:
         # The nodes can change until they are locked: during the prompt, or by the run that held the lock before.
-        if _is_current(flow, surveyed_at) and lock.at_once:
+        if _is_survey_still_fresh(flow, surveyed_at) and lock.is_uncontended:
             fresh: Observation[P] | NothingToDo[R] = agreed
         else:
-            if flow.memory is not None:  # a dead host may have come back for the nodes alone
-                flow.memory.outdate(agreed.survey)
-            fresh = flow.look(agreed)
+            if flow.cache is not None:  # a dead host may have come back for the nodes alone
+                flow.cache.mark_outdated(agreed.survey)
+            fresh = flow.survey_and_plan(agreed)
         if isinstance(fresh, NothingToDo):
             return fresh.result
-        flow.compare(agreed, fresh)
+        flow.refuse_changed_plan(agreed, fresh)
         try:
-            return _apply_and_record(flow, replace(fresh, losses=agreed.losses), means.fleet.cluster, lock.token)
+            return _apply_and_record(flow, replace(fresh, losses=agreed.losses), env.fleet.cluster, lock.token)
         except (StoppedPartWay, CheckFailed) as error:
-            _end(error, flow, means, fresh.run)
+            _add_cluster_state_to_error(error, flow, env, fresh.run)
             raise
 
 
-def _end(error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
+def _add_cluster_state_to_error(error: FleetRecoverError, flow: Flow[P, R], env: Environment, run: str) -> None:
     """Give the error that has stopped a run the state of the cluster, and the advice that fits it."""
     try:
-        last = flow.last_look(env)
-        last = replace(last, survey=with_commits(last.survey, env.transport))
+        last = flow.survey_after_stop(env)
+        last = replace(last, survey=probe_which_members_commit(last.survey, env.transport))
     except FleetRecoverError as problem:  # it must not hide the run's own error, or change the exit code
         env.events.note(_("the state of the cluster is unknown: {problem}", problem=problem.problem))
         return
-    error.message, error.hint = ending(error, last, run)
+    error.message, error.hint = describe_stopped_run(error, last, run)
     error.args = (error.message,)
 
 
-def _is_current(flow: Flow[P, R], surveyed_at: float) -> bool:
+def _is_survey_still_fresh(flow: Flow[P, R], surveyed_at: float) -> bool:
     """Return whether the first survey still shows the nodes as they are: it was just taken, and no prompt came after it."""
     return flow.unasked and time.monotonic() - surveyed_at < limits.JUST_SEEN
 
 
-def _apply_and_record(flow: Flow[P, R], seen: Observation[P], cluster: str, token: str) -> R:
+def _apply_and_record(flow: Flow[P, R], observation: Observation[P], cluster: str, token: str) -> R:
     """Apply the plan between the journal's `begin` and `end` records. The nodes must be locked with `token`."""
-    begin = {**flow.begun(seen), **losses_field(seen.losses)}
-    with recorded(cluster, seen.run, flow.command, begin, flow.stopped) as journal:
+    begin = {**flow.build_begin_record(observation), **losses_field(observation.losses)}
+    with open_run_journal(cluster, observation.run, flow.command, begin, flow.stopped) as journal:
         # From here on, no error may claim that nothing was changed.
-        with changing():
-            result = flow.work(seen, RunHandle(journal, token))
-        journal.write("end", **flow.ended(result))
+        with report_as_stopped_part_way():
+            result = flow.apply_plan(observation, RunHandle(journal, token))
+        journal.write("end", **flow.build_end_record(result))
     # The result is judged after the journal is closed, so that a failed check is recorded with its report.
-    with changing():
-        return flow.judged(result)
+    with report_as_stopped_part_way():
+        return flow.raise_unless_succeeded(result)
 
 
 @contextmanager
-def recorded(
-    cluster: str, run: str, command: str, begun: Mapping[str, Any], stopped: str = Flow.stopped
+def open_run_journal(
+    cluster: str, run: str, command: str, begin_fields: Mapping[str, Any], outcome_on_error: str = Flow.stopped
 ) -> Iterator[Journal]:
     """Open the run's journal and write its `begin` record. If the block raises, write an `end` record with the error."""
     journal = Journal.open(cluster, run)
     try:
-        journal.write("begin", command=command, cluster=cluster, **begun)
+        journal.write("begin", command=command, cluster=cluster, **begin_fields)
         try:
             yield journal
         except BaseException as error:
-            journal.write("end", outcome=stopped, error=str(error), kind=type(error).__name__)
+            journal.write("end", outcome=outcome_on_error, error=str(error), kind=type(error).__name__)
             raise
     finally:
         journal.close()
 
 
-def hold_nodes(means: Environment, nodes: Sequence[NodeFacts], run: str, memory: ReadCache | None = None) -> NodeLease:
-    """Return the lock on the accessible ones of these nodes. `memory` is the cache of the survey that follows."""
+def lock_nodes(env: Environment, nodes: Sequence[NodeFacts], run: str, cache: ReadCache | None = None) -> NodeLease:
+    """Return the lock on the accessible ones of these nodes. `cache` is the cache of the survey that follows."""
     return NodeLease(
-        means.transport,
+        env.transport,
         nodes,
         lambda node: run_paths(node, run),
-        make_holder(run),
-        sleep=means.sleep,
-        note=means.events.note,
-        memory=memory,
+        build_lock_holder(run),
+        sleep=env.sleep,
+        note=env.events.note,
+        cache=cache,
     )
 
 
 @contextmanager
-def unless_held(means: Environment, survey: Survey) -> Iterator[None]:
+def raise_held_if_run_is_active(env: Environment, survey: Survey) -> Iterator[None]:
     """Raise Held instead of a refusal if another run is active, since the nodes can be in any state during a run."""
     try:
         yield
     except (Refused, Undetermined):
         locked = [node for node in survey.nodes if node.hold is not None]
         if locked:
-            hold_nodes(means, locked, "").refuse_living()
+            lock_nodes(env, locked, "").refuse_if_another_run_is_live()
         raise
 
 
-def new_run(survey: Survey | None = None) -> str:
+def generate_run_id(survey: Survey | None = None) -> str:
     """Return a unique run id that sorts by start time.
 
     It sorts after every run on the nodes, even if another workstation's clock was ahead.
     """
     moment = datetime.now(UTC)
-    for begun in _start_times(survey):
+    for begun in _run_start_times(survey):
         with suppress(OverflowError):  # the maximal date is not a real run id
             moment = max(moment, begun + timedelta(seconds=1))
     return f"r{moment:%Y%m%dT%H%M%SZ}-{secrets.token_hex(2)}"
 
 
-def _start_times(survey: Survey | None) -> Iterator[datetime]:
+def _run_start_times(survey: Survey | None) -> Iterator[datetime]:
     """Yield when each run on the nodes was started, if its id says so."""
     if survey is None:
         return
     for node in survey.nodes:
-        for run_dir in node.keeps:
-            started = started_at(run_dir.run)
+        for run_dir in node.run_dirs:
+            started = parse_run_start_time(run_dir.run)
             if started is not None:
                 yield started

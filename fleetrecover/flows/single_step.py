@@ -15,15 +15,15 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.suggestions import Rerun, recover_from
+from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
 from fleetrecover.errors import FleetRecoverError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.flows._locks import with_leased_keys
-from fleetrecover.flows.observe import RecoverEnvironment, look, look_after_stop
-from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, carry_out
-from fleetrecover.language import _, formatted
+from fleetrecover.flows._locks import collect_survivor_leased_keys
+from fleetrecover.flows.observe import RecoverEnvironment, diagnose_after_stop, survey_and_plan
+from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
+from fleetrecover.language import _, format_text
 from fleetrecover.language.message import map_fields
-from fleetrecover.planning.ending import LastLook
+from fleetrecover.planning.ending import FinalState
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
@@ -35,8 +35,8 @@ _LOOP = ("member-add", "join", "start", "promote")
 """The tasks that are repeated for each member."""
 
 
-def do_next(
-    means: RecoverEnvironment, wish: RecoverOptions, task: str, host: str | None = None
+def run_task_steps(
+    env: RecoverEnvironment, options: RecoverOptions, task: str, host: str | None = None
 ) -> tuple[StepResult, ...]:
     """Run the steps of one task that are ready, on one host or on all, and return their results.
 
@@ -45,15 +45,15 @@ def do_next(
     """
     if task not in TASKS:
         raise UsageError(_("unknown task: {task}", task=task), hint=_("one of: {choices}", choices=", ".join(TASKS)))
-    if host is not None and host not in {each.name for each in means.fleet.hosts}:
+    if host is not None and host not in {each.name for each in env.fleet.hosts}:
         raise UsageError(_("there is no host {host} in the inventory", host=host))
-    return carry_out(_OneTask(means, wish, task, host), means)
+    return run_flow(_OneTask(env, options, task, host), env)
 
 
 @dataclass(frozen=True)
 class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
-    means: RecoverEnvironment
-    wish: RecoverOptions
+    env: RecoverEnvironment
+    options: RecoverOptions
     task: str
     host: str | None
 
@@ -61,11 +61,11 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     def command(self) -> str:  # type: ignore[override]
         return f"fab {self.task}"
 
-    def look(
+    def survey_and_plan(
         self, agreed: Observation[tuple[Diagnosis, Plan]] | None
     ) -> Observation[tuple[Diagnosis, Plan]] | NothingToDo[tuple[StepResult, ...]]:
-        as_confirmed = replace(self.wish, confirmed_survivor=agreed.plan[1].survivor) if agreed else self.wish
-        survey, diagnosis, plan = look(self.means, as_confirmed, run=agreed.run if agreed else None)
+        as_confirmed = replace(self.options, confirmed_survivor=agreed.plan[1].survivor) if agreed else self.options
+        survey, diagnosis, plan = survey_and_plan(self.env, as_confirmed, run=agreed.run if agreed else None)
         if plan is None:
             if agreed is not None:
                 raise Refused(CHANGED, hint=_("run the same command again"))
@@ -76,11 +76,11 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
                 _("run {run} is a reseed, which cannot be run step by step; nothing was changed", run=plan.run),
                 hint=_("`fleetrecover recover` resumes it. Single steps only work for a reset"),
             )
-        options = _options(sorted(self.wish.dead), self.wish.survivor)
-        chosen, first = ready(plan, self.task, self.host, options)
+        task_options = _format_fab_options(sorted(self.options.dead), self.options.survivor)
+        chosen, first = find_ready_task_steps(plan, self.task, self.host, task_options)
         if not chosen and agreed is None:
-            if _is_not_needed(survey, plan, self.task, self.host):
-                self.means.confirm(survey, diagnosis, plan)  # gives the caller the plan, to name the next task
+            if _has_task_nothing_to_do(survey, plan, self.task, self.host):
+                self.env.confirm(survey, diagnosis, plan)  # gives the caller the plan, to name the next task
                 return NothingToDo(())
             raise Refused(
                 _(
@@ -97,14 +97,16 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     def confirm(self, seen: Observation[tuple[Diagnosis, Plan]]) -> None:
         diagnosis, plan = seen.plan
         if not plan.resumed:  # only the first task shows the summary
-            plan = with_leased_keys(plan, seen.survey, self.means.transport)
-        self.means.confirm(seen.survey, diagnosis, plan)
+            plan = collect_survivor_leased_keys(plan, seen.survey, self.env.transport)
+        self.env.confirm(seen.survey, diagnosis, plan)
 
-    def compare(self, agreed: Observation[tuple[Diagnosis, Plan]], fresh: Observation[tuple[Diagnosis, Plan]]) -> None:
+    def refuse_changed_plan(
+        self, agreed: Observation[tuple[Diagnosis, Plan]], fresh: Observation[tuple[Diagnosis, Plan]]
+    ) -> None:
         if fingerprint(fresh.survey, fresh.plan[1]) != fingerprint(agreed.survey, agreed.plan[1]):
             raise Refused(CHANGED, hint=_("run the same command again"))
 
-    def begun(self, seen: Observation[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
+    def build_begin_record(self, seen: Observation[tuple[Diagnosis, Plan]]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
         return {
             "survivor": plan.survivor,
@@ -112,40 +114,40 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             "plan": plan_document(seen.survey, diagnosis, plan),
         }
 
-    def work(self, seen: Observation[tuple[Diagnosis, Plan]], grip: RunHandle) -> tuple[StepResult, ...]:
-        chosen, _ = ready(seen.plan[1], self.task, self.host)
+    def apply_plan(self, seen: Observation[tuple[Diagnosis, Plan]], handle: RunHandle) -> tuple[StepResult, ...]:
+        chosen, _ = find_ready_task_steps(seen.plan[1], self.task, self.host)
         # Block the units first and on their own: only a later survey is sure to see stable containers.
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
-        env = self.means
+        env = self.env
         driver = Driver(
             seen.survey,
             env.transport,
-            grip.token,
-            grip.journal,
+            handle.token,
+            handle.journal,
             env.events,
             env.sleep,
             env.clock,
             handlers=RECOVER,
-            memory=env.memory,
+            cache=env.cache,
         )
-        return tuple(driver.step(step) for step in chosen)
+        return tuple(driver.run_step(step) for step in chosen)
 
-    def ended(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:
+    def build_end_record(self, result: tuple[StepResult, ...]) -> Mapping[str, Any]:
         return {"outcome": "stopped" if any(outcome.error for outcome in result) else _("step done")}
 
-    def judged(self, result: tuple[StepResult, ...]) -> tuple[StepResult, ...]:
+    def raise_unless_succeeded(self, result: tuple[StepResult, ...]) -> tuple[StepResult, ...]:
         for outcome in result:
             if outcome.error is not None:
-                raise stopped(self.task, outcome.node, outcome.error)
+                raise build_task_failure_error(self.task, outcome.node, outcome.error)
         return result
 
-    def last_look(self, env: Environment) -> LastLook:
-        return look_after_stop(self.means, self.wish)
+    def survey_after_stop(self, env: Environment) -> FinalState:
+        return diagnose_after_stop(self.env, self.options)
 
 
-def _is_not_needed(survey: Survey, plan: Plan, task: str, host: str | None) -> bool:
+def _has_task_nothing_to_do(survey: Survey, plan: Plan, task: str, host: str | None) -> bool:
     """Return whether a task of the runbook's loop has its turn and nothing to do. The loop is the same for every cluster."""
-    if not plan.resumed or not survey.healthy or task not in _LOOP:
+    if not plan.resumed or not survey.healthy_nodes or task not in _LOOP:
         return False
     left = [step for step in plan.steps if step.tasks and not isinstance(step, s.OwnAffair)]
     growing = [step for step in left if isinstance(step, s.AddMember | s.Join | s.Rejoin | s.Promote)]
@@ -155,45 +157,49 @@ def _is_not_needed(survey: Survey, plan: Plan, task: str, host: str | None) -> b
         return False
     if isinstance(left[0], s.Promote):  # a host whose container was removed keeps the one that it joined in
         return task == "start" and host in (None, left[0].node)
-    return isinstance(left[0], s.AddMember) and len(survey.healthy) > 1  # on some versions a member joins as a voter
+    return (
+        isinstance(left[0], s.AddMember) and len(survey.healthy_nodes) > 1
+    )  # on some versions a member joins as a voter
 
 
-def _options(dead: Sequence[str], survivor: str | None) -> str:
+def _format_fab_options(dead: Sequence[str], survivor: str | None) -> str:
     """Return a task's options. Fabric takes the dead hosts as one list."""
     given = {"dead": ",".join(dead), "survivor": survivor}
     return "".join(f" --{name} {quote(value)}" for name, value in given.items() if value)
 
 
-def as_fab_task(advice: str, task: str, survivor: str | None) -> str:
+def rewrite_advice_for_fab(advice: str, task: str, survivor: str | None) -> str:
     """Return the advice with the task that was typed in place of each `recover` that only adds `--dead`."""
 
-    def retyped(value: object) -> object:
+    def rewrite_command(value: object) -> object:
         if not isinstance(value, Rerun) or not value.dead:
             return value
-        if value.arguments not in (("recover",), recover_from(survivor or "").arguments):
+        if value.arguments not in (("recover",), recover_command_with_survivor(survivor or "").arguments):
             return value
-        return f"fab {task}{_options(value.dead, survivor)}"
+        return f"fab {task}{_format_fab_options(value.dead, survivor)}"
 
-    return map_fields(advice, retyped)
+    return map_fields(advice, rewrite_command)
 
 
-def stopped(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError:
+def build_task_failure_error(task: str, node: str, error: FleetRecoverError) -> FleetRecoverError:
     """Return the error that ends a task whose step failed. An error with its own exit code is returned unchanged."""
     if error.code != FleetRecoverError.code:
         return error
     return StoppedPartWay(
         _("{task} on {node}: {error}", task=task, node=node, error=error.message),
-        hint=(formatted("{}; ", error.hint) if error.hint else "")
+        hint=(format_text("{}; ", error.hint) if error.hint else "")
         + _("nothing was lost, and the original data is preserved; run the same task again to resume"),
-    ).after({node: error})
+    ).record_failures({node: error})
 
 
-def ready(plan: Plan, task: str, host: str | None, options: str = "") -> tuple[tuple[s.Step, ...], str]:
+def find_ready_task_steps(plan: Plan, task: str, host: str | None, options: str = "") -> tuple[tuple[s.Step, ...], str]:
     """Return this task's steps that are ready, and a description of the step that blocks the others."""
-    return unhindered(plan, lambda step: task in step.tasks and host in (None, step.node), options)
+    return find_ready_steps(plan, lambda step: task in step.tasks and host in (None, step.node), options)
 
 
-def unhindered(plan: Plan, wanted: Callable[[s.Step], bool], options: str = "") -> tuple[tuple[s.Step, ...], str]:
+def find_ready_steps(
+    plan: Plan, is_wanted: Callable[[s.Step], bool], options: str = ""
+) -> tuple[tuple[s.Step, ...], str]:
     """Return the wanted steps that are ready, and a description of the step that blocks the others.
 
     A step waits for all steps of earlier stages and for the earlier steps of its lane; lanes do not wait for each
@@ -206,12 +212,12 @@ def unhindered(plan: Plan, wanted: Callable[[s.Step], bool], options: str = "") 
         waiting = ""
         for lane in part.lanes:
             for step in lane:
-                mine = wanted(step)
-                if not mine and isinstance(step, s.OwnAffair):
-                    held.setdefault(step.node, by_hand(step, options))
+                is_selected = is_wanted(step)
+                if not is_selected and isinstance(step, s.OwnAffair):
+                    held.setdefault(step.node, describe_command_for_step(step, options))
                     continue
-                if not mine or step.node in held:
-                    waiting = waiting or (held[step.node] if mine else by_hand(step, options))
+                if not is_selected or step.node in held:
+                    waiting = waiting or (held[step.node] if is_selected else describe_command_for_step(step, options))
                     break
                 chosen.append(step)
         if waiting:
@@ -220,24 +226,26 @@ def unhindered(plan: Plan, wanted: Callable[[s.Step], bool], options: str = "") 
     return tuple(chosen), ""
 
 
-def named(done: Sequence[s.Step]) -> list[str]:
+def list_step_nodes(steps: Sequence[s.Step]) -> list[str]:
     """Return the nodes of the task's main steps, ignoring OwnAffair steps unless there are no others."""
-    own = [step for step in done if not isinstance(step, s.OwnAffair)]
-    return list(dict.fromkeys(step.node for step in own or done))
+    own = [step for step in steps if not isinstance(step, s.OwnAffair)]
+    return list(dict.fromkeys(step.node for step in own or steps))
 
 
-def by_hand(step: s.Step, options: str = "") -> str:
+def describe_command_for_step(step: s.Step, options: str = "") -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
     typed = f"`fab {step.tasks[0]}{options}`" if step.tasks else "`fleetrecover recover`"
     return _("{commands} ({step}, on {node})", commands=typed, step=step.words, node=step.node)
 
 
-def what_next(plan: Plan, done: Sequence[s.Step], options: str = "") -> str:
+def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options: str = "") -> str:
     """Return the next command after these steps of the plan are done. A task repeats `options`."""
-    left = [step for step in plan.steps if all(step is not each for each in done)]
+    left = [step for step in plan.steps if all(step is not each for each in finished_steps)]
     if left:
         return _(
             "next: {command}",
-            command=by_hand(next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options),
+            command=describe_command_for_step(
+                next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options
+            ),
         )
     return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")

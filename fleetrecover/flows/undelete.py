@@ -12,44 +12,64 @@ from functools import cached_property
 from typing import Any
 
 from fleetrecover import limits
-from fleetrecover.apply.controllers import LEADER_LEASE, Controllers, find_controllers, paused
-from fleetrecover.apply.distributions import provide_binaries
+from fleetrecover.apply.controllers import (
+    LEADER_LEASE,
+    Controllers,
+    find_controller_managers,
+    pause_controller_managers,
+)
+from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
-from fleetrecover.apply.undelete import KeyWriter, holds_soon, read_back, unbound_claims
-from fleetrecover.cluster.distributions import lacks_binaries
+from fleetrecover.apply.undelete import (
+    KeyWriter,
+    await_claims_and_list_unbound,
+    find_vanished_and_changed_keys,
+    poll_until_true,
+)
+from fleetrecover.cluster.distributions import lacks_etcd_binaries
 from fleetrecover.cluster.losses import REGISTRY, Losses
 from fleetrecover.cluster.objects import NAMESPACES, is_encrypted
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
-from fleetrecover.diagnosis.advice import refuse_without_rights
+from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
+from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import CheckFailed, Refused
 from fleetrecover.facts import Survey
-from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots, open_snapshot
-from fleetrecover.flows._late_changes import with_late_changes
-from fleetrecover.flows._lost_writes import open_backup
-from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
-from fleetrecover.flows.history import HistoryReader, OpenHistory, history_reader
+from fleetrecover.flows._earlier_snapshots import (
+    add_snapshot_advice_on_error,
+    earlier_snapshot_advice,
+    open_snapshot_history,
+)
+from fleetrecover.flows._late_changes import with_late_change_cautions
+from fleetrecover.flows._lost_writes import open_backup_history
+from fleetrecover.flows._undelete_advice import with_created_objects_caution, with_replace_commands
+from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
 from fleetrecover.flows.session import (
     CHANGED,
     Flow,
     NothingToDo,
     Observation,
     RunHandle,
-    carry_out,
-    new_run,
-    unless_held,
+    generate_run_id,
+    raise_held_if_run_is_active,
+    run_flow,
 )
-from fleetrecover.flows.undelete_selection import Selection, UndeleteOptions, select, with_keys_left, with_rest_of_rows
-from fleetrecover.language import _, counted, formatted, joined
+from fleetrecover.flows.undelete_selection import (
+    Selection,
+    UndeleteOptions,
+    note_unselected_deletions,
+    resolve_selection,
+    with_unrestored_key_cautions,
+)
+from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.undelete import UndeletePlan, key_name, plan_undelete, refuse_terminating
+from fleetrecover.planning.undelete import UndeletePlan, format_key_name, plan_undelete, refuse_terminating
 from fleetrecover.planning.undelete_rules import Obstacle
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.kubernetes import encryption_key
-from fleetrecover.snapshots.transfer import Progress, silent
+from fleetrecover.snapshots.kubernetes import parse_encryption_key_name
+from fleetrecover.snapshots.transfer import Progress, ignore_progress
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.reader import NodeReader
@@ -87,7 +107,7 @@ class UndeleteReport:
     unjudged: bool = field(default=False, kw_only=True)
 
     @property
-    def created(self) -> int:
+    def created_count(self) -> int:
         """The number of keys that this run created."""
         return len(self.plan.writes) - self.overtaken - len(self.replaced) if self.run else 0
 
@@ -100,44 +120,50 @@ class UndeleteEnvironment:
     transport: Transport
     events: Events
     confirm: Callable[[UndeleteReport], None]
-    progress: Progress = silent
+    progress: Progress = ignore_progress
     sleep: Callable[[float], None] = time.sleep
 
 
-def undelete(means: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteReport:
+def undelete_keys(env: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteReport:
     """Bring keys back. Raises InputError, Refused, Held before anything was changed; StoppedPartWay, CheckFailed after."""
-    survey = _survey(means)
-    if any(lacks_binaries(survey, node) for node in survey.healthy):  # curl cannot stand in for `etcdctl txn`
-        provide_binaries(survey, means.transport, means.events, survey.healthy)
-        survey = _survey(means)
-    member = RunningMember(survey, means.transport, survey.healthy[0])
+    survey = _survey_writable_cluster(env)
+    if any(
+        lacks_etcd_binaries(survey, node) for node in survey.healthy_nodes
+    ):  # curl cannot stand in for `etcdctl txn`
+        upload_missing_binaries(survey, env.transport, env.events, survey.healthy_nodes)
+        survey = _survey_writable_cluster(env)
+    member = RunningMember(survey, env.transport, survey.healthy_nodes[0])
     namespaces = [each.namespace for each in (options.wanted, *options.more) if each.namespace]
     refuse_terminating(member, [NAMESPACES + name.encode() for name in namespaces])  # before the long work
-    with history_reader(survey, means.transport, means.events, means.progress) as reader:
+    with open_history_reader(survey, env.transport, env.events, env.progress) as reader:
         history = _open_history(reader, options)
         if options.at is not None and options.at.time and history.clock_warning:
-            means.events.note(history.clock_warning)
-        with advising_snapshots(reader, history, options):
-            selection = select(history, options, member)
+            env.events.note(history.clock_warning)
+        with add_snapshot_advice_on_error(reader, history, options):
+            selection = resolve_selection(history, options, member)
         moment = max(revision for __, revision in selection.parts)
-        controllers = find_controllers(member, history=history.keys, moment=moment)
-        report = carry_out(_Undelete(means, options, survey, history, selection, controllers), means)
-        if advice := advice_for_objects(reader, history, options):
+        controllers = find_controller_managers(member, history=history.keys, moment=moment)
+        report = run_flow(_Undelete(env, options, survey, history, selection, controllers), env)
+        if advice := earlier_snapshot_advice(reader, history, options):
             caution = _("the history has no earlier version, but a snapshot has another. {advice}", advice=advice)
             report = replace(report, plan=replace(report.plan, cautions=(*report.plan.cautions, caution)))
         return report
 
 
-def _survey(env: UndeleteEnvironment) -> Survey:
+def _survey_writable_cluster(env: UndeleteEnvironment) -> Survey:
     survey = take_survey(env.fleet, env.transport, logs=False)
-    refuse_without_rights(survey.nodes)
-    with unless_held(env, survey):
-        if not survey.healthy or len({each.cluster_id for each in survey.serving}) > 1 or find_open_run(survey):
+    refuse_missing_permissions(survey.nodes)
+    with raise_held_if_run_is_active(env, survey):
+        if (
+            not survey.healthy_nodes
+            or len({each.cluster_id for each in survey.healthy_statuses}) > 1
+            or find_open_run(survey)
+        ):
             raise Refused(
                 _("undelete needs one available cluster without an unfinished run; nothing was changed"),
                 hint=_("`{diagnose}` shows what to do first", diagnose=Rerun(("diagnose",))),
             )
-    if alarms := sorted({alarm.split()[0] for node in survey.healthy for alarm in node.alarms or ()}):
+    if alarms := sorted({alarm.split()[0] for node in survey.healthy_nodes for alarm in node.alarms or ()}):
         raise Refused(
             _("etcd rejects writes under the alarm {alarms}; nothing was changed", alarms=", ".join(alarms)),
             hint=_("`{diagnose}` shows what to do first", diagnose=Rerun(("diagnose",))),
@@ -147,16 +173,18 @@ def _survey(env: UndeleteEnvironment) -> Survey:
 
 def _open_history(reader: HistoryReader, options: UndeleteOptions) -> OpenHistory:
     if options.snapshot:
-        return open_backup(reader, options.snapshot) or open_snapshot(reader, options.snapshot)
+        return open_backup_history(reader, options.snapshot) or open_snapshot_history(reader, options.snapshot)
     prefix, registry = options.wanted.prefix, REGISTRY.encode()
     if prefix is not None and not prefix.startswith(registry) and not registry.startswith(prefix):
-        return reader.widest(options.at)
-    return reader.complete(options.at)  # an object's dependency can have been deleted before the last compaction
+        return reader.open_longest_history(options.at)
+    return reader.open_longest_or_live_history(
+        options.at
+    )  # an object's dependency can have been deleted before the last compaction
 
 
 @dataclass(frozen=True)
 class _Undelete(Flow[UndeletePlan, UndeleteReport]):
-    means: UndeleteEnvironment
+    env: UndeleteEnvironment
     options: UndeleteOptions
     survey: Survey
     history: OpenHistory
@@ -165,155 +193,180 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
     command = "undelete"
 
     @property
-    def moment(self) -> str:
-        return joined(", ", map(self.history.dated, sorted({revision for __, revision in self.selection.parts})))
+    def moment_description(self) -> str:
+        return join_text(
+            ", ",
+            map(self.history.format_revision_with_time, sorted({revision for __, revision in self.selection.parts})),
+        )
 
-    def report(self, plan: UndeletePlan, outcome: str) -> UndeleteReport:
-        report = UndeleteReport(plan, self.moment, self.history.source, outcome, pauses=self.controllers.left_paused)
+    def build_report(self, plan: UndeletePlan, outcome: str) -> UndeleteReport:
+        report = UndeleteReport(
+            plan, self.moment_description, self.history.source_description, outcome, pauses=self.controllers.left_paused
+        )
         if plan.races:
             report = replace(report, pauses=self.controllers.hosts or report.pauses)
             return replace(report, unpaused=self.controllers.obstacle, pause_steps=self.controllers.steps)
         return report
 
     @cached_property
-    def api_keys(self) -> list[frozenset[str]]:
+    def api_server_encryption_keys(self) -> list[frozenset[str]]:
         """The names of each API server's encryption keys, where they can be read."""
 
-        def read(host: Host) -> EncryptionKeys | None:
-            probe = encryption_keys(runtime_of(self.means.fleet, host).cli)
-            return NodeReader(host, self.means.transport).read(probe)
+        def read_host_keys(host: Host) -> EncryptionKeys | None:
+            probe = read_encryption_key_names(runtime_of(self.env.fleet, host).cli)
+            return NodeReader(host, self.env.transport).read(probe)
 
-        found = look_at([node.host for node in self.survey.nodes if node.accessible], read).values()
+        found = probe_hosts([node.host for node in self.survey.nodes if node.is_accessible], read_host_keys).values()
         known = [each.names for each in found if isinstance(each, EncryptionKeys) and each.names is not None]
         if not known:
-            self.means.events.note(_("some objects are encrypted, and no API server's keys could be read to compare"))
+            self.env.events.note(_("some objects are encrypted, and no API server's keys could be read to compare"))
         return known
 
-    def missing_key(self, value: bytes) -> str:
-        name = encryption_key(value)
-        return name if name and any(name not in names for names in self.api_keys) else ""
+    def find_missing_encryption_key(self, value: bytes) -> str:
+        name = parse_encryption_key_name(value)
+        return name if name and any(name not in names for names in self.api_server_encryption_keys) else ""
 
-    def look(self, agreed: Observation[UndeletePlan] | None) -> Observation[UndeletePlan] | NothingToDo[UndeleteReport]:
-        survey = self.survey if agreed is None else _survey(self.means)
-        if {each.cluster_id for each in survey.serving} != {each.cluster_id for each in self.survey.serving}:
+    def survey_and_plan(
+        self, agreed: Observation[UndeletePlan] | None
+    ) -> Observation[UndeletePlan] | NothingToDo[UndeleteReport]:
+        survey = self.survey if agreed is None else _survey_writable_cluster(self.env)
+        if {each.cluster_id for each in survey.healthy_statuses} != {
+            each.cluster_id for each in self.survey.healthy_statuses
+        }:
             raise Refused(CHANGED, hint=_("run the same command again"))
-        member = RunningMember(survey, self.means.transport, survey.healthy[0])
+        member = RunningMember(survey, self.env.transport, survey.healthy_nodes[0])
         (wanted, revision), *more = self.selection.parts
         plan = plan_undelete(
             self.history.keys,
             wanted,
             revision,
             member,
-            self.missing_key,
+            self.find_missing_encryption_key,
             more=more,
             replace=self.options.replace,
             paused=bool(self.controllers.hosts),
             include=self.selection.include,
             without_dependencies=self.options.without_dependencies,
-            command=self.options.command(revision),
+            command=self.options.build_rerun_command(revision),
             snapshot=self.options.snapshot,
         )
-        plan = with_late_changes(plan, self.history, self.options)
-        plan = with_rest_of_rows(plan, self.history, self.options, self.selection, member)
-        plan = with_replace_commands(with_note_on_created(plan, self.options), self.history, self.options)
-        plan = with_keys_left(plan, self.history)
+        plan = with_late_change_cautions(plan, self.history, self.options)
+        plan = note_unselected_deletions(plan, self.history, self.options, self.selection, member)
+        plan = with_replace_commands(with_created_objects_caution(plan, self.options), self.history, self.options)
+        plan = with_unrestored_key_cautions(plan, self.history)
         if self.options.dry_run:
-            return NothingToDo(self.report(plan, "dry-run"))
+            return NothingToDo(self.build_report(plan, "dry-run"))
         if not plan.writes and not self.controllers.left_paused:
             # An earlier run may have been interrupted before its check, or have failed it.
-            return NothingToDo(self.judged(self.checked(self.report(plan, "nothing"), member, set())))
-        return Observation(survey, agreed.run if agreed else new_run(survey), plan)
+            return NothingToDo(
+                self.raise_unless_succeeded(
+                    self.verify_restored_objects(self.build_report(plan, "nothing"), member, set())
+                )
+            )
+        return Observation(survey, agreed.run if agreed else generate_run_id(survey), plan)
 
     def list_losses(self, seen: Observation[UndeletePlan]) -> Losses:
-        return replace(seen.plan.objects, target=self.moment)
+        return replace(seen.plan.restored_objects, target=self.moment_description)
 
     def confirm(self, seen: Observation[UndeletePlan]) -> None:
-        self.means.confirm(self.report(seen.plan, "planned"))
+        self.env.confirm(self.build_report(seen.plan, "planned"))
 
-    def compare(self, agreed: Observation[UndeletePlan], fresh: Observation[UndeletePlan]) -> None:
+    def refuse_changed_plan(self, agreed: Observation[UndeletePlan], fresh: Observation[UndeletePlan]) -> None:
         # The operator agreed to give up the listed versions, and no later ones.
         same_losses = set(fresh.plan.replaces.values()) <= set(agreed.plan.replaces.values())
         if not same_losses or not set(fresh.plan.writes) <= set(agreed.plan.writes):
             raise Refused(CHANGED, hint=_("run the same command again"))
 
-    def begun(self, seen: Observation[UndeletePlan]) -> Mapping[str, Any]:
-        return {"revision": seen.plan.revision, "source": self.history.source, "cautions": list(seen.plan.cautions)}
+    def build_begin_record(self, seen: Observation[UndeletePlan]) -> Mapping[str, Any]:
+        return {
+            "revision": seen.plan.revision,
+            "source": self.history.source_description,
+            "cautions": list(seen.plan.cautions),
+        }
 
-    def work(self, seen: Observation[UndeletePlan], grip: RunHandle) -> UndeleteReport:
-        command = str(self.options.command(seen.plan.revision))
-        survey, plan, env = seen.survey, seen.plan, self.means
-        report = replace(self.report(plan, "undeleted"), run=seen.run)
-        driver = Driver(survey, env.transport, grip.token, grip.journal, env.events, env.sleep)
-        member = RunningMember(survey, env.transport, survey.healthy[0])
-        witness = RunningMember(survey, env.transport, survey.healthy[-1])
+    def apply_plan(self, seen: Observation[UndeletePlan], handle: RunHandle) -> UndeleteReport:
+        command = str(self.options.build_rerun_command(seen.plan.revision))
+        survey, plan, env = seen.survey, seen.plan, self.env
+        report = replace(self.build_report(plan, "undeleted"), run=seen.run)
+        driver = Driver(survey, env.transport, handle.token, handle.journal, env.events, env.sleep)
+        member = RunningMember(survey, env.transport, survey.healthy_nodes[0])
+        witness = RunningMember(survey, env.transport, survey.healthy_nodes[-1])
 
         begun = time.monotonic()
-        with paused(driver, seen.run, report.pauses, command) as check_pause:
+        with pause_controller_managers(driver, seen.run, report.pauses, command) as check_pause:
             writer = KeyWriter(driver, member, seen.run, self.history.keys, check_pause=check_pause)
-            writer.write(plan)
+            writer.write_planned_keys(plan)
         if report.pauses:
             env.events.note(_("kube-controller-manager is started; waiting for its leader election"))
-            if self.await_leader(witness):
+            if self.await_controller_leader(witness):
                 report = replace(report, pause_seconds=round(time.monotonic() - begun, 1))
         # No guess can show what an unreadable value refers to, so the controllers judge each such replacement.
         is_blind = any(plan.replaces[key].is_encrypted for key in writer.replaced)
         waits = bool(report.pauses or report.unpaused or is_blind)
         if waits:
             env.events.note(_("checking what the controllers do with the objects"))
-        if is_blind and not report.pauses and not self.await_leader(witness):
+        if is_blind and not report.pauses and not self.await_controller_leader(witness):
             report = replace(report, unjudged=True)
         writer.check_pause = lambda: None  # the pause is over
-        writer.watch(limits.CONTROLLERS_SETTLE if waits else 0, env.sleep)
+        writer.watch_and_revert_deletions(limits.CONTROLLERS_SETTLE if waits else 0, env.sleep)
 
-        plan = _with_put_back(plan, witness.existing(writer.put_back))
+        plan = _with_reverted_keys_as_conflicts(plan, witness.existing(writer.put_back))
         replaced = {key: revision for key, revision in writer.replaced.items() if key in plan.replaces}
         written = writer.created | writer.replaced.keys()
         overtaken = len(seen.plan.writes) - len(written)
         report = replace(report, plan=plan, overtaken=overtaken, replaced=replaced)
-        return self.checked(report, witness, written)
+        return self.verify_restored_objects(report, witness, written)
 
-    def await_leader(self, member: RunningMember) -> bool:
+    def await_controller_leader(self, member: RunningMember) -> bool:
         """Wait until a controller manager renews the leader's Lease, which first has to expire. Return whether one did."""
         before = member.values([LEADER_LEASE])
         if not before:  # they run without an election
             return True
-        return holds_soon(lambda: member.values([LEADER_LEASE]) != before, self.means.sleep)
+        return poll_until_true(lambda: member.values([LEADER_LEASE]) != before, self.env.sleep)
 
-    def checked(self, report: UndeleteReport, witness: RunningMember, written: set[bytes]) -> UndeleteReport:
+    def verify_restored_objects(
+        self, report: UndeleteReport, witness: RunningMember, written: set[bytes]
+    ) -> UndeleteReport:
         """Compare every wanted object with the live one, and add to the report those that are not back after all."""
         plan, keys = report.plan, self.history.keys
         expected = (*plan.writes, *plan.back)
         created = [write for write in expected if write.key not in plan.replaces]
-        unbound = unbound_claims(witness, keys, created, self.means.sleep) if self.controllers.exist else []
-        vanished, conflicts = read_back(witness, keys, expected, written, plan=plan)
-        deleted, changed = read_back(witness, keys, plan.equal if plan.writes else (), set())
+        unbound = (
+            await_claims_and_list_unbound(witness, keys, created, self.env.sleep)
+            if self.controllers.are_running
+            else []
+        )
+        vanished, conflicts = find_vanished_and_changed_keys(witness, keys, expected, written, plan=plan)
+        deleted, changed = find_vanished_and_changed_keys(witness, keys, plan.equal if plan.writes else (), set())
         plan = replace(plan, conflicts=(*plan.conflicts, *conflicts, *changed))
         plan = with_replace_commands(plan, self.history, self.options)
         if deleted:
-            plan = plan.leaving_out(set(deleted), _DELETED_SINCE)
+            plan = plan.with_keys_left_out(set(deleted), _DELETED_SINCE)
         report = replace(report, plan=plan, vanished=tuple(vanished), unbound=tuple(unbound))
-        return replace(report, outcome="check-failed") if _failures(report) else report
+        return replace(report, outcome="check-failed") if _describe_undelete_failures(report) else report
 
-    def ended(self, result: UndeleteReport) -> Mapping[str, Any]:
-        return {"outcome": result.outcome, "created": result.created}
+    def build_end_record(self, result: UndeleteReport) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "created": result.created_count}
 
-    def judged(self, result: UndeleteReport) -> UndeleteReport:
-        failures = _failures(result)
+    def raise_unless_succeeded(self, result: UndeleteReport) -> UndeleteReport:
+        failures = _describe_undelete_failures(result)
         if not failures:
             return result
         # The error takes the place of the result's screen.
-        if others := [key_name(each.earlier.key) for each in result.plan.conflicts]:
+        if others := [format_key_name(each.earlier.key) for each in result.plan.conflicts]:
             failures.append(_("made again or overwritten: {names}", names=", ".join(others)))
         for each in result.plan.conflicts:
             if each.protected is _PUT_BACK:
-                failures.append(formatted("{}: {}", key_name(each.earlier.key), _PUT_BACK))
-        for obstacle, keys in result.plan.missing.items():
-            failures.append(formatted("{}: {}", ", ".join(map(key_name, keys)), obstacle.reason))
+                failures.append(format_text("{}: {}", format_key_name(each.earlier.key), _PUT_BACK))
+        for obstacle, keys in result.plan.unrecovered_keys.items():
+            failures.append(format_text("{}: {}", ", ".join(map(format_key_name, keys)), obstacle.reason))
         failures += result.plan.cautions
         for key, revision in result.replaced.items():
-            failures.append(_("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision))
+            failures.append(
+                _("the replaced {name} is at revision {revision}", name=format_key_name(key), revision=revision)
+            )
         vanished = [write for write in (*result.plan.writes, *result.plan.back) if write.key in result.vanished]
-        if any(is_encrypted(write.key, self.history.keys.value(write)) for write in vanished):
+        if any(is_encrypted(write.key, self.history.keys.read_value(write)) for write in vanished):
             hint = _(
                 "Kubernetes deletes an encrypted object whose owner or ServiceAccount is gone or was made again, so create "
                 "a new one. If an operator or GitOps tool deleted it, stop that and run the same command again"
@@ -324,10 +377,10 @@ class _Undelete(Flow[UndeletePlan, UndeleteReport]):
             hint = _("`kubectl get pv` shows whether the old volumes exist, and which claims they have")
         else:
             hint = _("read the log of kube-controller-manager, then run the same command again")
-        raise CheckFailed(joined("; ", failures), hint=hint)
+        raise CheckFailed(join_text("; ", failures), hint=hint)
 
 
-def _with_put_back(plan: UndeletePlan, keys: set[bytes]) -> UndeletePlan:
+def _with_reverted_keys_as_conflicts(plan: UndeletePlan, keys: set[bytes]) -> UndeletePlan:
     """Return the plan in which these keys, which have their live versions again, are conflicts and no longer writes."""
     return replace(
         plan,
@@ -337,14 +390,16 @@ def _with_put_back(plan: UndeletePlan, keys: set[bytes]) -> UndeletePlan:
     )
 
 
-def _failures(report: UndeleteReport) -> list[str]:
+def _describe_undelete_failures(report: UndeleteReport) -> list[str]:
     failures: list[str] = []
     if report.unjudged or (report.pauses and report.pause_seconds is None):
         failures.append(_("no controller manager became the leader, so the result is unknown"))
     if report.vanished:
-        names = ", ".join(map(key_name, report.vanished))
-        keys = counted(len(report.vanished), "key")
+        names = ", ".join(map(format_key_name, report.vanished))
+        keys = pluralize(len(report.vanished), "key")
         failures.append(_("{keys} disappeared again or changed: {names}", keys=keys, names=names))
     if report.unbound:
-        failures.append(_("not bound to the old volume: {names}", names=", ".join(map(key_name, report.unbound))))
+        failures.append(
+            _("not bound to the old volume: {names}", names=", ".join(map(format_key_name, report.unbound)))
+        )
     return failures

@@ -6,20 +6,20 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster._routine import SLOW_TICK, is_heartbeat
+from fleetrecover.cluster._routine import SLOW_TICK, is_heartbeat_key
 from fleetrecover.cluster.deletions import Deletion
-from fleetrecover.cluster.dependencies import last_version
-from fleetrecover.cluster.object_lookup import find_object, versions_of
-from fleetrecover.cluster.objects import NAMESPACES, ObjectName, name_of
-from fleetrecover.commands.history import batches
+from fleetrecover.cluster.dependencies import last_non_terminating_version
+from fleetrecover.cluster.object_lookup import find_object_key, list_object_versions
+from fleetrecover.cluster.objects import NAMESPACES, ObjectName, object_name_of
+from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.language import _
-from fleetrecover.planning._lost_writes import LostWrites, lost_cautions
-from fleetrecover.planning.history_listing import to_include
-from fleetrecover.planning.undelete import UndeletePlan, Wanted, last_deletion, refuse_terminating
+from fleetrecover.planning._lost_writes import LostWrites, lost_writes_warnings
+from fleetrecover.planning.history_listing import list_dependencies_to_include
+from fleetrecover.planning.undelete import UndeletePlan, Wanted, find_last_deletion_revision, refuse_terminating
 from fleetrecover.planning.undelete_rules import Obstacle, RunningCluster
 from fleetrecover.util.moments import Moment
 
@@ -44,14 +44,14 @@ class UndeleteOptions:
     without_dependencies: bool = field(default=False, kw_only=True)
 
     @property
-    def deletions(self) -> tuple[int, ...]:
+    def deletion_revisions(self) -> tuple[int, ...]:
         """The revisions of all rows that were named."""
         return tuple(filter(None, (self.deletion, *self.more_deletions)))
 
-    def command(self, revision: int) -> Rerun:
+    def build_rerun_command(self, revision: int) -> Rerun:
         """Return the same command. `revision` stands for `--at`, because "20m ago" would mean another moment."""
         words = ["undelete"]
-        for row in self.deletions:
+        for row in self.deletion_revisions:
             words += ["--deletion", str(row)]
         parts = (self.wanted, *self.more)
         for each in parts:
@@ -60,9 +60,9 @@ class UndeleteOptions:
             elif each.namespace:
                 words += ["--namespace", each.namespace]
             elif each.object:
-                words += each.options
+                words += each.cli_option
         if self.wanted.prefix is not None:
-            words += self.wanted.options
+            words += self.wanted.cli_option
         if self.at is not None:
             words += ["--at", str(revision)]
         if self.snapshot:
@@ -84,30 +84,32 @@ class Selection:
     include: Sequence[bytes]
 
 
-def select(history: OpenHistory, options: UndeleteOptions, cluster: RunningCluster) -> Selection:
+def resolve_selection(history: OpenHistory, options: UndeleteOptions, cluster: RunningCluster) -> Selection:
     """Resolve the options. Raises UsageError, or Refused if one of them matches nothing."""
     if history.lost is not None:
-        return _select_lost(history, history.lost, options, cluster)
+        return _select_from_lost_writes(history, history.lost, options, cluster)
     # Newest first: of an object that was deleted twice, the one from before all the rows comes back.
-    rows = [_row(history, revision) for revision in sorted(options.deletions, reverse=True)]
+    rows = [_find_deletion_at(history, revision) for revision in sorted(options.deletion_revisions, reverse=True)]
     parts = []
-    for typed in (options.wanted, *options.more):
-        wanted = typed
-        if typed.object is not None and (key := find_object(history.keys, typed.object)):
+    for selector in (options.wanted, *options.more):
+        wanted = selector
+        if selector.object is not None and (key := find_object_key(history.keys, selector.object)):
             refuse_terminating(cluster, [key])
-            wanted = Wanted(object=name_of(key), keys=frozenset([key]))
-        found = [(replace(wanted, keys=row.keys & (wanted.keys or row.keys)), row.before) for row in rows]
-        found = found or [(wanted, _revision(history, options, wanted))]
-        matching = [part for part in found if _has(history.keys, *part)]
+            wanted = Wanted(object=object_name_of(key), keys=frozenset([key]))
+        found = [(replace(wanted, keys=row.keys & (wanted.keys or row.keys)), row.revision_before) for row in rows]
+        found = found or [(wanted, _choose_revision_to_restore(history, options, wanted))]
+        matching = [part for part in found if _has_matching_key(history.keys, *part)]
         if not matching:
-            moment = history.dated(found[0][1])
-            problem = _("{name} matches nothing at {moment}; nothing was changed", name=typed.options[1], moment=moment)
+            moment = history.format_revision_with_time(found[0][1])
+            problem = _(
+                "{name} matches nothing at {moment}; nothing was changed", name=selector.cli_option[1], moment=moment
+            )
             raise Refused(problem, hint=_LISTS)
         parts += matching
-    return Selection(parts, [_included(history, name) for name in options.include])
+    return Selection(parts, [_find_included_object_key(history, name) for name in options.include])
 
 
-def _select_lost(
+def _select_from_lost_writes(
     history: OpenHistory, lost: LostWrites, options: UndeleteOptions, cluster: RunningCluster
 ) -> Selection:
     """Select among the keys of the lost writes. Those that they only changed count if they are named, or with --replace."""
@@ -116,46 +118,50 @@ def _select_lost(
         keys.update(lost.changed if options.replace else ())
         revision = history.revision_at(options.at, _LISTS) if options.at else history.keys.last
         return Selection(
-            [(Wanted(keys=frozenset(keys)), revision)], [_included(history, each) for each in options.include]
+            [(Wanted(keys=frozenset(keys)), revision)],
+            [_find_included_object_key(history, each) for each in options.include],
         )
     keys.update(lost.changed)
-    named = select(replace(history, lost=None), options, cluster)
+    named = resolve_selection(replace(history, lost=None), options, cluster)
     parts = [(replace(each, keys=frozenset(keys & (each.keys or keys))), at) for each, at in named.parts]
     return replace(named, parts=parts)
 
 
-def with_keys_left(plan: UndeletePlan, history: OpenHistory) -> UndeletePlan:
+def with_unrestored_key_cautions(plan: UndeletePlan, history: OpenHistory) -> UndeletePlan:
     """List what the lost writes of a backup did besides, and what therefore stays as it is."""
     if history.lost is None:
         return plan
-    accounted_for = plan.accounted_for
+    accounted_for = plan.keys_accounted_for
     unchanged = [key for key in history.lost.changed if key not in accounted_for]
-    return replace(plan, cautions=(*plan.cautions, *lost_cautions(history.lost, unchanged)))
+    return replace(plan, cautions=(*plan.cautions, *lost_writes_warnings(history.lost, unchanged)))
 
 
-def with_rest_of_rows(
+def note_unselected_deletions(
     plan: UndeletePlan, history: OpenHistory, options: UndeleteOptions, selection: Selection, cluster: RunningCluster
 ) -> UndeletePlan:
     """List as left out what went in the same rows as the selection, matches the request, and stays missing.
 
     A moment can lie inside a row: `kubectl delete -f DIR` deletes some objects before their Namespace.
     """
-    if options.deletions:  # a row is selected as of its own beginning
+    if options.deletion_revisions:  # a row is selected as of its own beginning
         return plan
     requests = [wanted for wanted, __ in selection.parts]
-    accounted_for = plan.accounted_for
+    accounted_for = plan.keys_accounted_for
     rest: list[tuple[KeyWrite, int]] = []
     for row in history.deletions:
         keys = [key for key in row.keys - accounted_for if any(each.matches(key) for each in requests)]
-        if keys and row.undelete and _takes_from(history.keys, selection, row):
-            rest += [(write, row.before) for write in _still_lost(history.keys, keys, row.before, cluster)]
+        if keys and row.undelete and _selection_overlaps_deletion(history.keys, selection, row):
+            rest += [
+                (write, row.revision_before)
+                for write in _find_still_missing_versions(history.keys, keys, row.revision_before, cluster)
+            ]
     if not rest:
         return plan
 
     lost = {write.key for write, __ in rest}
     rows = sorted({revision for __, revision in rest})
     wanted, *more = (each for each in requests if any(map(each.matches, lost)))  # any other would be refused
-    include = to_include(history.keys, rest, lost | accounted_for)
+    include = list_dependencies_to_include(history.keys, rest, lost | accounted_for)
     options = replace(options, wanted=wanted, more=tuple(more), include=tuple(include))
     if options.snapshot:  # --deletion knows only the rows of the cluster's own history
         options = replace(options, at=Moment(rows[0]))
@@ -163,30 +169,38 @@ def with_rest_of_rows(
         options = replace(options, at=None, more_deletions=tuple(rows))
     reason = _(
         "they went in the same deletion, but were absent or terminating at that moment. `{undelete}` brings them back",
-        undelete=options.command(rows[0]),
+        undelete=options.build_rerun_command(rows[0]),
     )
-    return plan.leaving_out(lost, Obstacle("same-deletion", reason))
+    return plan.with_keys_left_out(lost, Obstacle("same-deletion", reason))
 
 
-def _takes_from(history: KeyHistory, selection: Selection, row: Deletion) -> bool:
+def _selection_overlaps_deletion(history: KeyHistory, selection: Selection, row: Deletion) -> bool:
     """Return whether any selected object went in this row."""
-    versions = [last_version(history, key) for key in selection.include]
+    versions = [last_non_terminating_version(history, key) for key in selection.include]
     for wanted, revision in selection.parts:
         versions += [history.get(key, revision) for key in row.keys if wanted.matches(key)]
-    return any(row.took(history, each) for each in versions if each is not None)
+    return any(row.has_deleted_version(history, each) for each in versions if each is not None)
 
 
-def _still_lost(history: KeyHistory, keys: list[bytes], revision: int, cluster: RunningCluster) -> Iterator[KeyWrite]:
+def _find_still_missing_versions(
+    history: KeyHistory, keys: list[bytes], revision: int, cluster: RunningCluster
+) -> Iterator[KeyWrite]:
     """Yield the versions of a revision that the cluster lacks, and that no controller will replace."""
     versions = {key: write for key in keys if (write := history.get(key, revision))}
-    for batch in batches((key, write.size) for key, write in versions.items()):
+    for batch in split_into_txn_batches((key, write.size) for key, write in versions.items()):
         current = cluster.values(batch)
         for key in batch:
-            then, now = history.value(versions[key]), current.get(key)
-            is_finished_work = objects.has_finished(key, then) and objects.metadata_or_empty(then).controller
-            if is_finished_work or objects.is_replaceable(key, then) or objects.is_automanaged(key, then):
+            then, now = history.read_value(versions[key]), current.get(key)
+            is_finished_work = (
+                objects.has_pod_or_job_finished(key, then) and objects.parse_metadata_or_empty(then).controller
+            )
+            if (
+                is_finished_work
+                or objects.is_replaced_by_controller(key, then)
+                or objects.is_managed_by_api_server(key, then)
+            ):
                 continue
-            if now is None or objects.is_terminating(now) or objects.difference(key, then, now):
+            if now is None or objects.is_terminating(now) or objects.classify_content_change(key, then, now):
                 yield versions[key]
 
 
@@ -197,77 +211,85 @@ def revision_in_snapshot(snapshot: OpenHistory, moment: Moment | None) -> int | 
         return keys.last
     revision = moment.revision
     if moment.time is not None:
-        ended = snapshot.clock.time_of(keys.last)
+        ended = snapshot.clock.time_of_revision(keys.last)
         if ended is None:
             return None
-        revision = keys.last if moment.time.timestamp() > ended + SLOW_TICK else snapshot.since(moment)
+        revision = keys.last if moment.time.timestamp() > ended + SLOW_TICK else snapshot.first_revision_since(moment)
     return min(revision, keys.last) if revision >= keys.first else None
 
 
-def has_lost_keys(
+def has_keys_missing_from_cluster(
     snapshot: KeyHistory, options: UndeleteOptions, cluster: RunningCluster, *, at: int | None = None
 ) -> bool:
     """Return whether a snapshot has wanted objects, from before their deletion began, that the cluster lacks or has otherwise."""
     wanted = {}
-    for typed in (options.wanted, *options.more):
-        if typed.namespace and objects.is_terminating(snapshot.value_at(NAMESPACES + typed.namespace.encode(), at)):
+    for selector in (options.wanted, *options.more):
+        if selector.namespace and objects.is_terminating(
+            snapshot.value_at(NAMESPACES + selector.namespace.encode(), at)
+        ):
             return False
-        for write in snapshot.under(typed.prefix or b"", at):
-            if write.lease or is_heartbeat(write.key) or not _may_mean(typed, write.key):
+        for write in snapshot.keys_with_prefix(selector.prefix or b"", at):
+            if write.lease or is_heartbeat_key(write.key) or not _matches_with_optional_namespace(selector, write.key):
                 continue
-            value = snapshot.value(write)
-            if not objects.is_terminating(value) and (typed.object or not objects.is_derived(write.key, value)):
+            value = snapshot.read_value(write)
+            if not objects.is_terminating(value) and (
+                selector.object or not objects.is_derived_by_controller(write.key, value)
+            ):
                 wanted[write.key] = write
-    for batch in batches((key, write.size) for key, write in wanted.items()):
+    for batch in split_into_txn_batches((key, write.size) for key, write in wanted.items()):
         current = cluster.values(batch)
         for key in batch:
-            if key not in current or objects.difference(key, snapshot.value(wanted[key]), current[key]):
+            if key not in current or objects.classify_content_change(
+                key, snapshot.read_value(wanted[key]), current[key]
+            ):
                 return True
     return False
 
 
-def _may_mean(typed: Wanted, key: bytes) -> bool:
+def _matches_with_optional_namespace(selector: Wanted, key: bytes) -> bool:
     """Return whether a key is wanted, where an object's namespace may have been left out."""
-    if typed.object is not None and not typed.object.namespace:
-        typed = Wanted(object=replace(typed.object, namespace=(name_of(key) or typed.object).namespace))
-    return typed.matches(key)
+    if selector.object is not None and not selector.object.namespace:
+        selector = Wanted(object=replace(selector.object, namespace=(object_name_of(key) or selector.object).namespace))
+    return selector.matches(key)
 
 
-def _has(history: KeyHistory, wanted: Wanted, revision: int) -> bool:
-    return any(wanted.matches(each.key) for each in history.under(wanted.prefix or b"", revision))
+def _has_matching_key(history: KeyHistory, wanted: Wanted, revision: int) -> bool:
+    return any(wanted.matches(each.key) for each in history.keys_with_prefix(wanted.prefix or b"", revision))
 
 
-def _row(history: OpenHistory, revision: int) -> Deletion:
+def _find_deletion_at(history: OpenHistory, revision: int) -> Deletion:
     for row in history.deletions:
-        if row.before == revision and row.undelete:
+        if row.revision_before == revision and row.undelete:
             return row
-    raise history.refusal(_("no deletion is listed at revision {revision}", revision=revision), _LISTS)
+    raise history.build_out_of_range_error(_("no deletion is listed at revision {revision}", revision=revision), _LISTS)
 
 
-def _included(history: OpenHistory, name: ObjectName) -> bytes:
-    key = find_object(history.keys, name)
+def _find_included_object_key(history: OpenHistory, name: ObjectName) -> bytes:
+    key = find_object_key(history.keys, name)
     if key is None:
-        raise history.refusal(_("{name} is not in the history", name=name), _LISTS)
+        raise history.build_out_of_range_error(_("{name} is not in the history", name=name), _LISTS)
     return key
 
 
-def _revision(history: OpenHistory, options: UndeleteOptions, wanted: Wanted) -> int:
+def _choose_revision_to_restore(history: OpenHistory, options: UndeleteOptions, wanted: Wanted) -> int:
     """Return the revision whose keys come back. Raises Refused if it cannot be reached."""
     keys = history.keys
     if options.at is not None:
-        versions = [each for key in wanted.keys or () for each in versions_of(keys, key)]
+        versions = [each for key in wanted.keys or () for each in list_object_versions(keys, key)]
         listed = [max(each.revision, keys.first) for each in versions if each.change in ("created", "changed")]
         return history.revision_at(options.at, FROM_A_SNAPSHOT, versions=listed)
-    began = last_deletion(keys, wanted) if wanted.prefix is None else None
-    if options.snapshot and (began is None or any(wanted.matches(each.key) for each in keys.under(b""))):
+    began = find_last_deletion_revision(keys, wanted) if wanted.prefix is None else None
+    if options.snapshot and (began is None or any(wanted.matches(each.key) for each in keys.keys_with_prefix(b""))):
         return keys.last
     if began is None or began <= keys.first:
         hint: str = FROM_A_SNAPSHOT
-        problem = _("no deletion of {name} begins in the history", name=wanted.options[1])
+        problem = _("no deletion of {name} begins in the history", name=wanted.cli_option[1])
         if began is None and wanted.namespace and keys.get(NAMESPACES + wanted.namespace.encode()):
-            command = Rerun(("history", *wanted.options))
+            command = Rerun(("history", *wanted.cli_option))
             hint = _("the namespace exists; `{history}` lists what was deleted in it", history=command)
         elif began is None and wanted.keys:
-            hint = _("the object exists; `{history}` lists its versions", history=Rerun(("history", *wanted.options)))
-        raise history.refusal(problem, hint)
+            hint = _(
+                "the object exists; `{history}` lists its versions", history=Rerun(("history", *wanted.cli_option))
+            )
+        raise history.build_out_of_range_error(problem, hint)
     return began - 1

@@ -12,16 +12,21 @@ from typing import Any
 
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible import program as ansible_tool
-from fleetrecover.inventory.ansible.convert import GROUP, from_groups
-from fleetrecover.inventory.ansible.files import check_limits, files_of, read_inventory, read_text
+from fleetrecover.inventory.ansible.convert import GROUP, draft_from_ansible
+from fleetrecover.inventory.ansible.files import (
+    check_inventory_limits,
+    list_inventory_files,
+    read_ansible_inventory,
+    read_inventory_text,
+)
 from fleetrecover.inventory.ansible.groups import Groups
-from fleetrecover.inventory.ansible.yaml import load, read_list
+from fleetrecover.inventory.ansible.yaml import add_json_inventory, parse_ansible_yaml
 from fleetrecover.inventory.draft import Draft
-from fleetrecover.inventory.from_installers import ask_a_node, from_installer
-from fleetrecover.inventory.from_rke import config_of, from_rke, refuse_rancher
-from fleetrecover.inventory.loader import check_value
-from fleetrecover.inventory.spelling import nearest, passed_over
-from fleetrecover.language import _, formatted
+from fleetrecover.inventory.from_installers import draft_from_installer, error_suggesting_from_host
+from fleetrecover.inventory.from_rke import draft_from_rke, find_rke_config, refuse_rancher_without_nodes
+from fleetrecover.inventory.loader import validate_inventory_value
+from fleetrecover.inventory.spelling import find_closest_word, ignored_key_note
+from fleetrecover.language import _, format_text
 from fleetrecover.util.files import is_directory
 
 NODES, NO_WORD = "nodes", _("not an RKE key")
@@ -39,110 +44,110 @@ _ANSIBLE_SYNTAX = re.compile(
 )
 
 
-def from_path(path: Path, cluster: str | None, *, group: str = GROUP) -> Draft:
+def draft_from_path(path: Path, cluster: str | None, *, group: str = GROUP) -> Draft:
     """Read another tool's inventory. Raises InputError that names the file, the line, and what is wrong."""
-    if _is_binary(path):
-        check_limits(path)
-        raise _unknown_format(path)
-    if not is_directory(path) and (draft := from_installer(read_text(path), path, cluster)):
+    if _is_binary_file(path):
+        check_inventory_limits(path)
+        raise _unknown_format_error(path)
+    if not is_directory(path) and (draft := draft_from_installer(read_inventory_text(path), path, cluster)):
         return draft
-    document = _document(path)
+    document = _read_yaml_mapping(path)
     if document is not None:
-        rke = config_of(document)
+        rke = find_rke_config(document)
         if rke is not None:
-            return from_rke(rke, path, cluster)
-        refuse_rancher(document, path)
-        _refuse_misspelt(document, path)
+            return draft_from_rke(rke, path, cluster)
+        refuse_rancher_without_nodes(document, path)
+        _refuse_misspelled_nodes_key(document, path)
         if isinstance(document.get("_meta"), Mapping):
-            return from_groups(_listed(document, path), path, cluster, group=group)
-    if group == GROUP and not _may_be_ansibles(path):  # --group says that it is Ansible's
-        check_limits(path)
-        raise _unknown_format(path)
-    program = ansible_tool.installed()
+            return draft_from_ansible(_parse_ansible_list_output(document, path), path, cluster, group=group)
+    if group == GROUP and not _may_be_ansible_inventory(path):  # --group says that it is Ansible's
+        check_inventory_limits(path)
+        raise _unknown_format_error(path)
+    program = ansible_tool.find_ansible_inventory()
     if program is not None and path.suffix == path.suffix.lower():  # Ansible knows lower-case endings only
-        check_limits(path)
-        groups, notes = ansible_tool.ask(program, path), [_("read with ansible-inventory")]
+        check_inventory_limits(path)
+        groups, notes = ansible_tool.query_ansible_inventory(program, path), [_("read with ansible-inventory")]
     else:
-        groups, notes = read_inventory(path)
-    return from_groups(groups, path, cluster, group=group, notes=notes)
+        groups, notes = read_ansible_inventory(path)
+    return draft_from_ansible(groups, path, cluster, group=group, notes=notes)
 
 
-def check_values(draft: Draft, path: Path) -> None:
+def validate_draft_values(draft: Draft, path: Path) -> None:
     """Raise InputError for a value that no inventory may have, naming the file and line of `path` that it came from."""
     for owner, values in (("ssh", draft.ssh), *((row.name, asdict(row)) for row in draft.rows)):
         for key, value in values.items():
             if isinstance(value, str):
                 try:
-                    check_value(path, owner, key, value)
+                    validate_inventory_value(path, owner, key, value)
                 except InputError:
-                    check_value(*(_line_with(value, path) or (path, owner)), key, value)
+                    validate_inventory_value(*(_find_line_with_value(value, path) or (path, owner)), key, value)
 
 
-def _line_with(value: str, path: Path) -> tuple[Path, str] | None:
-    for each in files_of(path):
-        for number, line in enumerate(read_text(each).split("\n"), 1):
+def _find_line_with_value(value: str, path: Path) -> tuple[Path, str] | None:
+    for each in list_inventory_files(path):
+        for number, line in enumerate(read_inventory_text(each).split("\n"), 1):
             if value in line and not line.lstrip().startswith(("#", ";")):
                 return each, _("line {number}", number=number)
     return None
 
 
-def _document(path: Path) -> Mapping[str, Any] | None:
+def _read_yaml_mapping(path: Path) -> Mapping[str, Any] | None:
     """The file as a document of tables; None for a directory, and for a file that is not meant to be one."""
     if is_directory(path):
         return None
-    text = read_text(path)
+    text = read_inventory_text(path)
     begins = text.lstrip()[:1]
     if path.suffix.lower() not in DOCUMENTS and begins != "{":
         return None
     try:
-        found = load(text)
+        found = parse_ansible_yaml(text)
     except ValueError as error:
         if _KUBERNETES_OBJECT.search(text) and "cattle.io" not in text:  # a file of several documents
-            raise _unknown_format(path) from error
+            raise _unknown_format_error(path) from error
         raise InputError(
-            formatted("{}, {}", path, error) if str(error).startswith("line ") else formatted("{}: {}", path, error)
+            format_text("{}, {}", path, error) if str(error).startswith("line ") else format_text("{}: {}", path, error)
         ) from error
     if not isinstance(found, Mapping):
-        raise _unknown_format(path)
+        raise _unknown_format_error(path)
     return found
 
 
-def _unknown_format(path: Path) -> InputError:
-    return ask_a_node(
+def _unknown_format_error(path: Path) -> InputError:
+    return error_suggesting_from_host(
         _("{path}: neither an RKE cluster.yml nor a file of Ansible, kubeasz, KubeKey or sealos", path=path)
     )
 
 
-def _is_binary(path: Path) -> bool:
+def _is_binary_file(path: Path) -> bool:
     """Return whether a file is no text, such as a snapshot. In UTF-16, which is text, zero bytes do not come in fours."""
-    with suppress(OSError):  # `read_text` reports it
+    with suppress(OSError):  # `read_inventory_text` reports it
         if path.is_file():
             with path.open("rb") as file:
                 return bytes(4) in file.read(512)
     return False
 
 
-def _may_be_ansibles(path: Path) -> bool:
+def _may_be_ansible_inventory(path: Path) -> bool:
     """Return whether a file, or one in a directory, is meant for Ansible, so that Ansible's errors apply to it."""
-    for each in files_of(path) if is_directory(path) else [path]:
-        text = read_text(each)
+    for each in list_inventory_files(path) if is_directory(path) else [path]:
+        text = read_inventory_text(each)
         is_script = text.startswith("#!") and os.access(each, os.X_OK)
         if is_script or (_ANSIBLE_SYNTAX.search(text) and not _KUBERNETES_OBJECT.search(text)):
             return True
     return False
 
 
-def _refuse_misspelt(document: Mapping[str, Any], path: Path) -> None:
+def _refuse_misspelled_nodes_key(document: Mapping[str, Any], path: Path) -> None:
     """Raise InputError for a top-level list that looks like a misspelling of RKE's `nodes`. Ansible has no such lists."""
     for key, value in document.items():
-        if isinstance(value, list) and nearest(str(key), [NODES]) is not None:
-            raise InputError(formatted("{}: {}", path, passed_over(str(key), [NODES], NO_WORD)))
+        if isinstance(value, list) and find_closest_word(str(key), [NODES]) is not None:
+            raise InputError(format_text("{}: {}", path, ignored_key_note(str(key), [NODES], NO_WORD)))
 
 
-def _listed(document: Mapping[str, Any], path: Path) -> Groups:
+def _parse_ansible_list_output(document: Mapping[str, Any], path: Path) -> Groups:
     groups = Groups()
     try:
-        read_list(document, groups)
+        add_json_inventory(document, groups)
     except ValueError as error:
-        raise InputError(formatted("{}: {}", path, error)) from error
+        raise InputError(format_text("{}: {}", path, error)) from error
     return groups

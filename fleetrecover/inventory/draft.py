@@ -12,13 +12,13 @@ from typing import Any
 
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.loader import parse_fleet
-from fleetrecover.language import _, formatted
-from fleetrecover.util.text import invisible, visible
+from fleetrecover.language import _, format_text
+from fleetrecover.util.text import escape_control_chars, name_invisible_char
 
 
 @dataclass(frozen=True)
 class HostRow:
-    """One `[[hosts]]` table. None means the default. `sudo` applies to all hosts: see `shared`."""
+    """One `[[hosts]]` table. None means the default. `sudo` applies to all hosts: see `hoist_shared_settings`."""
 
     name: str
     address: str
@@ -59,7 +59,7 @@ KUBEADM_SNAPSHOTS = "/var/backups/etcd"
 """kubeadm has no snapshot directory of its own, and RKE's would be out of place."""
 
 
-def shared(draft: Draft) -> Draft:
+def hoist_shared_settings(draft: Draft) -> Draft:
     """Move a jump host and a runtime that all hosts share to their tables, and add the runtime's settings and notes."""
     ways = {(row.gateway, row.gateway_key) for row in draft.rows}
     ssh = dict(draft.ssh)
@@ -75,11 +75,11 @@ def shared(draft: Draft) -> Draft:
     if etcd.get("runtime") == "static-pod" and "snapshots" not in etcd:
         etcd["snapshots"] = KUBEADM_SNAPSHOTS
         notes.append(_("if you already save snapshots in another directory, set it as `snapshots` under [etcd]"))
-    notes += _login_notes(rows, ssh, needs_root=etcd.get("runtime") in ("static-pod", "systemd"))
+    notes += _non_root_login_notes(rows, ssh, needs_root=etcd.get("runtime") in ("static-pod", "systemd"))
     return replace(draft, ssh=ssh, etcd=etcd, rows=rows, notes=tuple(notes))
 
 
-def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any], *, needs_root: bool) -> list[str]:
+def _non_root_login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any], *, needs_root: bool) -> list[str]:
     others = sorted(
         {row.user for row in rows if row.user not in (None, "root")} | {ssh.get("user") or "root"} - {"root"}
     )
@@ -97,53 +97,57 @@ def _login_notes(rows: tuple[HostRow, ...], ssh: Mapping[str, Any], *, needs_roo
     ]
 
 
-def render(draft: Draft, source: Path) -> str:
+def render_inventory_toml(draft: Draft, source: Path) -> str:
     """The inventory's text, checked by reading it as every command will. Raises InputError where it would not be taken."""
-    lines = [f"# {visible(' '.join(note.split()))}" for note in draft.notes]
-    lines += ["# every key and its default: hosts.example.toml", f"cluster = {_quoted(draft.cluster)}", ""]
+    lines = [f"# {escape_control_chars(' '.join(note.split()))}" for note in draft.notes]
+    lines += ["# every key and its default: hosts.example.toml", f"cluster = {_quote_toml_string(draft.cluster)}", ""]
     for title, table in (("ssh", draft.ssh), ("etcd", draft.etcd), ("snapshots.s3", draft.s3)):
         if table:
-            lines += [formatted("[{}]", title), *(f"{key} = {_value(value)}" for key, value in table.items()), ""]
+            lines += [
+                format_text("[{}]", title),
+                *(f"{key} = {_format_toml_value(value)}" for key, value in table.items()),
+                "",
+            ]
     for row in draft.rows:
-        lines += [*_host_table(row), ""]
+        lines += [*_format_host_table(row), ""]
     for row in draft.candidates:
-        lines += [*(f"# {line}" for line in _host_table(row)), ""]
+        lines += [*(f"# {line}" for line in _format_host_table(row)), ""]
     text = "\n".join(lines)
     parse_fleet(text, source)
     return text
 
 
-def _host_table(row: HostRow) -> list[str]:
+def _format_host_table(row: HostRow) -> list[str]:
     lines = ["[[hosts]]"]
     for key in HostRow.__dataclass_fields__:
         value = getattr(row, key)
         if value is not None:
-            lines.append(f"{key} = {_value(value)}")
+            lines.append(f"{key} = {_format_toml_value(value)}")
     return lines
 
 
-def _value(value: Any) -> str:
+def _format_toml_value(value: Any) -> str:
     if isinstance(value, bool):
         return "true" if value else "false"
-    return str(value) if isinstance(value, int) else _quoted(str(value))
+    return str(value) if isinstance(value, int) else _quote_toml_string(str(value))
 
 
-def _quoted(text: str) -> str:
+def _quote_toml_string(text: str) -> str:
     """A TOML basic string; JSON's escapes are among TOML's, and DEL is the one character that only TOML forbids."""
     return json.dumps(text, ensure_ascii=not text.isprintable()).replace("\x7f", "\\u007f")
 
 
-def password_note(key: str) -> str:
+def uncopied_password_note(key: str) -> str:
     """Return the note for a password in another tool's file."""
     return _("{key} was not copied. fleetrecover asks for a password when it needs one", key=key)
 
 
-def text_of(value: Any) -> str | None:
+def text_or_none(value: Any) -> str | None:
     """A value as text; None for what is not there or empty."""
     return None if value in (None, "") else str(value)
 
 
-def port_of(value: Any, source: Path, host: str) -> int | None:
+def parse_ssh_port(value: Any, source: Path, host: str) -> int | None:
     """Return a port, or None if it is absent or the default. Raises InputError if it is not a number."""
     if value in (None, ""):
         return None
@@ -161,10 +165,10 @@ def port_of(value: Any, source: Path, host: str) -> int | None:
     return None if number == 22 else number
 
 
-def gateway_of(address: str, user: str | None = None, port: int | str | None = None) -> str:
+def format_gateway(address: str, user: str | None = None, port: int | str | None = None) -> str:
     """Format a jump host for hosts.toml, with an IPv6 address in brackets.
 
-    >>> gateway_of("10.0.0.1"), gateway_of("2001:db8::1", "jump", 22)
+    >>> format_gateway("10.0.0.1"), format_gateway("2001:db8::1", "jump", 22)
     ('10.0.0.1', 'jump@[2001:db8::1]:22')
     """
     bare = address.strip("[]")
@@ -172,55 +176,55 @@ def gateway_of(address: str, user: str | None = None, port: int | str | None = N
     return (f"{user}@" if user else "") + where + (f":{port}" if port not in (None, "") else "")
 
 
-def safe_name(name: str, otherwise: str = "host") -> str:
+def sanitize_name(name: str, fallback: str = "host") -> str:
     """Return a name that is safe in file names and labels: accents are dropped, other characters become hyphens.
 
-    >>> safe_name("münchen 1"), safe_name("生产", "local")
+    >>> sanitize_name("münchen 1"), sanitize_name("生产", "local")
     ('munchen-1', 'local')
     """
     letters = "".join(
         each for each in unicodedata.normalize("NFKD", name) if unicodedata.category(each) not in ("Mn", "Cf")
     )
-    return re.sub(r"[^A-Za-z0-9._-]+", "-", letters).lstrip("._-") or otherwise
+    return re.sub(r"[^A-Za-z0-9._-]+", "-", letters).lstrip("._-") or fallback
 
 
-def cluster_name(given: str | None, default: str) -> tuple[str, list[str]]:
+def sanitize_cluster_name(original_name: str | None, default: str) -> tuple[str, list[str]]:
     """Return the cluster's name, and a note if it is not the given one."""
-    name = safe_name(given or default, default)
-    if given in (None, "", name):
+    name = sanitize_name(original_name or default, default)
+    if original_name in (None, "", name):
         return name, []
     return name, [
         _(
             "the cluster {old_name} was renamed to {name}, because names must be ASCII. Override with --cluster NAME",
-            old_name=_shown(str(given)),
+            old_name=_quote_name_for_note(str(original_name)),
             name=name,
         )
     ]
 
 
-def renamed(given: str, name: str) -> list[str]:
+def renamed_host_notes(original_name: str, name: str) -> list[str]:
     """Return a note if a host's name was changed because of characters outside ASCII."""
     return (
         []
-        if given.isascii()
+        if original_name.isascii()
         else [
             _(
                 "the host {old_name} was renamed to {name}, because names must be ASCII",
-                old_name=_shown(given),
+                old_name=_quote_name_for_note(original_name),
                 name=name,
             )
         ]
     )
 
 
-def _shown(name: str) -> str:
-    hidden = invisible(name)
+def _quote_name_for_note(name: str) -> str:
+    hidden = name_invisible_char(name)
     return _("{name!r} (with {hidden})", name=name, hidden=hidden) if hidden else repr(name)
 
 
-def unique_name(name: str, taken: set[str]) -> str:
+def reserve_unique_name(name: str, taken: set[str]) -> str:
     """Return an unused safe name, and reserve it."""
-    base = found = safe_name(name)
+    base = found = sanitize_name(name)
     count = 2
     while found in taken:
         found, count = f"{base}-{count}", count + 1

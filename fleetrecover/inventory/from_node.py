@@ -5,27 +5,27 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster.members import host_of_url, own_id
+from fleetrecover.cluster.members import host_of_url, member_id_of
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Container, NodeFacts
-from fleetrecover.inventory.draft import Draft, HostRow, unique_name
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.inventory.draft import Draft, HostRow, reserve_unique_name
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.runtime import is_rancher
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, SnapshotHost, belongs_to_cluster
 
 _THIS_HOST = ("localhost", "127.0.0.1", "::1", "0.0.0.0")
 
 
-def from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ()) -> Draft:
+def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ()) -> Draft:
     """Draft from the node's member list, or else its WAL, or else its `--initial-cluster`.
 
     The node itself is always taken, and hosts that only its flags name become comments, unless their addresses are
     `answering`. Raises InputError if it shows no member.
     """
-    found, origin = _members(node)
+    found, origin = _discover_members(node)
     if not found:
-        why = joined("; ", (p.message for p in (node.log_problem, node.status_problem, node.cli_problem) if p)) or _(
+        why = join_text("; ", (p.message for p in (node.log_problem, node.status_problem, node.cli_problem) if p)) or _(
             "no etcd found"
         )
         raise InputError(
@@ -38,14 +38,21 @@ def from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ())
     for name, address in found:
         is_unnamed = name == "default" and len(found) == 1  # etcd's own default
         label = node.hostname if is_unnamed else name.removeprefix("etcd-")
-        row = HostRow(unique_name(label or address, names), address)
-        if _same(node, address) or (len(found) == 1 and not _was_removed(node)):
-            row = _on_this_host(node, row)
+        row = HostRow(reserve_unique_name(label or address, names), address)
+        if _is_own_address(node, address) or (len(found) == 1 and not _was_removed(node)):
+            row = _use_queried_address(node, row)
             has_own_row = True
         rows.append(row)
-    read = _("{hosts}: read on {address} from {origin}", hosts=_named(rows), address=node.host.address, origin=origin)
-    is_current = bool(node.members or _in_wal(node))
-    draft = Draft(cluster, tuple(rows), ssh=_login(node), notes=(read,), routine=(read,) if is_current else ())
+    read = _(
+        "{hosts}: read on {address} from {origin}",
+        hosts=_format_host_rows(rows),
+        address=node.host.address,
+        origin=origin,
+    )
+    is_current = bool(node.members or _members_in_wal(node))
+    draft = Draft(
+        cluster, tuple(rows), ssh=_ssh_login_settings(node), notes=(read,), routine=(read,) if is_current else ()
+    )
     if any(row.address != node.host.address for row in rows):
         draft = draft.with_routine_note(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
         if node.lost_addresses or node.lost_peer_addresses:
@@ -54,18 +61,18 @@ def from_node(node: NodeFacts, cluster: str, *, answering: Collection[str] = ())
             )
             draft = replace(draft, notes=(*draft.notes, moved))
     if not has_own_row:
-        draft = _with_given_host(draft, node)
+        draft = _add_queried_host(draft, node)
     for container in node.containers:
         if container.config is not None:
-            named = _addresses(container.config.initial_cluster.items())
+            named = _names_and_addresses(container.config.initial_cluster.items())
             # Former members whose etcd still runs may be serving with more data than the queried host.
             why = _("not among those members, but this cluster's etcd answers there")
-            draft = _with_hosts(draft, named, answering, why)
-            draft = _with_candidates(draft, node, named, _("--initial-cluster of {name}", name=container.name))
+            draft = _add_hosts_by_address(draft, named, answering, why)
+            draft = _add_candidate_hosts(draft, node, named, _("--initial-cluster of {name}", name=container.name))
     return draft
 
 
-def from_snapshot(
+def draft_from_snapshot(
     node: NodeFacts, cluster: str, snapshot: str, members: Sequence[Member], *, others: Sequence[NodeFacts] = ()
 ) -> Draft:
     """Draft the inventory of a node that has no etcd, but a snapshot.
@@ -73,18 +80,20 @@ def from_snapshot(
     That snapshot's members become comments, unless they are among `others` and are empty or have such a member's data.
     If one of `others` may be serving, all become comments.
     """
-    row = HostRow(unique_name(node.hostname or node.host.address, set()), node.host.address)
+    row = HostRow(reserve_unique_name(node.hostname or node.host.address, set()), node.host.address)
     note = _("{host}: given with --from. It has no etcd data, but the snapshot {name}", host=row.name, name=snapshot)
-    draft = Draft(cluster, (row,), ssh=_login(node), notes=(note,), snapshot=snapshot)
-    named = _addresses((member.name, member.peer_urls) for member in members)
+    draft = Draft(cluster, (row,), ssh=_ssh_login_settings(node), notes=(note,), snapshot=snapshot)
+    named = _names_and_addresses((member.name, member.peer_urls) for member in members)
     identity = ClusterIdentity(member_ids=frozenset(member.id for member in members))
     answers = {}
     for other in others:
-        host = SnapshotHost(may_be_serving=may_be_serving(other), is_empty=_is_empty(other), member_id=own_id(other))
+        host = SnapshotHost(
+            may_be_serving=may_be_serving(other), is_empty=_has_no_etcd_data(other), member_id=member_id_of(other)
+        )
         answers[other.host.address] = belongs_to_cluster(host, identity)
     taking_part = [] if Belongs.NO in answers.values() else [each for each in answers if answers[each] is Belongs.YES]
-    draft = _with_hosts(draft, named, taking_part, _("named by the snapshot"))
-    return _with_candidates(draft, node, named, _("snapshot {name}", name=snapshot))
+    draft = _add_hosts_by_address(draft, named, taking_part, _("named by the snapshot"))
+    return _add_candidate_hosts(draft, node, named, _("snapshot {name}", name=snapshot))
 
 
 def may_be_serving(node: NodeFacts, *, is_listening: bool = False) -> bool:
@@ -93,44 +102,44 @@ def may_be_serving(node: NodeFacts, *, is_listening: bool = False) -> bool:
         return node.status.healthy or node.status.leader_id != 0
     if node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM:
         return False
-    return is_listening or bool(node.up)
+    return is_listening or bool(node.running_containers)
 
 
-def _is_empty(node: NodeFacts) -> bool:
-    is_read = node.accessible and node.data is not None and not node.data.forbidden and node.data.absent is None
-    return is_read and not node.has_member and not node.members
+def _has_no_etcd_data(node: NodeFacts) -> bool:
+    is_read = node.is_accessible and node.data is not None and not node.data.forbidden and node.data.absent is None
+    return is_read and not node.has_member_data and not node.members
 
 
-def members_on_host(node: NodeFacts) -> list[Container]:
+def find_colocated_members(node: NodeFacts) -> list[Container]:
     """Return the node's instances whose names are all in the `--initial-cluster` of one of them."""
-    named = {each.etcd_name: each for each in node.theirs}
-    clusters = [each.config.initial_cluster for each in node.theirs if each.config is not None]
+    named = {each.etcd_name: each for each in node.own_containers}
+    clusters = [each.config.initial_cluster for each in node.own_containers if each.config is not None]
     members: list[Container] = max(
         ([named[n] for n in sorted(each) if n in named] for each in clusters), key=len, default=[]
     )
     return list({each.data_path or each.id: each for each in members}.values())  # a leftover may have the same data
 
 
-def configured_peers(node: NodeFacts) -> set[str]:
+def configured_peer_addresses(node: NodeFacts) -> set[str]:
     """Return the addresses of the other members in the node's `--initial-cluster`, which may be out of date."""
     configs = [container.config for container in node.containers if container.config is not None]
     members = [member for config in configs for member in config.initial_cluster.items()]
-    return {address for __, address in _addresses(members) if not _same(node, address)}
+    return {address for __, address in _names_and_addresses(members) if not _is_own_address(node, address)}
 
 
-def _login(node: NodeFacts) -> dict[str, object]:
+def _ssh_login_settings(node: NodeFacts) -> dict[str, object]:
     return {key: value for key in ("user", "port") if (value := getattr(node.host, key)) is not None}
 
 
-def _named(rows: Iterable[HostRow]) -> str:
+def _format_host_rows(rows: Iterable[HostRow]) -> str:
     return ", ".join(f"{row.name} ({row.address})" for row in rows)
 
 
 def _member_ids(node: NodeFacts) -> set[int]:
-    return {member.id for member in node.members or _in_wal(node)}
+    return {member.id for member in node.members or _members_in_wal(node)}
 
 
-def _in_wal(node: NodeFacts) -> list[Member]:
+def _members_in_wal(node: NodeFacts) -> list[Member]:
     """Return the members of the node's WAL. Its commit index lags, so a member that was added above it counts too."""
     if node.log is None:
         return []
@@ -141,55 +150,59 @@ def _in_wal(node: NodeFacts) -> list[Member]:
 def _was_removed(node: NodeFacts) -> bool:
     """Return whether the node's own member is known, and is missing from the members that it lists."""
     ids = _member_ids(node)
-    return bool(ids) and own_id(node) not in (None, *ids)
+    return bool(ids) and member_id_of(node) not in (None, *ids)
 
 
-def _with_given_host(draft: Draft, node: NodeFacts) -> Draft:
+def _add_queried_host(draft: Draft, node: NodeFacts) -> Draft:
     """Add the queried host, whose address no member has."""
-    name = unique_name(node.hostname or node.host.address, {row.name for row in draft.rows})
+    name = reserve_unique_name(node.hostname or node.host.address, {row.name for row in draft.rows})
     row = HostRow(name, node.host.address)
-    if own_id(node) in _member_ids(node):  # probably a second address, and one machine must not be listed twice
+    if member_id_of(node) in _member_ids(node):  # probably a second address, and one machine must not be listed twice
         note = _(
             "{host}: given with --from. It has the data of a member above, so it is written as a comment. "
             "If SSH cannot reach that member, use this address for it",
-            host=_named([row]),
+            host=_format_host_rows([row]),
         )
         return replace(draft, candidates=(row,), notes=(*draft.notes, note))
-    note = _("{host}: given with --from, but not among those members", host=_named([row]))
+    note = _("{host}: given with --from, but not among those members", host=_format_host_rows([row]))
     return replace(draft, rows=(*draft.rows, row), notes=(*draft.notes, note))
 
 
-def _with_hosts(draft: Draft, named: Sequence[tuple[str, str]], addresses: Collection[str], why: str) -> Draft:
+def _add_hosts_by_address(
+    draft: Draft, named: Sequence[tuple[str, str]], addresses: Collection[str], why: str
+) -> Draft:
     """Add those of the `named` members that have one of these addresses."""
     names, listed = {row.name for row in draft.rows}, {row.address for row in draft.rows}
     new = {address: name for name, address in named if address in addresses and address not in listed}
-    rows = [HostRow(unique_name(name.removeprefix("etcd-"), names), address) for address, name in new.items()]
+    rows = [HostRow(reserve_unique_name(name.removeprefix("etcd-"), names), address) for address, name in new.items()]
     if not rows:
         return draft
-    return replace(draft, rows=(*draft.rows, *rows), notes=(*draft.notes, formatted("{}: {}", _named(rows), why)))
+    return replace(
+        draft, rows=(*draft.rows, *rows), notes=(*draft.notes, format_text("{}: {}", _format_host_rows(rows), why))
+    )
 
 
-def _with_candidates(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, str]], origin: str) -> Draft:
+def _add_candidate_hosts(draft: Draft, node: NodeFacts, named: Sequence[tuple[str, str]], origin: str) -> Draft:
     """Add as comments the hosts that the draft lacks. As a host, one that is long gone would block a recovery."""
     listed = (*draft.rows, *draft.candidates)
     names = {row.name for row in listed}
     addresses = {address for row in listed for address in (row.address, row.etcd_address)}
     rows = []
     for name, address in named:
-        if address not in addresses and not _same(node, address):
+        if address not in addresses and not _is_own_address(node, address):
             addresses.add(address)  # a database that etcd 3.2 has restored lists its former members too
-            rows.append(HostRow(unique_name(name.removeprefix("etcd-"), names), address))
+            rows.append(HostRow(reserve_unique_name(name.removeprefix("etcd-"), names), address))
     if not rows:
         return draft
     note = _(
         "{hosts}: named only by {origin}, so written as a comment. Uncomment a host that belongs to the cluster",
-        hosts=_named(rows),
+        hosts=_format_host_rows(rows),
         origin=origin,
     )
     return replace(draft, candidates=(*draft.candidates, *rows), notes=(*draft.notes, note))
 
 
-def _on_this_host(node: NodeFacts, row: HostRow) -> HostRow:
+def _use_queried_address(node: NodeFacts, row: HostRow) -> HostRow:
     """Give a member of the queried host the address that has just worked, and its peer address if that is another."""
     advertised = {host_of_url(url) for each in node.containers for url in each.peer_urls}
     lost = (*node.lost_addresses, *node.lost_peer_addresses)
@@ -199,40 +212,45 @@ def _on_this_host(node: NodeFacts, row: HostRow) -> HostRow:
     return replace(row, address=node.host.address)
 
 
-def _members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
+def _discover_members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     """Return each member's (name, address), and a description of the source."""
     if node.members:
         listed = [(member.name, list(member.peer_urls)) for member in node.members]
-        return _addresses(listed), _("etcd's member list")
-    if logged := _in_wal(node):
-        moved = _new_peer_urls(node)
+        return _names_and_addresses(listed), _("etcd's member list")
+    if logged := _members_in_wal(node):
+        moved = _find_changed_peer_urls(node)
         kept = [(each.name, moved.get(each.name, each.peer_urls)) for each in logged]
-        return _addresses(kept), _("the WAL")
+        return _names_and_addresses(kept), _("the WAL")
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
             configured = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
-            return _addresses(configured), _("the container's --initial-cluster, which may be out of date")
+            return _names_and_addresses(configured), _("the container's --initial-cluster, which may be out of date")
     if any(is_rancher(container.spec) for container in node.containers):
         return [("default", "localhost")], _("Rancher's container, whose etcd has no peers")
     return [], ""
 
 
-def _new_peer_urls(node: NodeFacts) -> Mapping[str, Sequence[str]]:
+def _find_changed_peer_urls(node: NodeFacts) -> Mapping[str, Sequence[str]]:
     """Return the node's `--initial-cluster` if it is newer than the WAL: its member has been given another address."""
-    registered = {member.name: member.peer_urls for member in _in_wal(node)}
-    for container in node.theirs:
+    registered = {member.name: member.peer_urls for member in _members_in_wal(node)}
+    for container in node.own_containers:
         old = registered.get(container.etcd_name)
-        if container.config is not None and container.armed and old and set(old).isdisjoint(container.peer_urls):
+        if (
+            container.config is not None
+            and container.runs_or_autostarts
+            and old
+            and set(old).isdisjoint(container.peer_urls)
+        ):
             return container.config.initial_cluster
     return {}
 
 
-def _addresses(members: Iterable[tuple[str, Sequence[str]]]) -> list[tuple[str, str]]:
+def _names_and_addresses(members: Iterable[tuple[str, Sequence[str]]]) -> list[tuple[str, str]]:
     found = [(name, next((host for url in urls if (host := host_of_url(url))), "")) for name, urls in members]
     return sorted((name or address, address) for name, address in found if address)
 
 
-def _same(node: NodeFacts, address: str) -> bool:
+def _is_own_address(node: NodeFacts, address: str) -> bool:
     """Whether a peer address is that node's own."""
     own = {node.host.address, node.hostname, *_THIS_HOST}
     for container in node.containers:

@@ -20,18 +20,18 @@ from typing import Any
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings, S3Settings, SshSettings
 from fleetrecover.util.documents import parse_toml
-from fleetrecover.util.files import read_text, unreadable
-from fleetrecover.util.text import invisible
+from fleetrecover.util.files import read_text, unreadable_file_error
+from fleetrecover.util.text import name_invisible_char
 
 ENVIRONMENT = "FLEETRECOVER_INVENTORY"
 DEFAULT = Path("hosts.toml")
 SYSTEM = Path("/etc/fleetrecover")
 
 
-def places() -> tuple[Path, ...]:
+def default_inventory_paths() -> tuple[Path, ...]:
     """Return the default inventory paths in search order: the current directory, the user's and the system's."""
     config = os.environ.get("XDG_CONFIG_HOME")
     users = (Path(config) if config else Path("~/.config").expanduser()) / "fleetrecover"
@@ -57,18 +57,18 @@ CHOICES: Mapping[str, tuple[str, ...]] = {
 _TYPE_NAMES = {str: "a string", int: _("a whole number"), float: "a number", bool: _("true or false"), Path: "a path"}
 
 
-def find(path: Path | None) -> Path:
-    """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `places`. InputError if it does not exist."""
+def find_inventory_file(path: Path | None) -> Path:
+    """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `default_inventory_paths`. InputError if it does not exist."""
     hint = _("create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml")
     if path is not None:
         origin = "--inventory"
     elif os.environ.get(ENVIRONMENT):
         path, origin = Path(os.environ[ENVIRONMENT]), f"${ENVIRONMENT}"
     else:
-        looked = places()
+        default_paths = default_inventory_paths()
         # an unreadable file is chosen too, so that it is reported instead of skipped
-        path = next((each for each in looked if os.path.lexists(each)), looked[0])
-        others = ", ".join(str(each) for each in looked[1:])
+        path = next((each for each in default_paths if os.path.lexists(each)), default_paths[0])
+        others = ", ".join(str(each) for each in default_paths[1:])
         origin = _("the default path; also tried {others}", others=others)
     path = Path(os.path.expanduser(path))  # noqa: PTH111  # raises nothing for a home of nobody
     try:
@@ -76,17 +76,17 @@ def find(path: Path | None) -> Path:
     except (FileNotFoundError, NotADirectoryError) as error:
         raise InputError(_("{path}: inventory not found ({origin})", path=path, origin=origin), hint=hint) from error
     except OSError as error:
-        raise unreadable(path, error) from error
+        raise unreadable_file_error(path, error) from error
     return path
 
 
 def load_fleet(path: Path | None = None) -> Fleet:
-    """Read the inventory that `find` finds. InputError if anything in it is wrong."""
-    path = find(path)
-    return _with_etcd_user(parse_fleet(read_text(path, bounds.INVENTORY_FILE), path))
+    """Read the inventory that `find_inventory_file` finds. InputError if anything in it is wrong."""
+    path = find_inventory_file(path)
+    return _apply_default_etcd_user(parse_fleet(read_text(path, bounds.INVENTORY_FILE), path))
 
 
-def _with_etcd_user(fleet: Fleet) -> Fleet:
+def _apply_default_etcd_user(fleet: Fleet) -> Fleet:
     """Default `[etcd] user` to the name in $ETCDCTL_USER, or to root if only a password file is set."""
     user = fleet.etcd.user or os.environ.get("ETCDCTL_USER", "").partition(":")[0]
     return replace(fleet, etcd=replace(fleet.etcd, user=user or ("root" if fleet.etcd.password_file else None)))
@@ -98,97 +98,98 @@ def parse_fleet(text: str, source: Path) -> Fleet:
         data = parse_toml(text)
     except tomllib.TOMLDecodeError as error:
         raise InputError(
-            formatted("{}: {}", source, _syntax(error, text)), hint=_("see hosts.example.toml for the syntax")
+            format_text("{}: {}", source, _describe_syntax_error(error, text)),
+            hint=_("see hosts.example.toml for the syntax"),
         ) from error
     except ValueError as error:  # over a limit, or a number that Python cannot hold
-        raise InputError(formatted("{}: {}", source, error)) from error
+        raise InputError(format_text("{}: {}", source, error)) from error
     top = _Table(source, _("the top of the file"), data)
-    top.refuse_unknown(["cluster", "hosts", "snapshots", *SECTIONS])
-    cluster = top.name("cluster", _("the name that the operator types to confirm"))
-    sections = {key: _section(top, key, kind) for key, kind in SECTIONS.items()}
+    top.refuse_unknown_keys(["cluster", "hosts", "snapshots", *SECTIONS])
+    cluster = top.require_safe_name("cluster", _("the name that the operator types to confirm"))
+    sections = {key: _parse_settings_section(top, key, kind) for key, kind in SECTIONS.items()}
     if (own := sections["etcd"].distribution) and "snapshots" not in data["etcd"]:
         sections["etcd"] = replace(sections["etcd"], snapshots=f"/var/lib/rancher/{own}/server/db/snapshots")
-    hosts = _hosts(top)
-    _refuse_duplicates(source, hosts, sections["ssh"].port or 22)
-    return Fleet(cluster=cluster, hosts=hosts, source=source, s3=_s3(top), **sections)
+    hosts = _parse_host_tables(top)
+    _refuse_duplicate_hosts(source, hosts, sections["ssh"].port or 22)
+    return Fleet(cluster=cluster, hosts=hosts, source=source, s3=_parse_s3_settings(top), **sections)
 
 
-def _section(top: _Table, key: str, kind: type) -> Any:
+def _parse_settings_section(top: _Table, key: str, kind: type) -> Any:
     value = top.data.get(key, {})
     if not isinstance(value, dict):
-        raise top.error(
+        raise top.key_error(
             key,
-            _("is {state}, but must be a table", state=_describe(value)),
+            _("is {state}, but must be a table", state=_describe_toml_value(value)),
             _("write [{key}] on a line of its own", key=key),
         )
-    return _Table(top.source, f"[{key}]", value).build(kind)
+    return _Table(top.source, f"[{key}]", value).build_dataclass(kind)
 
 
-def _s3(top: _Table) -> S3Settings | None:
+def _parse_s3_settings(top: _Table) -> S3Settings | None:
     """Read `[snapshots.s3]`. Errors never quote a value that may be a credential."""
     outer = top.data.get("snapshots", {})
     if not isinstance(outer, dict) or not isinstance(outer.get("s3", {}), dict):
-        raise top.error(
+        raise top.key_error(
             "snapshots",
             _("is not a table"),
             _("the nodes' directory belongs under [etcd], a bucket under [snapshots.s3]"),
         )
-    _Table(top.source, "[snapshots]", outer).refuse_unknown(["s3"])
+    _Table(top.source, "[snapshots]", outer).refuse_unknown_keys(["s3"])
     if "s3" not in outer:
         return None
     table = _Table(top.source, "[snapshots.s3]", outer["s3"])
     for key in filter(_CREDENTIAL.search, table.data):
         hint = _("set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or use ~/.aws/credentials")
-        raise table.error(key, _("is a credential, which does not belong in the inventory"), hint)
-    table.name("bucket", _("the bucket's name, without s3://"))
-    settings: S3Settings = table.build(S3Settings)
+        raise table.key_error(key, _("is a credential, which does not belong in the inventory"), hint)
+    table.require_safe_name("bucket", _("the bucket's name, without s3://"))
+    settings: S3Settings = table.build_dataclass(S3Settings)
     if settings.url is not None and not _ENDPOINT.fullmatch(settings.url):
-        raise table.error(
+        raise table.key_error(
             "endpoint", _("is not a valid URL"), _('write it as endpoint = "https://s3.example.net:9000"')
         )
     return settings
 
 
-def _hosts(top: _Table) -> tuple[Host, ...]:
+def _parse_host_tables(top: _Table) -> tuple[Host, ...]:
     value = top.data.get("hosts")
     example = _('add, for each etcd node:\n[[hosts]]\nname = "etcd1"\naddress = "10.0.0.11"')
     if value is None or value == []:
         raise InputError(_("{source}: there are no hosts", source=top.source), hint=example)
     if not isinstance(value, list) or not all(isinstance(item, dict) for item in value):
-        raise top.error(
+        raise top.key_error(
             "hosts", _("is not a list of tables"), _("write [[hosts]], with two brackets; {example}", example=example)
         )
-    return tuple(_host(top.source, number, item) for number, item in enumerate(value, 1))
+    return tuple(_parse_host_table(top.source, number, item) for number, item in enumerate(value, 1))
 
 
-def _host(source: Path, number: int, data: dict[str, Any]) -> Host:
+def _parse_host_table(source: Path, number: int, data: dict[str, Any]) -> Host:
     name = data.get("name")
     title = _("[[hosts]] number {number}", number=number) + (f" ({name})" if isinstance(name, str) and name else "")
     table = _Table(source, title, data)
-    table.refuse_unknown([f.name for f in fields(Host)])
-    table.name("name", _("it is used in file and container names"))
-    host: Host = table.build(Host)
-    address, port = table.address("address")
+    table.refuse_unknown_keys([f.name for f in fields(Host)])
+    table.require_safe_name("name", _("it is used in file and container names"))
+    host: Host = table.build_dataclass(Host)
+    address, port = table.parse_address("address")
     if port is not None and host.port is not None and port != host.port:
         hint = _("write the port once, as port = …")
-        raise table.error(
+        raise table.key_error(
             "address", _("is {address!r}, but port is {port}", address=host.address, port=host.port), hint
         )
     changes: dict[str, Any] = {"address": address, "port": port or host.port}
     if host.etcd_address is not None:
-        changes["etcd_address"], port = table.address("etcd_address")
+        changes["etcd_address"], port = table.parse_address("etcd_address")
         if port is not None:
             hint = _(
                 'write etcd_address = "{etcd_address}": etcd\'s ports are read from its flags',
                 etcd_address=changes["etcd_address"],
             )
-            raise table.error(
+            raise table.key_error(
                 "etcd_address", _("is {etcd_address!r}, but takes no port", etcd_address=host.etcd_address), hint
             )
     return replace(host, **changes)
 
 
-def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
+def _refuse_duplicate_hosts(source: Path, hosts: Sequence[Host], port: int) -> None:
     names: dict[str, int] = {}
     places: dict[tuple[str, str, int], tuple[int, str]] = {}
     for number, host in enumerate(hosts, 1):
@@ -209,7 +210,7 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
             if address is None:
                 continue
             # Several nodes behind one address, each at a port of its own, are several nodes.
-            place = (key, _canonical(address), (host.port or port) if key == "address" else 0)
+            place = (key, _normalize_address(address), (host.port or port) if key == "address" else 0)
             other = places.get(place)
             if other is not None:
                 raise InputError(
@@ -229,7 +230,7 @@ def _refuse_duplicates(source: Path, hosts: Sequence[Host], port: int) -> None:
             places[place] = (number, host.name)
 
 
-def _is_six(text: str) -> bool:
+def _is_ipv6_address(text: str) -> bool:
     """Whether it is an IPv6 address, with or without a zone (fe80::1%eth0)."""
     address, percent, zone = text.partition("%")
     try:
@@ -239,7 +240,7 @@ def _is_six(text: str) -> bool:
     return not percent or _ZONE.fullmatch(zone) is not None
 
 
-def _is_four(text: str) -> bool:
+def _is_ipv4_address(text: str) -> bool:
     try:
         ipaddress.IPv4Address(text)
     except ValueError:
@@ -247,12 +248,12 @@ def _is_four(text: str) -> bool:
     return True
 
 
-def _is_name(text: str) -> bool:
+def _is_hostname(text: str) -> bool:
     """Whether it can be a host name or an ssh alias. Digits with dots are a mistyped IPv4 address."""
     return _HOST_NAME.fullmatch(text) is not None and _DOTTED_NUMBERS.fullmatch(text) is None
 
 
-def _canonical(address: str) -> str:
+def _normalize_address(address: str) -> str:
     try:
         return str(ipaddress.ip_address(address))
     except ValueError:
@@ -267,18 +268,20 @@ class _Table:
     title: str
     data: Mapping[str, Any]
 
-    def error(self, key: str, what: str, hint: str) -> InputError:
+    def key_error(self, key: str, what: str, hint: str) -> InputError:
         value = self.data.get(key)
-        hidden = _hidden(key + (value if isinstance(value, str) else ""))
-        return InputError(formatted("{}: {}: {} {}{}", self.source, self.title, key, what, hidden), hint=hint)
+        hidden = _invisible_char_note(key + (value if isinstance(value, str) else ""))
+        return InputError(format_text("{}: {}: {} {}{}", self.source, self.title, key, what, hidden), hint=hint)
 
-    def refuse_unknown(self, known: Sequence[str]) -> None:
+    def refuse_unknown_keys(self, known: Sequence[str]) -> None:
         for key in self.data:
             if key in known:
                 continue
             close = difflib.get_close_matches(key, known, 1)
             elsewhere = [
-                name for name, kind in SECTIONS.items() if key in _keys(kind) and name != self.title.strip("[]")
+                name
+                for name, kind in SECTIONS.items()
+                if key in _dataclass_field_names(kind) and name != self.title.strip("[]")
             ]
             if close:
                 hint = _("did you mean {suggestion}?", suggestion=close[0])
@@ -286,26 +289,28 @@ class _Table:
                 hint = _("it belongs under [{table}]", table=elsewhere[0])
             else:
                 hint = _("valid keys: {keys}. See hosts.example.toml", keys=", ".join(known))
-            raise self.error(key, _("is not a known key"), hint)
+            raise self.key_error(key, _("is not a known key"), hint)
 
-    def name(self, key: str, purpose: str) -> str:
+    def require_safe_name(self, key: str, purpose: str) -> str:
         """Return a required name that is safe in file names, labels and on command lines."""
         if key not in self.data:
-            raise self.error(key, _("is missing"), _('add {key} = "…": {purpose}', key=key, purpose=purpose))
+            raise self.key_error(key, _("is missing"), _('add {key} = "…": {purpose}', key=key, purpose=purpose))
         value = self.data[key]
         if not isinstance(value, str):
-            raise self.error(
-                key, _("is {state}, not a string", state=_describe(value)), _('write {key} = "…", in quotes', key=key)
+            raise self.key_error(
+                key,
+                _("is {state}, not a string", state=_describe_toml_value(value)),
+                _('write {key} = "…", in quotes', key=key),
             )
         if not _SAFE_NAME.fullmatch(value):
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value!r}, which is not a safe name", value=value),
                 _("use ASCII letters, digits, dots, underscores and hyphens, and begin with a letter or digit"),
             )
         return value
 
-    def address(self, key: str) -> tuple[str, int | None]:
+    def parse_address(self, key: str) -> tuple[str, int | None]:
         """Return the address without brackets, and the port if it has one."""
         value = self.data[key]
         bracketed = _BRACKETED.fullmatch(value)
@@ -313,36 +318,38 @@ class _Table:
         if bracketed is None and value.count(":") == 1:
             host, __, port = value.partition(":")
         if port is not None and not (port.isascii() and port.isdigit() and len(port) < 10 and 1 <= int(port) <= 65535):
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value!r}: {port!r} is not a port", value=value, port=port),
                 _("use a port from 1 to 65535. The SSH default is 22"),
             )
-        if not (_is_six(host) if bracketed or ":" in host else _is_four(host) or _is_name(host)):
+        if not (_is_ipv6_address(host) if bracketed or ":" in host else _is_ipv4_address(host) or _is_hostname(host)):
             hint = _("write a host name or an IP address alone; the user and port have keys of their own")
-            raise self.error(key, _("is {value!r}, which is neither a host name nor an IP address", value=value), hint)
+            raise self.key_error(
+                key, _("is {value!r}, which is neither a host name nor an IP address", value=value), hint
+            )
         return host, int(port) if port is not None else None
 
-    def build(self, kind: type) -> Any:
+    def build_dataclass(self, kind: type) -> Any:
         """Make the dataclass `kind` from the table."""
-        self.refuse_unknown(_keys(kind))
+        self.refuse_unknown_keys(_dataclass_field_names(kind))
         hints = typing.get_type_hints(kind)
         values = {}
         for field in fields(kind):
             if field.name in self.data:
-                values[field.name] = self._value(field.name, hints[field.name])
-            elif _required(field):
-                raise self.error(field.name, _("is missing"), _('add {field} = "…"', field=field.name))
+                values[field.name] = self._parse_typed_value(field.name, hints[field.name])
+            elif _is_required_field(field):
+                raise self.key_error(field.name, _("is missing"), _('add {field} = "…"', field=field.name))
         return kind(**values)
 
-    def _value(self, key: str, hint: Any) -> Any:
+    def _parse_typed_value(self, key: str, hint: Any) -> Any:
         value = self.data[key]
-        wanted = _without_none(hint)
+        wanted = _unwrap_optional_type(hint)
         if typing.get_origin(wanted) is tuple:
             if not isinstance(value, list) or not all(isinstance(item, str) and item for item in value):
-                raise self.error(
+                raise self.key_error(
                     key,
-                    _("is {state}, not a list of strings", state=_describe(value)),
+                    _("is {state}, not a list of strings", state=_describe_toml_value(value)),
                     _('write {key} = ["…", "…"]', key=key),
                 )
             return tuple(value)
@@ -350,51 +357,52 @@ class _Table:
             value = float(value)
         # In Python True is an int; in an inventory it is a slip.
         if not isinstance(value, str if wanted is Path else wanted) or (isinstance(value, bool) and wanted is not bool):
-            raise self.error(
+            raise self.key_error(
                 key,
-                _("is {state}, not {type_names}", state=_describe(value), type_names=_TYPE_NAMES[wanted]),
-                _correct(key, wanted),
+                _("is {state}, not {type_names}", state=_describe_toml_value(value), type_names=_TYPE_NAMES[wanted]),
+                _correct_syntax_advice(key, wanted),
             )
-        return self.checked(key, value, wanted)
+        return self.validate_value(key, value, wanted)
 
-    def checked(self, key: str, value: Any, wanted: Any) -> Any:
+    def validate_value(self, key: str, value: Any, wanted: Any) -> Any:
         if isinstance(value, str) and (not value or any(ord(letter) < 32 for letter in value)):
             what = _("is empty") if not value else _("holds a control character")
-            raise self.error(key, what, _("give {key} a value, or remove the line", key=key))
+            raise self.key_error(key, what, _("give {key} a value, or remove the line", key=key))
         if key == "port" and not 1 <= value <= 65535:
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value}, which is not a port", value=value),
                 _("use a port from 1 to 65535. The SSH default is 22"),
             )
         if key == "connect_timeout" and not 0 < value <= 3600:
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value:g}", value=value),
                 _("give the seconds to wait for a connection: more than 0, at most 3600"),
             )
         if key == "user" and ":" in value:  # the rest may be a password, so it is not quoted
-            raise self.error(key, _("is not a login name: it contains a colon"), _("give the login name alone"))
-        if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or invisible(value)):
-            raise self.error(
+            raise self.key_error(key, _("is not a login name: it contains a colon"), _("give the login name alone"))
+        if key == "user" and (value.startswith("-") or re.search(r"[\s@:]", value) or name_invisible_char(value)):
+            raise self.key_error(
                 key, _("is {value!r}, which is not a login name", value=value), _("give the login name alone")
             )
         if key in CHOICES and value not in CHOICES[key]:
-            raise self.error(
+            raise self.key_error(
                 key, _("is {value!r}", value=value), _("use one of {choices}", choices=", ".join(CHOICES[key]))
             )
         if key == "gateway" and (
-            value.startswith("-") or any(len(hop.split()) > 1 or invisible(hop.strip()) for hop in value.split(","))
+            value.startswith("-")
+            or any(len(hop.split()) > 1 or name_invisible_char(hop.strip()) for hop in value.split(","))
         ):
-            raise self.error(key, _("is {value!r}", value=value), _('write it as gateway = "ops@bastion:22"'))
+            raise self.key_error(key, _("is {value!r}", value=value), _('write it as gateway = "ops@bastion:22"'))
         if key == "unit" and not _UNIT_NAME.fullmatch(value):
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value!r}, which is not a valid unit name", value=value),
                 _("`systemctl list-units '*etcd*'` shows the names"),
             )
         if key == "container" and not _SAFE_NAME.fullmatch(value.removeprefix("/")):
-            raise self.error(
+            raise self.key_error(
                 key,
                 _("is {value!r}, which is not a valid container name", value=value),
                 _("`docker ps -a`, as root on the node, shows the names"),
@@ -403,51 +411,51 @@ class _Table:
             return value.removeprefix("/")  # `docker inspect` prints names with a leading slash
         if key == "gateway":
             return ",".join(hop.strip() for hop in value.split(","))
-        return self._path(key, value) if wanted is Path else value
+        return self._expand_path(key, value) if wanted is Path else value
 
-    def _path(self, key: str, value: str) -> Path:
+    def _expand_path(self, key: str, value: str) -> Path:
         try:
             os.fsencode(value)
             return Path(value).expanduser()
         except UnicodeEncodeError as error:
-            raise self.error(
+            raise self.key_error(
                 key, _("is {value!r}, which this locale cannot encode", value=value), "set LC_ALL=C.UTF-8"
             ) from error
         except RuntimeError as error:
-            raise self.error(
+            raise self.key_error(
                 key, _("is {value!r}: no such user on this machine", value=value), _("use an absolute path")
             ) from error
 
 
-def _hidden(text: str) -> str:
-    name = invisible(text)
+def _invisible_char_note(text: str) -> str:
+    name = name_invisible_char(text)
     return _(" (it contains the invisible character {name})", name=name) if name else ""
 
 
-def check_value(source: Path, place: str, key: str, value: str) -> None:
+def validate_inventory_value(source: Path, place: str, key: str, value: str) -> None:
     """Raise InputError, naming `source` and `place`, if an inventory could not have this text for this key."""
     table = _Table(source, place, {key: value})
     if key in ("address", "etcd_address"):
-        table.address(key)
+        table.parse_address(key)
     else:
-        table.checked(key, value, Path if key.endswith("key") else str)
+        table.validate_value(key, value, Path if key.endswith("key") else str)
 
 
-def _keys(kind: type) -> list[str]:
+def _dataclass_field_names(kind: type) -> list[str]:
     return [field.name for field in fields(kind)]
 
 
-def _required(field: Field[Any]) -> bool:
+def _is_required_field(field: Field[Any]) -> bool:
     return field.default is MISSING and field.default_factory is MISSING
 
 
-def _without_none(hint: Any) -> Any:
+def _unwrap_optional_type(hint: Any) -> Any:
     if isinstance(hint, types.UnionType):
         return next(part for part in typing.get_args(hint) if part is not type(None))
     return hint
 
 
-def _describe(value: Any) -> str:
+def _describe_toml_value(value: Any) -> str:
     if isinstance(value, bool):
         return str(value).lower()
     if isinstance(value, str):
@@ -459,7 +467,7 @@ def _describe(value: Any) -> str:
     return str(value)
 
 
-def _correct(key: str, wanted: Any) -> str:
+def _correct_syntax_advice(key: str, wanted: Any) -> str:
     examples = {
         str: _('write {key} = "…", in quotes', key=key),
         int: _("write {key} = 22, without quotes", key=key),
@@ -473,7 +481,7 @@ def _correct(key: str, wanted: Any) -> str:
     )
 
 
-def _syntax(error: tomllib.TOMLDecodeError, text: str) -> str:
+def _describe_syntax_error(error: tomllib.TOMLDecodeError, text: str) -> str:
     """Return `line 3: message`, and the line itself; Python 3.11 has the place in the message only."""
     match = re.search(r"\(at line (\d+), column (\d+)\)$", str(error))
     if match is None:
@@ -486,5 +494,5 @@ def _syntax(error: tomllib.TOMLDecodeError, text: str) -> str:
         line=line,
         error=str(error)[: match.start()].strip(),
         shown=shown,
-        hidden=_hidden(written),
+        hidden=_invisible_char_note(written),
     )

@@ -6,21 +6,21 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from fleetrecover.inventory.from_rke import config_of, get
+from fleetrecover.inventory.from_rke import find_rke_config, get_snake_or_camel
 from fleetrecover.runtime import RkeEtcd
-from fleetrecover.util.parsing import understood
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 
-def etcd_settings(document: Any, source: str) -> RkeEtcd | None:
+def extract_etcd_settings(document: Any, source: str) -> RkeEtcd | None:
     """Return the etcd settings of a parsed `cluster.rkestate`, or None for any other document. Raises FormatError.
 
     The state file also holds private keys and S3 credentials. They are not returned.
     """
-    config = config_of(document) if isinstance(document, Mapping) else None
-    return None if config is None else understood(source, lambda: _settings(config))
+    config = find_rke_config(document) if isinstance(document, Mapping) else None
+    return None if config is None else parse_or_raise_format_error(source, lambda: _build_rke_etcd(config))
 
 
-def etcd_certificates(document: Any, source: str) -> dict[str, bytes]:
+def extract_etcd_certificates(document: Any, source: str) -> dict[str, bytes]:
     """Return etcd's certificates and keys, and the CA's certificate, by file name. Raises FormatError.
 
     Each is the one that RKE has deployed, or else the one that it was about to: a restore begins by emptying
@@ -28,16 +28,16 @@ def etcd_certificates(document: Any, source: str) -> dict[str, bytes]:
     """
 
     def read() -> dict[str, bytes]:
-        current = _certificate_files(document.get("currentState") or {})
-        desired = _certificate_files(document.get("desiredState") or {})
+        current = _extract_pem_files(document.get("currentState") or {})
+        desired = _extract_pem_files(document.get("desiredState") or {})
         if "kube-ca.pem" in current and current["kube-ca.pem"] != desired.get("kube-ca.pem"):
             return current  # the members would reject a certificate from a CA that is not deployed yet
         return desired | current
 
-    return understood(source, read) if isinstance(document, Mapping) else {}
+    return parse_or_raise_format_error(source, read) if isinstance(document, Mapping) else {}
 
 
-def _certificate_files(state: Mapping[str, Any]) -> dict[str, bytes]:
+def _extract_pem_files(state: Mapping[str, Any]) -> dict[str, bytes]:
     files = {}
     for name, entry in (state.get("certificatesBundle") or {}).items():
         if name == "kube-ca" or name.startswith("kube-etcd-"):
@@ -53,7 +53,7 @@ def has_encryption_key(state: bytes, name: str) -> bool:
     return any(re.search(rb'name[\\": ]+' + re.escape(name.encode()) + rb"(?![\w.-])", config) for config in configs)
 
 
-def _settings(config: Mapping[str, Any]) -> RkeEtcd:
+def _build_rke_etcd(config: Mapping[str, Any]) -> RkeEtcd:
     etcd = (config.get("services") or {}).get("etcd") or {}
     nodes = [node for node in config["nodes"] if "etcd" in (node.get("role") or ())]
     return RkeEtcd(
@@ -68,8 +68,8 @@ def _settings(config: Mapping[str, Any]) -> RkeEtcd:
         extra_env=tuple(map(str, etcd.get("extraEnv") or ())),
         names=tuple(
             (
-                str(get(node, "internal_address") or node["address"]),
-                str(get(node, "hostname_override") or node["address"]),
+                str(get_snake_or_camel(node, "internal_address") or node["address"]),
+                str(get_snake_or_camel(node, "hostname_override") or node["address"]),
             )
             for node in nodes
         ),

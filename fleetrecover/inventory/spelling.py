@@ -11,46 +11,46 @@ NEAR, VERY_NEAR = 0.7, 0.8
 """difflib similarity thresholds: for suggestions on every unknown key, and for reporting only likely typos."""
 
 
-def nearest(word: str, meant: Iterable[str], *, least: float = NEAR) -> str | None:
-    """The word of `meant` that was probably meant; capitals, hyphens and underscores do not matter.
+def find_closest_word(word: str, candidates: Iterable[str], *, least: float = NEAR) -> str | None:
+    """The word of `candidates` that was probably meant; capitals, hyphens and underscores do not matter.
 
-    >>> nearest("adress", ["user", "address"]), nearest("SSH-Key-Path", ["ssh_key_path"]), nearest("rack", ["user"])
+    >>> find_closest_word("adress", ["user", "address"]), find_closest_word("SSH-Key-Path", ["ssh_key_path"]), find_closest_word("rack", ["user"])
     ('address', 'ssh_key_path', None)
     """
     plain: dict[str, str] = {}
-    for each in meant:
-        plain.setdefault(_plain(each), each)
-    found = difflib.get_close_matches(_plain(word), plain, n=1, cutoff=least)
+    for each in candidates:
+        plain.setdefault(_normalize_key(each), each)
+    found = difflib.get_close_matches(_normalize_key(word), plain, n=1, cutoff=least)
     return plain[found[0]] if found else None
 
 
-def unknown_words(words: Iterable[str], known: Sequence[str], what: str) -> list[str]:
+def unknown_key_notes(words: Iterable[str], known: Sequence[str], what: str) -> list[str]:
     """Return a note for each unknown key, with a suggestion. `what` completes "KEY is …"."""
-    return [passed_over(word, known, what) for word in words if word not in known]
+    return [ignored_key_note(word, known, what) for word in words if word not in known]
 
 
-def near_words(words: Iterable[str], matters: Sequence[str], known: Sequence[str], what: str) -> list[str]:
-    """Report only likely typos of the keys in `matters`, for files whose other keys belong to other tools."""
-    odd = [word for word in words if word not in known and word not in matters]
-    return [passed_over(word, matters, what) for word in odd if _very_near(word, matters)]
+def likely_typo_notes(words: Iterable[str], relevant_keys: Sequence[str], known: Sequence[str], what: str) -> list[str]:
+    """Report only likely typos of the keys in `relevant_keys`, for files whose other keys belong to other tools."""
+    odd = [word for word in words if word not in known and word not in relevant_keys]
+    return [ignored_key_note(word, relevant_keys, what) for word in odd if _is_likely_typo(word, relevant_keys)]
 
 
-def passed_over(word: str, meant: Iterable[str], what: str) -> str:
+def ignored_key_note(word: str, candidates: Iterable[str], what: str) -> str:
     """Return the note that a key was ignored, with a suggestion if there is one."""
-    near = nearest(word, meant)
+    near = find_closest_word(word, candidates)
     return _("`{word}` is {subject} and was ignored", word=word, subject=what) + (
         _(". Did you mean `{suggestion}`?", suggestion=near) if near is not None else ""
     )
 
 
-def _very_near(word: str, matters: Sequence[str]) -> bool:
+def _is_likely_typo(word: str, relevant_keys: Sequence[str]) -> bool:
     """Return whether the word is similar overall and, if it shares a prefix such as `ansible_`, also after it."""
-    near = nearest(word, matters, least=VERY_NEAR)
+    near = find_closest_word(word, relevant_keys, least=VERY_NEAR)
     if near is None:
         return False
     (head, _, rest), (wanted, _, other) = word.partition("_"), near.partition("_")
-    return head != wanted or nearest(rest, [other]) is not None
+    return head != wanted or find_closest_word(rest, [other]) is not None
 
 
-def _plain(word: str) -> str:
+def _normalize_key(word: str) -> str:
     return word.lower().replace("-", "").replace("_", "")

@@ -11,7 +11,7 @@ from typing import Any, Self
 
 from fleetrecover.lab.client import Tls
 from fleetrecover.lab.system import LabError
-from fleetrecover.language import formatted
+from fleetrecover.language import format_text
 
 PORT = 6443
 NAMESPACE = "shop"
@@ -34,7 +34,7 @@ class ApiClient:
     def __init__(self, address: str, tls: Tls, timeout: float = 20.0) -> None:
         self._address, self._context, self._timeout = address, tls.context(), timeout
 
-    def lines(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Iterator[bytes]:
+    def stream_response_lines(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Iterator[bytes]:
         """Send a request and yield the lines of the response as they arrive."""
         connection = http.client.HTTPSConnection(self._address, PORT, timeout=self._timeout, context=self._context)
         kind = "application/merge-patch+json" if method == "PATCH" else "application/json"
@@ -47,16 +47,16 @@ class ApiClient:
                     raise ApiFailed(f"{method} {path}: HTTP {response.status}: {text[-300:]}", response.status)
                 yield from response
             except (OSError, http.client.HTTPException) as error:
-                raise ApiFailed(formatted("{} {}: {}", method, path, error or type(error).__name__)) from error
+                raise ApiFailed(format_text("{} {}: {}", method, path, error or type(error).__name__)) from error
 
     def request(self, method: str, path: str, body: Mapping[str, Any] | None = None) -> Any:
         """Send a request and return the JSON response."""
-        return json.loads(b"".join(self.lines(method, path, body)))
+        return json.loads(b"".join(self.stream_response_lines(method, path, body)))
 
     def is_ready(self) -> bool:
         """Whether /readyz reports ok."""
         try:
-            return b"".join(self.lines("GET", "/readyz")) == b"ok"
+            return b"".join(self.stream_response_lines("GET", "/readyz")) == b"ok"
         except ApiFailed:
             return False
 
@@ -70,18 +70,18 @@ class ApiClient:
         elif kind == "secrets":
             body["stringData"] = {"password": f"password-of-{name}"}
         try:
-            self.request("POST", "/api/v1/namespaces" if kind == "namespaces" else path_of(kind), body)
+            self.request("POST", "/api/v1/namespaces" if kind == "namespaces" else build_resource_path(kind), body)
         except ApiFailed as error:
             if error.status != http.HTTPStatus.CONFLICT:
                 raise
 
-    def cached(self, kind: str) -> tuple[set[str], str]:
+    def list_from_cache(self, kind: str) -> tuple[set[str], str]:
         """List from the API server's cache, as an informer does. Return the names and the list's resourceVersion."""
-        listed = self.request("GET", f"{path_of(kind)}?resourceVersion=0")
+        listed = self.request("GET", f"{build_resource_path(kind)}?resourceVersion=0")
         return {item["metadata"]["name"] for item in listed["items"]}, listed["metadata"]["resourceVersion"]
 
 
-def path_of(kind: str) -> str:
+def build_resource_path(kind: str) -> str:
     """Return the URL path of a kind's objects in the namespace."""
     return f"/{GROUPS[kind]}/namespaces/{NAMESPACE}/{kind}"
 
@@ -95,8 +95,8 @@ class Watcher:
     def __init__(self, api: ApiClient) -> None:
         self._api = api
         self._stop = threading.Event()
-        self._thread = threading.Thread(target=self._run, name="watcher", daemon=True)
-        self.names, self._version = api.cached("configmaps")
+        self._thread = threading.Thread(target=self._watch_until_stopped, name="watcher", daemon=True)
+        self.names, self._version = api.list_from_cache("configmaps")
         self.failure = ""
 
     def __enter__(self) -> Self:
@@ -107,18 +107,18 @@ class Watcher:
         self._stop.set()
         self._thread.join()
 
-    def _run(self) -> None:
+    def _watch_until_stopped(self) -> None:
         while not self._stop.wait(0.2):
             try:
-                self._watch()
+                self._watch_once()
             except (ApiFailed, ValueError) as error:
                 self.failure = str(error)
 
-    def _watch(self) -> None:
+    def _watch_once(self) -> None:
         if not self._version:
-            self.names, self._version = self._api.cached("configmaps")
+            self.names, self._version = self._api.list_from_cache("configmaps")
         query = f"watch=1&timeoutSeconds={WATCH_SECONDS}&resourceVersion={self._version}"
-        for line in self._api.lines("GET", f"{path_of('configmaps')}?{query}"):
+        for line in self._api.stream_response_lines("GET", f"{build_resource_path('configmaps')}?{query}"):
             event = json.loads(line)
             if event["type"] == "ERROR":
                 if event["object"].get("code") != http.HTTPStatus.TOO_MANY_REQUESTS:

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.lab.system import find_tool, run
-from fleetrecover.language import _, formatted
+from fleetrecover.lab.system import find_tool, run_program
+from fleetrecover.language import _, format_text
 
 TIMEOUT = 60.0
 KEYRINGS = ("/usr/share/keyrings", "/etc/apt/trusted.gpg.d", "/etc/apt/keyrings")
@@ -49,7 +49,7 @@ class Package:
         return found.group(1) if found else ""
 
 
-def parse_one_line(text: str) -> Iterator[Source]:
+def parse_sources_list(text: str) -> Iterator[Source]:
     """The lines of a `.list` file: deb [options] URI SUITE COMPONENT…"""
     for line in text.splitlines():
         bare = re.sub(r"\[[^]]*\]", " ", line.split("#", 1)[0])
@@ -77,7 +77,7 @@ def parse_deb822(text: str) -> Iterator[Source]:
             yield Source(uri.rstrip("/"), tuple(suites), tuple(components))
 
 
-def configured_sources(root: Path = Path("/etc/apt")) -> list[Source]:
+def read_apt_sources(root: Path = Path("/etc/apt")) -> list[Source]:
     """Every archive with a `main` component that apt is configured to use, in order, without repetition."""
     found: list[Source] = []
     listed = root / "sources.list"
@@ -88,11 +88,11 @@ def configured_sources(root: Path = Path("/etc/apt")) -> list[Source]:
         if path.suffix == ".sources":
             found += parse_deb822(text)
         elif path.suffix == ".list":
-            found += parse_one_line(text)
-    return [source for entry in found for source in _expand(entry) if "main" in source.components]
+            found += parse_sources_list(text)
+    return [source for entry in found for source in _expand_mirror_list(entry) if "main" in source.components]
 
 
-def _expand(source: Source) -> Iterator[Source]:
+def _expand_mirror_list(source: Source) -> Iterator[Source]:
     """Cloud images name a file that lists the mirrors: mirror+file:/etc/apt/mirrors/debian.list."""
     scheme, _, rest = source.uri.partition(":")
     if scheme in ("http", "https", "file"):
@@ -104,21 +104,21 @@ def _expand(source: Source) -> Iterator[Source]:
                 yield Source(words[0].rstrip("/"), source.suites, source.components)
 
 
-def mirrors(sources: Iterable[Source]) -> list[str]:
+def list_mirror_urls(sources: Iterable[Source]) -> list[str]:
     """The archives' addresses, once each, those with security updates alone last."""
     uris = list(dict.fromkeys(source.uri for source in sources))
     return sorted(uris, key=lambda uri: "security" in uri)
 
 
-def suites(sources: Iterable[Source]) -> list[str]:
+def list_base_suites(sources: Iterable[Source]) -> list[str]:
     """The base suites that apt uses (bookworm, not bookworm-updates)."""
     names = (suite for source in sources for suite in source.suites)
     return list(dict.fromkeys(name.split("-")[0] for name in names if "/" not in name))
 
 
-def architecture() -> str:
+def query_dpkg_architecture() -> str:
     """amd64, arm64, …"""
-    return run(["dpkg", "--print-architecture"]).stdout.decode().strip()
+    return run_program(["dpkg", "--print-architecture"]).stdout.decode().strip()
 
 
 def parse_index(text: str, names: Iterable[str]) -> Iterator[Package]:
@@ -132,9 +132,9 @@ def parse_index(text: str, names: Iterable[str]) -> Iterator[Package]:
             yield Package(fields["Package"], fields["Version"], fields["Filename"], fields["SHA256"])
 
 
-def fetch(url: str) -> bytes | None:
+def download_url(url: str) -> bytes | None:
     """Download `url` through apt's proxy. Return None if it does not exist. Raises InputError if the request fails."""
-    opener = urllib.request.build_opener(urllib.request.ProxyHandler(_proxies()))
+    opener = urllib.request.build_opener(urllib.request.ProxyHandler(_read_apt_proxies()))
     try:
         with opener.open(url, timeout=TIMEOUT) as answer:
             body: bytes = answer.read()
@@ -143,22 +143,24 @@ def fetch(url: str) -> bytes | None:
         if error.code in (403, 404, 410):
             return None
         raise InputError(
-            formatted("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
+            format_text("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
         ) from error
     except OSError as error:
         raise InputError(
-            formatted("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
+            format_text("{}: {}", url, error), hint=_("apt-get update shows whether the mirror works")
         ) from error
 
 
-def _proxies() -> dict[str, str] | None:
-    text = run(["apt-config", "shell", "HTTP", "Acquire::http::Proxy", "HTTPS", "Acquire::https::Proxy"], check=False)
+def _read_apt_proxies() -> dict[str, str] | None:
+    text = run_program(
+        ["apt-config", "shell", "HTTP", "Acquire::http::Proxy", "HTTPS", "Acquire::https::Proxy"], check=False
+    )
     settings = dict(word.split("=", 1) for word in shlex.split(text.stdout.decode()) if "=" in word)
     proxies = {name.lower(): value for name, value in settings.items() if value and value != "DIRECT"}
     return proxies or None  # None: what the environment says
 
 
-def verified(data: bytes, sha256: str, source: str) -> bytes:
+def require_checksum(data: bytes, sha256: str, source: str) -> bytes:
     """`data`, when its checksum is right."""
     if hashlib.sha256(data).hexdigest() != sha256:
         raise FormatError(
@@ -167,21 +169,23 @@ def verified(data: bytes, sha256: str, source: str) -> bytes:
     return data
 
 
-def read_index(mirror: str, suite: str, component: str, arch: str) -> str | None:
+def download_package_index(mirror: str, suite: str, component: str, arch: str) -> str | None:
     """A suite's Packages index, checked against its signed InRelease; None when the mirror has no such suite."""
-    release = fetch(f"{mirror}/dists/{suite}/InRelease")
+    release = download_url(f"{mirror}/dists/{suite}/InRelease")
     if release is None:
         return None
-    entries = dict.fromkeys(re.findall(rb"^ ([0-9a-f]{64}) +\d+ (\S+)$", signed_text(release, mirror), re.MULTILINE))
+    entries = dict.fromkeys(
+        re.findall(rb"^ ([0-9a-f]{64}) +\d+ (\S+)$", verify_release_signature(release, mirror), re.MULTILINE)
+    )
     relative = f"{component}/binary-{arch}/Packages.xz"
     checksum = next((entry[0].decode() for entry in entries if entry[1].decode() == relative), None)
-    packed = fetch(f"{mirror}/dists/{suite}/{relative}") if checksum else None
+    packed = download_url(f"{mirror}/dists/{suite}/{relative}") if checksum else None
     if packed is None or checksum is None:
         return None
-    return lzma.decompress(verified(packed, checksum, f"{mirror}/dists/{suite}/{relative}")).decode()
+    return lzma.decompress(require_checksum(packed, checksum, f"{mirror}/dists/{suite}/{relative}")).decode()
 
 
-def signed_text(release: bytes, source: str) -> bytes:
+def verify_release_signature(release: bytes, source: str) -> bytes:
     """Return the part of an InRelease file that a trusted archive key has signed. Raises FormatError if there is none."""
     gpgv = find_tool("gpgv")
     keyrings = [str(path) for place in KEYRINGS for path in sorted(Path(place).glob("*.gpg"))]
@@ -193,7 +197,7 @@ def signed_text(release: bytes, source: str) -> bytes:
         signed, plain = Path(place, "InRelease"), Path(place, "Release")
         signed.write_bytes(release)
         rings = [part for ring in keyrings for part in ("--keyring", ring)]
-        done = run([gpgv, *rings, "--output", str(plain), str(signed)], check=False)
+        done = run_program([gpgv, *rings, "--output", str(plain), str(signed)], check=False)
         # gpgv ends with 2 when one of several signatures has no key here; a good one among them is enough.
         if b"Good signature" not in done.stderr or b"BAD signature" in done.stderr or not plain.exists():
             raise FormatError(_("no valid signature from a trusted key"), source=f"{source} InRelease")

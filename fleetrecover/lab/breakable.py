@@ -7,9 +7,9 @@ from collections.abc import Iterable, Sequence
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.lab import host, system
 from fleetrecover.lab.hosts import Hosts
-from fleetrecover.lab.kinds import KINDS, kind_of
+from fleetrecover.lab.kinds import KINDS, host_kind_of
 from fleetrecover.lab.layout import HostSpec
-from fleetrecover.lab.system import run, wait_until
+from fleetrecover.lab.system import run_program, wait_until
 from fleetrecover.language import _
 
 
@@ -20,59 +20,59 @@ class Breakable(Hosts):
 
     def power_off(self, *names: str) -> None:
         """A power cut on these hosts, all at once: no connection is closed, and each disk loses what was not flushed."""
-        with self._lock():
-            host.power_off(self._state, [self._spec(name) for name in names])
+        with self._hold_lock():
+            host.power_off(self._state, [self._find_host_spec(name) for name in names])
 
     def power_on(self, *names: str) -> None:
         """Boot these hosts again: same disk, same keys; containers with restart=always come back."""
-        with self._lock():
+        with self._hold_lock():
             host.ensure_bridge(self._state)
-            self._each(lambda spec: host.boot(self._state, spec), names)
+            self._run_on_hosts(lambda spec: host.boot_host(self._state, spec), names)
 
     def cut(self, name: str) -> None:
         """Disconnect the host from the network. It stays disconnected across a reboot."""
-        with self._lock():
-            self._cable(self._spec(name), "down")
+        with self._hold_lock():
+            self._set_link_state(self._find_host_spec(name), "down")
 
     def reconnect(self, name: str) -> None:
         """Reconnect a host that `cut` has disconnected."""
-        with self._lock():
-            self._cable(self._spec(name), "up")
+        with self._hold_lock():
+            self._set_link_state(self._find_host_spec(name), "up")
 
     mend = reconnect  # the released name
 
-    def _cable(self, spec: HostSpec, position: str) -> None:
+    def _set_link_state(self, spec: HostSpec, link_state: str) -> None:
         mark = self._state.host_directory(spec) / "cut"
-        if position == "down":
+        if link_state == "down":
             mark.touch()
         else:
             mark.unlink(missing_ok=True)
         if system.link_exists(self._state.veth(spec)):
-            run(["ip", "link", "set", self._state.veth(spec), position])
+            run_program(["ip", "link", "set", self._state.veth(spec), link_state])
 
     def netem(self, name: str, spec: str) -> None:
         """Degrade the network in both directions, in tc's syntax: "delay 80ms 20ms loss 5%". A power cut clears it."""
-        with self._lock():
-            for prefix, device in self._both_ends(name):
-                _shape([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "netem", *spec.split()])
+        with self._hold_lock():
+            for prefix, device in self._list_veth_ends(name):
+                _run_tc_netem([*prefix, "tc", "qdisc", "replace", "dev", device, "root", "netem", *spec.split()])
 
     def clear_netem(self, name: str) -> None:
         """Remove the network degradation."""
-        with self._lock():
+        with self._hold_lock():
             self._clear_netem(name)
 
     def _clear_netem(self, name: str) -> None:
-        for prefix, device in self._both_ends(name):
-            run([*prefix, "tc", "qdisc", "delete", "dev", device, "root"], check=False)
+        for prefix, device in self._list_veth_ends(name):
+            run_program([*prefix, "tc", "qdisc", "delete", "dev", device, "root"], check=False)
 
-    def _both_ends(self, name: str) -> list[tuple[list[str], str]]:
+    def _list_veth_ends(self, name: str) -> list[tuple[list[str], str]]:
         inside = ["nsenter", f"--net=/proc/{self.pid(name)}/ns/net"]
-        return [([], self._state.veth(self._spec(name))), (inside, "eth0")]
+        return [([], self._state.veth(self._find_host_spec(name))), (inside, "eth0")]
 
     def kill_etcd(self, *names: str) -> None:
         """SIGKILL the etcd processes of these hosts at once. Docker restarts them if their restart policy says so."""
-        with self._lock():
-            pids = [pid for name in names for pid in host.etcd_pids(self.host(name))]
+        with self._hold_lock():
+            pids = [pid for name in names for pid in host.find_etcd_pids(self.host(name))]
             system.kill_and_wait(pids)
 
     def kill_all_at_once(self, names: Iterable[str] | None = None, *, power: bool = True) -> None:
@@ -85,21 +85,21 @@ class Breakable(Hosts):
 
     def remove_etcd(self, name: str) -> None:
         """Remove the host's etcd, as `docker rm -f etcd` does. Its data stays."""
-        with self._lock():
-            kind_of(self._spec(name)).remove(self, self._spec(name))
+        with self._hold_lock():
+            host_kind_of(self._find_host_spec(name)).remove(self, self._find_host_spec(name))
             self.flush(name)
 
     def wipe(self, name: str) -> None:
         """Empty the host's etcd data directory, running or not, and kill its etcd."""
-        with self._lock():
+        with self._hold_lock():
             host.clear_directory(self.host(name).path("/var/lib/etcd"))
-            system.kill_and_wait(host.etcd_pids(self.host(name)))
+            system.kill_and_wait(host.find_etcd_pids(self.host(name)))
             host.clear_directory(self.host(name).path("/var/lib/etcd"))
             self.flush(name)
 
     def stop_dockerd(self, name: str, *, crash: bool = False) -> None:
         """Stop the daemon and with it the containers; with `crash`, kill it and leave the containers running."""
-        with self._lock():
+        with self._hold_lock():
             self.shell(name, f"lab-dockerd {'crash' if crash else 'stop'}")
             wait_until(
                 lambda: not KINDS["docker"].answers(self.pid(name)),
@@ -116,24 +116,24 @@ class Breakable(Hosts):
 
     def start_dockerd(self, name: str) -> None:
         """Start the daemon; it starts the containers with restart=always."""
-        with self._lock():
-            KINDS["docker"].revive(self, self._spec(name))
+        with self._hold_lock():
+            KINDS["docker"].revive(self, self._find_host_spec(name))
 
     def fill_disk(self, name: str) -> None:
         """Leave no free byte on the host's disk."""
-        with self._lock():
+        with self._hold_lock():
             host.fill_disk(self.host(name))
             self.flush(name)
 
     def unfill_disk(self, name: str) -> None:
         """Give the space back."""
-        with self._lock():
+        with self._hold_lock():
             host.unfill_disk(self.host(name))
             self.flush(name)
 
 
-def _shape(argv: Sequence[str]) -> None:
-    done = run(argv, check=False)
+def _run_tc_netem(argv: Sequence[str]) -> None:
+    done = run_program(argv, check=False)
     stderr = done.stderr.decode("utf-8", "replace").strip()
     if b"qdisc kind is unknown" in done.stderr:
         raise Refused(

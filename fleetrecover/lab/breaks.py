@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 DATA = "/var/lib/etcd"
 OLDER = "/var/lib/lab-older"
-"""Where `older` stores its copy, outside the directories that a recovery inspects."""
+"""Where `save_data_copy` stores its copy, outside the directories that a recovery inspects."""
 AUTHORITY = {
     **dict.fromkeys(DOCKER, "/etc/kubernetes/ssl/kube-ca.pem"),
     "systemd": "/etc/ssl/etcd/ssl/ca.pem",
@@ -30,14 +30,14 @@ AUTHORITY = {
 CRON = "/etc/cron.d/etcd"
 MANAGER = "@reboot root /usr/bin/docker start etcd\n"
 LATER = 200
-"""Keys that are written after the copy of `stale` was taken."""
+"""Keys that are written after the copy of `roll_back_data` was taken."""
 
 
-def older(lab: Lab, name: str) -> None:
+def save_data_copy(lab: Lab, name: str) -> None:
     """Save a copy of the host's data. etcd is paused meanwhile, so the copy is what a power cut would leave."""
     now = lab.host(name)
     copy = now.path(OLDER)
-    pids = hosts.etcd_pids(now)
+    pids = hosts.find_etcd_pids(now)
     for pid in pids:
         os.kill(pid, signal.SIGSTOP)
     try:
@@ -49,8 +49,8 @@ def older(lab: Lab, name: str) -> None:
     lab.flush(name)
 
 
-def put_back(lab: Lab, name: str) -> None:
-    """Replace the host's data with the copy from `older`. The host must be powered off."""
+def restore_data_copy(lab: Lab, name: str) -> None:
+    """Replace the host's data with the copy from `save_data_copy`. The host must be powered off."""
     now = lab.host(name)
     hosts.clear_directory(now.path(DATA))
     for entry in now.path(OLDER).iterdir():
@@ -58,7 +58,7 @@ def put_back(lab: Lab, name: str) -> None:
     now.path(OLDER).rmdir()
 
 
-def exchange(lab: Lab, one: str, other: str) -> None:
+def swap_data_directories(lab: Lab, one: str, other: str) -> None:
     """Swap the data of two hosts. Both must be powered off."""
     first, second = (lab.host(name).path(DATA) for name in (one, other))
     between = first.with_name("lab-between")  # each host's disk is a filesystem of its own
@@ -69,7 +69,7 @@ def exchange(lab: Lab, one: str, other: str) -> None:
     shutil.rmtree(between)
 
 
-def swap(lab: Lab, name: str) -> None:
+def swap_data_with_next_host(lab: Lab, name: str) -> None:
     """Swap the data of this host and the next one in the inventory, as if their disks had been mixed up."""
     names = [host.name for host in lab.hosts]
     lab.host(name)  # raises for an unknown host
@@ -80,16 +80,16 @@ def swap(lab: Lab, name: str) -> None:
         )
     other = names[(names.index(name) + 1) % len(names)]
     lab.power_off(name, other)
-    exchange(lab, name, other)
+    swap_data_directories(lab, name, other)
     lab.power_on(name, other)
 
 
-def stale(lab: Lab, name: str) -> None:
+def roll_back_data(lab: Lab, name: str) -> None:
     """Roll the host's data back, as a VM snapshot would, so that it forgets writes that it acknowledged."""
-    older(lab, name)
+    save_data_copy(lab, name)
     lab.client().fill("/lab/later/", LATER)
     lab.power_off(name)
-    put_back(lab, name)
+    restore_data_copy(lab, name)
     lab.power_on(name)
 
 
@@ -109,7 +109,7 @@ def rebootstrap(lab: Lab, name: str) -> None:
 newborn = rebootstrap  # the released name
 
 
-def delete(lab: Lab, name: str) -> None:
+def delete_shop_and_compact(lab: Lab, name: str) -> None:
     """Delete the namespace `shop`, or without Kubernetes the keys under /shop/. Then compact, so that etcd forgets them."""
     from fleetrecover.lab import control_plane, workload  # noqa: PLC0415 - `lab --help` needs no cryptography
     from fleetrecover.lab.api_client import NAMESPACE  # noqa: PLC0415
@@ -117,17 +117,17 @@ def delete(lab: Lab, name: str) -> None:
     lab.host(name)
     client = lab.client()
     if lab.state.kubernetes_version:
-        workload.deploy(lab, "web")
-        control_plane.client(lab.state).request("DELETE", f"/api/v1/namespaces/{NAMESPACE}")
+        workload.deploy_workload(lab, "web")
+        control_plane.create_api_client(lab.state).request("DELETE", f"/api/v1/namespaces/{NAMESPACE}")
         key = f"/registry/namespaces/{NAMESPACE}"
-        wait_until(lambda: key not in client.keys(key, name), _("the namespace to go"), workload.PATIENCE, 0.5)
+        wait_until(lambda: key not in client.keys(key, name), _("the namespace to go"), workload.PROOF_TIMEOUT, 0.5)
     else:
         client.fill(f"/{NAMESPACE}/", 100, host=name)
         client.delete(f"/{NAMESPACE}/", name)
     client.compact(name)
 
 
-def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
+def make_torn_write_fault(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
     """Return the break in which a power cut damages the host's `member` directory in that way."""
 
     def cut_power(lab: Lab, name: str) -> None:
@@ -141,28 +141,28 @@ def torn(tear: Callable[[Path], None]) -> Callable[[Lab, str], None]:
     return cut_power
 
 
-def authority(lab: Lab, name: str) -> str:
+def ca_certificate_path(lab: Lab, name: str) -> str:
     """Return the path of the CA certificate of the host's etcd."""
     return AUTHORITY[next(spec.runtime for spec in lab.state.hosts if spec.name == name)]
 
 
-def cert(lab: Lab, name: str) -> None:
+def delete_ca_certificate(lab: Lab, name: str) -> None:
     """Delete the CA certificate and kill etcd, which cannot start again until the file is back."""
     lab.host(name)
-    lab.shell(name, f"rm -f {authority(lab, name)}")
+    lab.shell(name, f"rm -f {ca_certificate_path(lab, name)}")
     lab.kill_etcd(name)
 
 
-def cert_back(lab: Lab, name: str) -> None:
+def restore_ca_certificate(lab: Lab, name: str) -> None:
     """Restore the CA certificate."""
     lab.host(name)
-    lab.write(name, authority(lab, name), Path(lab.directory, "pki", "kube-ca.pem").read_bytes(), "600")
+    lab.write(name, ca_certificate_path(lab, name), Path(lab.directory, "pki", "kube-ca.pem").read_bytes(), "600")
 
 
-def manager(lab: Lab, name: str) -> None:
+def add_etcd_cron_job(lab: Lab, name: str) -> None:
     """Add a cron entry that starts the etcd container, which the container's own settings do not show."""
     lab.host(name)
-    if authority(lab, name) != AUTHORITY["docker"]:
+    if ca_certificate_path(lab, name) != AUTHORITY["docker"]:
         raise InputError(
             _("{name}: this fault needs etcd in a container", name=name),
             hint=_("choose a host whose runtime is docker"),
@@ -170,8 +170,8 @@ def manager(lab: Lab, name: str) -> None:
     lab.write(name, CRON, MANAGER.encode())
 
 
-def manager_gone(lab: Lab, name: str) -> None:
-    """Remove the cron entry that `manager` added."""
+def remove_etcd_cron_job(lab: Lab, name: str) -> None:
+    """Remove the cron entry that `add_etcd_cron_job` added."""
     lab.shell(name, f"rm -f {CRON}")
 
 
@@ -184,15 +184,15 @@ BREAKAGES: dict[str, Callable[[Lab, str], None]] = {
     "remove": lambda lab, host: lab.remove_etcd(host),
     "wipe": lambda lab, host: lab.wipe(host),
     "rebootstrap": rebootstrap,
-    "stale": stale,
-    "swap": swap,
-    "delete": delete,
-    "tear-db": torn(damage.tear_database),
-    "tear-wal": torn(damage.tear_wal),
-    "cert": cert,
-    "cert-back": cert_back,
-    "manager": manager,
-    "manager-gone": manager_gone,
+    "stale": roll_back_data,
+    "swap": swap_data_with_next_host,
+    "delete": delete_shop_and_compact,
+    "tear-db": make_torn_write_fault(damage.tear_database),
+    "tear-wal": make_torn_write_fault(damage.tear_wal),
+    "cert": delete_ca_certificate,
+    "cert-back": restore_ca_certificate,
+    "manager": add_etcd_cron_job,
+    "manager-gone": remove_etcd_cron_job,
     "stop-dockerd": lambda lab, host: lab.stop_dockerd(host),
     "start-dockerd": lambda lab, host: lab.start_dockerd(host),
     "fill-disk": lambda lab, host: lab.fill_disk(host),

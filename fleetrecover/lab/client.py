@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.lab.system import LabError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 
 PORT = 2379
 PAGE = 2000
@@ -52,7 +52,7 @@ class WriteAudit:
     extra: int
 
     @property
-    def whole(self) -> bool:
+    def is_intact(self) -> bool:
         """Whether nothing that was acknowledged is lost or changed."""
         return not self.missing and not self.wrong
 
@@ -77,7 +77,7 @@ class Connection:
             text = answer.read()
         except (OSError, http.client.HTTPException) as error:
             self.close()
-            raise EtcdFailed(formatted("{}: {}", self._address, error or type(error).__name__)) from error
+            raise EtcdFailed(format_text("{}: {}", self._address, error or type(error).__name__)) from error
         if answer.status != 200:
             raise EtcdFailed(f"{self._address}: HTTP {answer.status}: {text.decode('utf-8', 'replace').strip()[:300]}")
         try:
@@ -109,47 +109,47 @@ class Client:
 
     def put(self, key: str, value: str, host: str | None = None) -> int:
         """Write one key through a member (default: the first), and return the acknowledged revision."""
-        answer = self._ask(host, "/kv/put", {"key": encode(key), "value": encode(value)})
+        answer = self._post_request(host, "/kv/put", {"key": encode_base64(key), "value": encode_base64(value)})
         return int(answer["header"]["revision"])
 
     def get(self, key: str, host: str | None = None, *, serializable: bool = False) -> str | None:
         """The value; None when there is no such key. `serializable` reads the member's own state, without quorum."""
-        answer = self._ask(host, "/kv/range", {"key": encode(key), "serializable": serializable})
+        answer = self._post_request(host, "/kv/range", {"key": encode_base64(key), "serializable": serializable})
         found = answer.get("kvs") or []
-        return decode(found[0].get("value", "")) if found else None
+        return decode_base64(found[0].get("value", "")) if found else None
 
     def delete(self, prefix: str, host: str | None = None) -> None:
         """Delete the keys that start with `prefix`."""
-        self._ask(host, "/kv/deleterange", _range_of(prefix))
+        self._post_request(host, "/kv/deleterange", _build_prefix_range(prefix))
 
     def revision(self, host: str | None = None) -> int:
         """Return the cluster's revision."""
-        return int(self._ask(host, "/kv/range", {"key": encode("x")})["header"]["revision"])
+        return int(self._post_request(host, "/kv/range", {"key": encode_base64("x")})["header"]["revision"])
 
     def compact(self, host: str | None = None) -> None:
         """Compact to the current revision, and wait until the member has done so."""
-        self._ask(host, "/kv/compaction", {"revision": self.revision(host), "physical": True})
+        self._post_request(host, "/kv/compaction", {"revision": self.revision(host), "physical": True})
 
     def count(self, prefix: str = "", host: str | None = None, *, serializable: bool = False) -> int:
         """How many keys start with `prefix`."""
-        body = {**_range_of(prefix), "count_only": True, "serializable": serializable}
-        return int(self._ask(host, "/kv/range", body).get("count", 0))
+        body = {**_build_prefix_range(prefix), "count_only": True, "serializable": serializable}
+        return int(self._post_request(host, "/kv/range", body).get("count", 0))
 
     def keys(self, prefix: str, host: str | None = None) -> list[str]:
         """Return the keys that start with `prefix`, without reading their values."""
-        answer = self._ask(host, "/kv/range", {**_range_of(prefix), "keys_only": True})
-        return [decode(entry["key"]) for entry in answer.get("kvs") or []]
+        answer = self._post_request(host, "/kv/range", {**_build_prefix_range(prefix), "keys_only": True})
+        return [decode_base64(entry["key"]) for entry in answer.get("kvs") or []]
 
     def read(self, prefix: str = "", host: str | None = None, *, serializable: bool = False) -> dict[str, str]:
         """Every key and value below `prefix`, page by page at one revision."""
-        connection = self._connection(host)
+        connection = self._connect_or_default(host)
         found: dict[str, str] = {}
-        body: dict[str, Any] = {**_range_of(prefix), "limit": PAGE, "serializable": serializable}
+        body: dict[str, Any] = {**_build_prefix_range(prefix), "limit": PAGE, "serializable": serializable}
         try:
             while True:
                 answer = connection.request("POST", f"{self.api}/kv/range", body)
                 page = answer.get("kvs") or []
-                found.update({decode(entry["key"]): decode(entry.get("value", "")) for entry in page})
+                found.update({decode_base64(entry["key"]): decode_base64(entry.get("value", "")) for entry in page})
                 if not answer.get("more"):
                     return found
                 body["key"] = base64.b64encode(base64.b64decode(page[-1]["key"]) + b"\0").decode()
@@ -159,13 +159,13 @@ class Client:
 
     def fill(self, prefix: str, count: int, size: int = 100, host: str | None = None) -> dict[str, str]:
         """Write `count` keys quickly, a hundred to a transaction; what was written, all of it acknowledged."""
-        written = {f"{prefix}{number:08d}": value_of(f"{prefix}{number:08d}", size) for number in range(count)}
+        written = {f"{prefix}{number:08d}": make_test_value(f"{prefix}{number:08d}", size) for number in range(count)}
         keys = list(written)
-        connection = self._connection(host)
+        connection = self._connect_or_default(host)
         try:
             for start in range(0, count, BATCH):
                 puts = [
-                    {"request_put": {"key": encode(key), "value": encode(written[key])}}
+                    {"request_put": {"key": encode_base64(key), "value": encode_base64(written[key])}}
                     for key in keys[start : start + BATCH]
                 ]
                 connection.request("POST", f"{self.api}/kv/txn", {"success": puts})
@@ -198,11 +198,11 @@ class Client:
         """Return a Writer over all members. Start it, inject a fault, stop it, and verify the acknowledged writes."""
         return Writer(self, prefix, threads, size, **more)
 
-    def _connection(self, host: str | None) -> Connection:
+    def _connect_or_default(self, host: str | None) -> Connection:
         return self.connect(host or next(iter(self.members)))
 
-    def _ask(self, host: str | None, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
-        connection = self._connection(host)
+    def _post_request(self, host: str | None, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
+        connection = self._connect_or_default(host)
         try:
             return connection.request("POST", self.api + path, body)
         finally:
@@ -237,7 +237,9 @@ class Writer:
         self.revision = 0
         self._changed = threading.Condition()
         self._stop = threading.Event()
-        self._threads = [threading.Thread(target=self._work, args=(n,), daemon=True) for n in range(threads)]
+        self._threads = [
+            threading.Thread(target=self._write_until_stopped, args=(n,), daemon=True) for n in range(threads)
+        ]
 
     def __enter__(self) -> Writer:
         self.start()
@@ -280,14 +282,14 @@ class Writer:
             thread.join()
         return self.stop()
 
-    def _work(self, number: int) -> None:
+    def _write_until_stopped(self, number: int) -> None:
         turn, sequence = number, 0
         connection = self._client.connect(self._hosts[turn % len(self._hosts)], self._timeout)
-        while not self._stop.is_set() and not self._done():
+        while not self._stop.is_set() and not self._has_reached_limit():
             key = f"{self.prefix}{number:02d}/{sequence:08d}"
             sequence += 1
             try:
-                self._put(connection, key)
+                self._put_and_record(connection, key)
             except EtcdFailed:
                 turn += 1
                 connection.close()
@@ -295,13 +297,13 @@ class Writer:
                 self._stop.wait(0.02)
         connection.close()
 
-    def _done(self) -> bool:
+    def _has_reached_limit(self) -> bool:
         return self._limit is not None and len(self.acknowledged) >= self._limit
 
-    def _put(self, connection: Connection, key: str) -> None:
-        value = value_of(key, self._size)
+    def _put_and_record(self, connection: Connection, key: str) -> None:
+        value = make_test_value(key, self._size)
         self.unknown.add(key)
-        body = {"key": encode(key), "value": encode(value)}
+        body = {"key": encode_base64(key), "value": encode_base64(value)}
         answer = connection.request("POST", f"{self._client.api}/kv/put", body)
         with self._changed:
             self.unknown.discard(key)
@@ -313,18 +315,18 @@ class Writer:
             self._changed.notify_all()
 
 
-def value_of(key: str, size: int) -> str:
+def make_test_value(key: str, size: int) -> str:
     """The value that belongs to a key, so that a mixed-up value is noticed."""
     return f"{key}=".ljust(size, "x")
 
 
-def encode(text: str) -> str:
+def encode_base64(text: str) -> str:
     """Encode text as base64 for etcd's gateway."""
     return base64.b64encode(text.encode()).decode()
 
 
-def decode(text: str) -> str:
-    """Undo `encode`."""
+def decode_base64(text: str) -> str:
+    """Undo `encode_base64`."""
     return base64.b64decode(text).decode("utf-8", "replace")
 
 
@@ -338,7 +340,7 @@ def common_prefix(keys: Iterable[str]) -> str:
     return first[:same]
 
 
-def _range_of(prefix: str) -> dict[str, str]:
+def _build_prefix_range(prefix: str) -> dict[str, str]:
     """The gateway's key and range_end for a prefix; a zero byte as end means: everything from key on."""
     start = prefix.encode() or b"\0"
     end = start[:-1] + bytes([start[-1] + 1]) if prefix else b"\0"

@@ -21,16 +21,16 @@ TIMEOUT = 900
 """Seconds for micromamba to solve and download."""
 
 
-def install(specs: Sequence[str], prefix: Path) -> None:
+def install_conda_packages(specs: Sequence[str], prefix: Path) -> None:
     """Install packages, such as "etcd==3.2.21", into the new directory `prefix`; their programs are in `prefix/bin`.
 
     Raises InputError.
     """
     micromamba = shutil.which("micromamba")
     if micromamba is not None:
-        _with_micromamba(micromamba, specs, prefix)
+        _install_with_micromamba(micromamba, specs, prefix)
     elif importlib.util.find_spec("rattler") is not None:
-        _with_rattler(specs, prefix)
+        _install_with_rattler(specs, prefix)
     else:
         raise InputError(
             _(
@@ -42,19 +42,19 @@ def install(specs: Sequence[str], prefix: Path) -> None:
         )
 
 
-def _with_micromamba(program: str, specs: Sequence[str], prefix: Path) -> None:
+def _install_with_micromamba(program: str, specs: Sequence[str], prefix: Path) -> None:
     argv = [program, "create", "--yes", "--quiet", "--prefix", str(prefix), "--override-channels", "-c", CHANNEL]
     try:
         done = subprocess.run(
             [*argv, *specs], stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT, check=False
         )
     except subprocess.TimeoutExpired as error:
-        raise _failed(specs, _("micromamba did not finish in {timeout} s", timeout=TIMEOUT)) from error
+        raise _install_error(specs, _("micromamba did not finish in {timeout} s", timeout=TIMEOUT)) from error
     if done.returncode != 0:
-        raise _failed(specs, (done.stderr or done.stdout).decode("utf-8", "replace"))
+        raise _install_error(specs, (done.stderr or done.stdout).decode("utf-8", "replace"))
 
 
-def _with_rattler(specs: Sequence[str], prefix: Path) -> None:
+def _install_with_rattler(specs: Sequence[str], prefix: Path) -> None:
     import rattler  # noqa: PLC0415 - optional, and only the lab needs it
 
     async def solve_and_install() -> None:
@@ -64,10 +64,10 @@ def _with_rattler(specs: Sequence[str], prefix: Path) -> None:
     try:
         asyncio.run(solve_and_install())
     except Exception as error:  # rattler's exceptions have no common base class
-        raise _failed(specs, str(error)) from error
+        raise _install_error(specs, str(error)) from error
 
 
-def _failed(specs: Sequence[str], reason: str) -> InputError:
+def _install_error(specs: Sequence[str], reason: str) -> InputError:
     return InputError(
         _(
             "could not install {specs} from {channel}: {reason}",

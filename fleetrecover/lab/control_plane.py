@@ -21,7 +21,7 @@ from fleetrecover.lab.client import Tls
 from fleetrecover.lab.docker_pods import DockerPod
 from fleetrecover.lab.kubelets import WITH_DOCKERSHIM
 from fleetrecover.lab.layout import HostSpec, LabState
-from fleetrecover.lab.packages import KUBERNETES_VERSIONS, Progress, kubernetes_programs
+from fleetrecover.lab.packages import KUBERNETES_VERSIONS, Progress, fetch_kubernetes_programs
 from fleetrecover.lab.rke import NODE_CERTIFICATE, SSL
 from fleetrecover.lab.system import wait_until
 from fleetrecover.language import _
@@ -35,7 +35,7 @@ STARTUP = 600.0
 """Seconds for the API server to become ready. It takes about 10 on an idle machine, and minutes on a busy one."""
 
 
-def fetch(version: str, runtimes: Sequence[str], progress: Progress) -> None:
+def fetch_control_plane(version: str, runtimes: Sequence[str], progress: Progress) -> None:
     """Download the programs and build their images. Raises InputError for a combination that the lab cannot run."""
     if set(runtimes) not in ({"docker"}, {"static-pod"}, {"static-pod-docker"}):
         raise InputError(
@@ -56,19 +56,20 @@ def fetch(version: str, runtimes: Sequence[str], progress: Progress) -> None:
             _("the kubelet of Kubernetes {version} cannot use Docker", version=version),
             hint=_("use --kubernetes-version {version}, or --runtime static-pod", version=WITH_DOCKERSHIM),
         )
-    kubernetes_programs(version, progress)
+    fetch_kubernetes_programs(version, progress)
     for name in (API_SERVER, CONTROLLER_MANAGER):
-        _image(version, name)
+        _build_component_image(version, name)
 
 
-def start(lab: HostAccess) -> None:
+def start_control_plane(lab: HostAccess) -> None:
     """Start the control plane on a healthy etcd, and wait until the API server is ready."""
     spec = lab.state.hosts[0]
     files = _issue_certificates(lab.state)
     folder = lab.state.path / "pki"
     admin = {"client-certificate": str(folder / "api-admin.pem"), "client-key": str(folder / "api-admin-key.pem")}
-    host.write_private(
-        kubeconfig_path(lab.state), _kubeconfig(spec, {"certificate-authority": str(folder / "api-ca.pem")}, admin)
+    host.write_private_file(
+        kubeconfig_path(lab.state),
+        _render_kubeconfig(spec, {"certificate-authority": str(folder / "api-ca.pem")}, admin),
     )
     if spec.runtime == "docker":
         _start_containers(lab, spec, files)
@@ -76,7 +77,7 @@ def start(lab: HostAccess) -> None:
         _start_static_pods(lab, spec, files)
 
 
-def spread(lab: HostAccess) -> None:
+def start_on_other_hosts(lab: HostAccess) -> None:
     """Start a control plane on each further host too, with the first one's certificates. Only on Docker."""
     first, *others = lab.state.hosts
     names = lab.shell(first.name, f"ls {SSL}/control-plane").split()
@@ -84,7 +85,9 @@ def spread(lab: HostAccess) -> None:
     for spec in others:
         _start_containers(lab, spec, files)
     for spec in others:
-        wait_until(client(lab.state, spec).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
+        wait_until(
+            create_api_client(lab.state, spec).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5
+        )
 
 
 def kubeconfig_path(state: LabState) -> Path:
@@ -92,16 +95,16 @@ def kubeconfig_path(state: LabState) -> Path:
     return state.path / "kubeconfig"
 
 
-def client(state: LabState, spec: HostSpec | None = None) -> ApiClient:
+def create_api_client(state: LabState, spec: HostSpec | None = None) -> ApiClient:
     """Return a client on this machine with cluster administrator permissions, by default of the first host."""
     folder = state.path / "pki"
     tls = Tls(folder / "api-ca.pem", folder / "api-admin.pem", folder / "api-admin-key.pem")
     return ApiClient((spec or state.hosts[0]).address, tls)
 
 
-def _image(version: str, name: str) -> tuple[str, Path]:
+def _build_component_image(version: str, name: str) -> tuple[str, Path]:
     """Return the name and the tar file of a component's image."""
-    tar = image.program_image(kubernetes_programs(version) / name, version)
+    tar = image.build_program_image(fetch_kubernetes_programs(version) / name, version)
     return f"registry.k8s.io/{name}:v{version}", tar
 
 
@@ -110,7 +113,7 @@ def _issue_certificates(state: LabState) -> dict[str, bytes]:
     authority, front_proxy = pki.Authority("kubernetes"), pki.Authority("front-proxy-ca")
     admin = authority.issue("admin", [], [], organization="system:masters")
     for name, body in (("ca", authority.certificate), ("admin", admin.certificate), ("admin-key", admin.key)):
-        host.write_private(state.path / "pki" / f"api-{name}.pem", body)
+        host.write_private_file(state.path / "pki" / f"api-{name}.pem", body)
     pairs = {
         "apiserver": authority.issue(
             API_SERVER, [*(each.address for each in state.hosts), "127.0.0.1"], ["kubernetes"]
@@ -131,7 +134,7 @@ def _issue_certificates(state: LabState) -> dict[str, bytes]:
     }
 
 
-def _kubeconfig(spec: HostSpec, authority: Mapping[str, str], user: Mapping[str, str]) -> bytes:
+def _render_kubeconfig(spec: HostSpec, authority: Mapping[str, str], user: Mapping[str, str]) -> bytes:
     config = {
         "apiVersion": "v1",
         "kind": "Config",
@@ -144,7 +147,7 @@ def _kubeconfig(spec: HostSpec, authority: Mapping[str, str], user: Mapping[str,
 
 
 def _wait_until_ready(lab: HostAccess) -> None:
-    wait_until(client(lab.state).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
+    wait_until(create_api_client(lab.state).is_ready, _("the API server to be ready"), timeout=STARTUP, interval=0.5)
 
 
 def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes]) -> None:
@@ -152,7 +155,9 @@ def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes
     for name, body in files.items():
         lab.write(spec.name, f"{at}/{name}", body, "600")
     user = {"client-certificate": f"{at}/controller-manager.crt", "client-key": f"{at}/controller-manager.key"}
-    lab.write(spec.name, RKE_KUBECONFIG, _kubeconfig(spec, {"certificate-authority": f"{at}/ca.crt"}, user), "600")
+    lab.write(
+        spec.name, RKE_KUBECONFIG, _render_kubeconfig(spec, {"certificate-authority": f"{at}/ca.crt"}, user), "600"
+    )
     api_server = {
         "etcd-servers": ",".join(f"https://{member.address}:2379" for member in lab.state.hosts),
         "etcd-cafile": f"{SSL}/kube-ca.pem",
@@ -186,7 +191,7 @@ def _start_containers(lab: HostAccess, spec: HostSpec, files: Mapping[str, bytes
 
 
 def _run_container(lab: HostAccess, spec: HostSpec, name: str, flags: Mapping[str, str]) -> None:
-    reference, tar = _image(lab.state.kubernetes_version, name)
+    reference, tar = _build_component_image(lab.state.kubernetes_version, name)
     lab.import_image(spec.name, reference, tar, image.BUSYBOX_CHANGES)
     argv = [
         *("docker", "run", "--detach", f"--name={name}", "--network=host", "--restart=always"),
@@ -206,10 +211,10 @@ def _start_static_pods(lab: HostAccess, spec: HostSpec, files: Mapping[str, byte
         "client-certificate-data": data["controller-manager.crt"],
         "client-key-data": data["controller-manager.key"],
     }
-    config = _kubeconfig(spec, {"certificate-authority-data": data["ca.crt"]}, user)
+    config = _render_kubeconfig(spec, {"certificate-authority-data": data["ca.crt"]}, user)
     lab.write(spec.name, "/etc/kubernetes/controller-manager.conf", config, "600")
     kind = DockerPod() if spec.runtime == "static-pod-docker" else pods.StaticPod()
     for name in (API_SERVER, CONTROLLER_MANAGER):
-        kind.import_layer(lab, spec, *_image(lab.state.kubernetes_version, name))
+        kind.import_layer(lab, spec, *_build_component_image(lab.state.kubernetes_version, name))
     kubeadm.write_control_plane_manifests(lab, spec)
     _wait_until_ready(lab)

@@ -53,19 +53,19 @@ exec crun "$@"
 """
 
 
-def programs() -> dict[str, Path]:
+def find_crio_programs() -> dict[str, Path]:
     """Those of PROGRAMS that are there."""
     named = os.environ.get("FLEETRECOVER_LAB_CRIO")
     found = {name: Path(named, name) for name in PROGRAMS} if named else {}
     return {name: path for name, path in found.items() if path.is_file()}
 
 
-def missing() -> str:
+def describe_missing_programs() -> str:
     """Return why this machine cannot run CRI-O hosts, or "" if it can."""
-    absent = [name for name in PROGRAMS if name not in programs()]
+    absent = [name for name in PROGRAMS if name not in find_crio_programs()]
     if absent:
         return f"no {', '.join(absent)}: $FLEETRECOVER_LAB_CRIO is to name a directory with them"
-    kubelet = kubelets.real()
+    kubelet = kubelets.find_real_kubelet()
     return "" if kubelet is not None and kubelet.is_file() else "no kubelet: $FLEETRECOVER_LAB_KUBELET is to name one"
 
 
@@ -87,14 +87,17 @@ class Crio(StaticPod):
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Build the etcd image and the root filesystem. Raises InputError if CRI-O or the kubelet is missing."""
-        if missing():
-            raise InputError(_("cannot build a CRI-O host: {missing}", missing=missing()), hint=_("see docs/lab.md"))
+        if describe_missing_programs():
+            raise InputError(
+                _("cannot build a CRI-O host: {missing}", missing=describe_missing_programs()),
+                hint=_("see docs/lab.md"),
+            )
         super().fetch(version, progress)
         podman.Podman().fetch(version, progress)
 
     def write_engine(self, lab: HostAccess, name: str) -> None:
         """CRI-O's programs and settings, and podman's."""
-        for program, path in programs().items():
+        for program, path in find_crio_programs().items():
             lab.write(name, f"/usr/local/bin/{program}", path.read_bytes(), "755")
         lab.write(name, "/etc/crio/crio.conf", SETTINGS.encode())
         lab.write(name, "/etc/containers/containers.conf", podman.SETTINGS.encode())

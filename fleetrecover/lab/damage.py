@@ -6,7 +6,7 @@ from pathlib import Path
 
 from fleetrecover.errors import InputError
 from fleetrecover.etcd import bbolt, local, snapshot
-from fleetrecover.etcd.frames import ENTRY, frame_record
+from fleetrecover.etcd.frames import ENTRY, encode_wal_frame
 from fleetrecover.etcd.log import Log
 from fleetrecover.language import _
 
@@ -16,16 +16,16 @@ def tear_database(member: Path) -> None:
     if not (member / "snap/db").is_file():
         raise InputError(_("{member} has no database to tear", member=member))
     with (member / "snap/db").open("r+b") as file:
-        meta = bbolt.read_meta(snapshot.reader(file))
+        meta = bbolt.read_meta(snapshot.file_range_reader(file))
         file.seek(meta.root * meta.page_size)
         file.write(bytes(meta.page_size))
 
 
 def tear_wal(member: Path) -> None:
     """Append a record with a wrong checksum, as if only part of an unacknowledged write had reached the disk."""
-    log = local.inspect(member).log
+    log = local.inspect_path(member).log
     if not isinstance(log, Log):
         raise InputError(_("{member} has no intact WAL to tear", member=member))
     with (member / "wal" / log.tail.segment).open("r+b") as file:
         file.seek(log.tail.offset)
-        file.write(frame_record(ENTRY, b"\x55" * 600, log.tail.crc))
+        file.write(encode_wal_frame(ENTRY, b"\x55" * 600, log.tail.crc))

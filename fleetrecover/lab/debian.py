@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from fleetrecover.lab import kubespray
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec
-from fleetrecover.lab.packages import DEFAULT_VERSION, etcd_programs
+from fleetrecover.lab.packages import DEFAULT_VERSION, fetch_etcd_programs
 from fleetrecover.lab.services import SystemdHost
 
 UNIT = "/lib/systemd/system/etcd.service"
@@ -26,13 +26,13 @@ systemctl enable etcd.service
 """
 
 
-def shipped(version: str) -> tuple[bytes, bytes]:
+def read_packaged_unit_files(version: str) -> tuple[bytes, bytes]:
     """The package's unit and defaults file. Newer packages ship no defaults file.
 
     For an etcd that does not come from a Debian package, they are those of the default version.
     """
     for each in (version, DEFAULT_VERSION):
-        tree = etcd_programs(each, print).files[0].parents[2]
+        tree = fetch_etcd_programs(each, print).files[0].parents[2]
         units = [unit for unit in (tree / UNIT[1:], tree / "usr" / UNIT[1:]) if unit.exists()]
         if units:
             break
@@ -45,14 +45,14 @@ class Debian(SystemdHost):
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Install the programs, the unit and the user, and enable the unit."""
-        for program in kubespray.programs(version):
+        for program in kubespray.fetch_etcd_binaries(version):
             lab.write(spec.name, f"/usr/bin/{program.name}", program.read_bytes(), "755")
-        unit, defaults = shipped(version)
-        lines = kubespray.environment(spec, lab.state.hosts, version, election=lab.state.election).splitlines(True)
+        unit, defaults = read_packaged_unit_files(version)
+        lines = kubespray.render_etcd_env(spec, lab.state.hosts, version, election=lab.state.election).splitlines(True)
         settings = "".join(line for line in lines if not line.startswith(_NOT_IN_DEFAULTS))
         lab.write(spec.name, UNIT, unit)
         lab.write(spec.name, DEFAULTS, defaults + settings.encode())
-        lab.shell(spec.name, kubespray.certificates(spec) + _INSTALL)
+        lab.shell(spec.name, kubespray.build_certificate_script(spec) + _INSTALL)
         if start:
             lab.shell(spec.name, "systemctl start --no-block etcd.service")
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 
 from fleetrecover.lab import files, kubelets
 from fleetrecover.lab.access import HostAccess
-from fleetrecover.lab.packages import Progress, kubernetes_programs
+from fleetrecover.lab.packages import Progress, fetch_kubernetes_programs
 from fleetrecover.lab.pods import StaticPod
 
 _RUNC = """\
@@ -34,7 +34,7 @@ class DockerPod(StaticPod):
     def fetch(self, version: str, progress: Progress) -> None:
         """Build the etcd image and download the kubelet."""
         super().fetch(version, progress)
-        kubernetes_programs(kubelets.WITH_DOCKERSHIM, progress)
+        fetch_kubernetes_programs(kubelets.WITH_DOCKERSHIM, progress)
 
     def kubernetes_version(self, lab: HostAccess) -> str:
         """Return the version that has dockershim. The mock kubelet cannot use Docker."""
@@ -43,7 +43,7 @@ class DockerPod(StaticPod):
     def write_engine(self, lab: HostAccess, name: str) -> None:
         """Write dockerd's start script. The host is in its own control groups already, so it needs no parent group."""
         spec = next(each for each in lab.state.hosts if each.name == name)
-        argv = [word for word in files.dockerd_argv(lab.state, spec, "dockerd") if "--cgroup-parent" not in word]
+        argv = [word for word in files.build_dockerd_argv(lab.state, spec, "dockerd") if "--cgroup-parent" not in word]
         argv += ["--add-runtime=lab=/usr/local/sbin/lab-runc", "--default-runtime=lab"]
         script = f"#!/bin/sh\n{kubelets.GROUPS_SEEN}{files.FRUGAL} exec {shlex.join(argv)}\n"
         lab.write(name, files.SECCOMP, files.ALLOW_ALL.encode())

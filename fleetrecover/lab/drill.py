@@ -20,8 +20,8 @@ from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
 from fleetrecover.lab.client import Connection, EtcdFailed
 from fleetrecover.lab.layout import PODS
-from fleetrecover.lab.system import require_machine, wait_until
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.lab.system import require_supported_machine, wait_until
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.records.results import RecoveryReport
 
 EXAMPLE = Path(__file__).with_name("outage.json")
@@ -49,7 +49,7 @@ class DrillResult:
     def ok(self) -> bool:
         """Whether every acknowledged write is intact and the cluster is healthy."""
         # Wiped members may have caught up from the others before the survey, which leaves nothing to recover.
-        judged = self.report.judgement is not None and self.report.judgement.ok
+        judged = self.report.verification is not None and self.report.verification.ok
         whole = judged or self.report.outcome == "healthy"
         works = self.kubernetes is None or self.kubernetes.ok
         return self.found == self.acknowledged and self.wrong == 0 and self.new_writes and whole and works
@@ -57,7 +57,7 @@ class DrillResult:
     @property
     def rows(self) -> tuple[tuple[str, str], ...]:
         """The rows of the result table."""
-        verification = self.report.judgement
+        verification = self.report.verification
         same = (
             next((check.detail for check in verification.checks if check.name == "same content"), "")
             if verification
@@ -103,14 +103,14 @@ class DrillResult:
         }
 
 
-def drill(
+def run_drill(
     recover: Recover,
     say: Say,
     *,
     nodes: int = 3,
     version: str = "3.4.23",
     lose: int | None = None,
-    keep: bool = False,
+    leave_running: bool = False,
     keys: int = 2000,
     name: str = "drill",
     runtime: str = "docker",
@@ -128,13 +128,13 @@ def drill(
             ),
             hint=_("at least one disk must survive"),
         )
-    _announce(say, nodes, runtime, version, kubernetes_version)
+    _print_drill_setup(say, nodes, runtime, version, kubernetes_version)
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version, runtime=runtime, kubernetes_version=kubernetes_version)
     try:
-        proof = (_rehearse_with_kubernetes if kubernetes_version else _rehearse)(lab, recover, say, lose, keys)
+        proof = (_drill_with_kubernetes if kubernetes_version else _break_and_recover)(lab, recover, say, lose, keys)
     finally:
-        if keep:
+        if leave_running:
             say(
                 _(
                     "The lab is still running. Inspect it with `fleetrecover diagnose --inventory {inventory}`, and "
@@ -150,7 +150,7 @@ def drill(
     return proof
 
 
-def _announce(say: Say, nodes: int, runtime: str, version: str, kubernetes_version: str) -> None:
+def _print_drill_setup(say: Say, nodes: int, runtime: str, version: str, kubernetes_version: str) -> None:
     daemon = "dockerd" if runtime == "docker" else runtime
     say(
         _(
@@ -171,7 +171,7 @@ def _announce(say: Say, nodes: int, runtime: str, version: str, kubernetes_versi
 
 def _raise_if_failed(proof: DrillResult) -> None:
     if proof.kubernetes is not None and not proof.kubernetes.ok:
-        found = joined("; ", (formatted("{}: {}", title, value) for title, value in proof.kubernetes.rows[1:]))
+        found = join_text("; ", (format_text("{}: {}", title, value) for title, value in proof.kubernetes.rows[1:]))
         raise CheckFailed(_("the drill failed: Kubernetes does not work after the recovery ({found})", found=found))
     if not proof.ok:
         raise CheckFailed(
@@ -184,18 +184,18 @@ def _raise_if_failed(proof: DrillResult) -> None:
         )
 
 
-def _rehearse_with_kubernetes(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
+def _drill_with_kubernetes(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
     say(_("Creating a deployment, and starting a watcher"))
-    workload.deploy(lab, "before")
-    with Watcher(control_plane.client(lab.state)) as watcher:
-        result = _rehearse(lab, recover, say, lose, keys)
+    workload.deploy_workload(lab, "before")
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
+        result = _break_and_recover(lab, recover, say, lose, keys)
         say(_("Creating another deployment to see whether Kubernetes works"))
-        return replace(result, kubernetes=workload.prove(lab, watcher))
+        return replace(result, kubernetes=workload.verify_kubernetes(lab, watcher))
 
 
-def _rehearse(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
+def _break_and_recover(lab: Lab, recover: Recover, say: Say, lose: int, keys: int) -> DrillResult:
     client = lab.client()
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     lost = tuple(host.name for host in lab.hosts if host.name != leader)[-lose:]
     pods = [spec.name for spec in lab.state.hosts if spec.runtime in PODS and spec.name in lost]
     say(_("Writing with 8 clients; the leader is {leader}", leader=leader))
@@ -251,7 +251,7 @@ def _knows_its_members(lab: Lab, name: str) -> bool:
     return len(started) == len(lab.hosts)
 
 
-def leader_of(lab: Lab) -> str:
+def query_leader(lab: Lab) -> str:
     """Return the name of the current leader, the member that reports its own id as leader."""
     for host in lab.hosts:
         answer = lab.etcdctl(host.name, "endpoint", "status", "-w", "json")
@@ -263,9 +263,9 @@ def leader_of(lab: Lab) -> str:
     raise FleetRecoverError(_("the lab cluster has no leader; run the drill again"))
 
 
-def check_root() -> None:
+def require_root() -> None:
     """Raise UsageError unless we are root, with the permissions that a lab needs."""
     try:
-        require_machine()
+        require_supported_machine()
     except InputError as error:
         raise UsageError(_("nothing was recovered: {reason}", reason=error.message), hint=error.hint) from error

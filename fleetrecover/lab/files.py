@@ -83,7 +83,7 @@ esac
 """
 
 
-def boot_script(state: LabState, spec: HostSpec, sshd: str, last: str, root: Path) -> str:
+def render_boot_script(state: LabState, spec: HostSpec, sshd: str, last: str, root: Path) -> str:
     """The host's first process, as text for sh; `last` are the lines that run when all else is up, and never end.
 
     `root`: the lower directory of the host's root overlay.
@@ -100,7 +100,7 @@ def boot_script(state: LabState, spec: HostSpec, sshd: str, last: str, root: Pat
     )
 
 
-def dockerd_argv(state: LabState, spec: HostSpec, dockerd: str) -> list[str]:
+def build_dockerd_argv(state: LabState, spec: HostSpec, dockerd: str) -> list[str]:
     """A daemon with its own containerd; no bridge, no packet filter, since containers use the host's network."""
     return [
         dockerd,
@@ -119,12 +119,12 @@ def dockerd_argv(state: LabState, spec: HostSpec, dockerd: str) -> list[str]:
     ]
 
 
-def dockerd_script(state: LabState, spec: HostSpec, dockerd: str) -> str:
+def render_dockerd_script(state: LabState, spec: HostSpec, dockerd: str) -> str:
     """/usr/local/sbin/lab-dockerd of a host."""
-    return DOCKERD.format(frugal=FRUGAL, argv=shlex.join(dockerd_argv(state, spec, dockerd)))
+    return DOCKERD.format(frugal=FRUGAL, argv=shlex.join(build_dockerd_argv(state, spec, dockerd)))
 
 
-def sshd_config(extra: Sequence[str] = ()) -> str:
+def render_sshd_config(extra: Sequence[str] = ()) -> str:
     """Return a strict sshd configuration that never throttles, because many tests log in at once."""
     lines = [
         "Port 22",
@@ -146,7 +146,7 @@ def sshd_config(extra: Sequence[str] = ()) -> str:
     return "\n".join(lines) + "\n"
 
 
-def hosts_file(state: LabState, spec: HostSpec) -> str:
+def render_etc_hosts(state: LabState, spec: HostSpec) -> str:
     """/etc/hosts: every host knows every other by name."""
     lines = ["127.0.0.1 localhost", *(f"{peer.address} {peer.hostname} {peer.name}" for peer in state.hosts)]
     return "\n".join(lines) + "\n"
@@ -161,37 +161,40 @@ class Accounts:
     shadow: str
 
     @staticmethod
-    def extend(passwd: str, group: str, shadow: str) -> Accounts:
+    def with_lab_users(passwd: str, group: str, shadow: str) -> Accounts:
         """The machine's own accounts plus USERS. Passwords become `*`: sshd refuses an account locked with `!`."""
         return Accounts(
-            passwd=_append(passwd, [f"{user}:x:{number}:{number}::/home/{user}:/bin/sh" for user, number in USERS]),
-            group=_append(group, [f"{user}:x:{number}:" for user, number in USERS]),
-            shadow=_append(shadow, [f"{user}:*:19000:0:99999:7:::" for user in ("root", *dict(USERS))]),
+            passwd=_merge_account_lines(
+                passwd, [f"{user}:x:{number}:{number}::/home/{user}:/bin/sh" for user, number in USERS]
+            ),
+            group=_merge_account_lines(group, [f"{user}:x:{number}:" for user, number in USERS]),
+            shadow=_merge_account_lines(shadow, [f"{user}:*:19000:0:99999:7:::" for user in ("root", *dict(USERS))]),
         )
 
 
-def _append(text: str, lines: Sequence[str]) -> str:
+def _merge_account_lines(text: str, lines: Sequence[str]) -> str:
     names = {line.split(":", 1)[0] for line in lines}
     kept = [line for line in text.splitlines() if line.split(":", 1)[0] not in names]
     return "\n".join([*kept, *lines]) + "\n"
 
 
-def inventory(state: LabState, key: Path, known_hosts: Path) -> str:
+def render_lab_inventory(state: LabState, key: Path, known_hosts: Path) -> str:
     """Return the lab's hosts.toml. The runtime is set under [etcd], or per host if the hosts differ."""
     common = len({spec.runtime for spec in state.hosts}) == 1
 
     own = state.hosts[0].runtime
     snapshots = f'\nsnapshots = "/var/lib/etcd/{own}/server/db/snapshots"' if own in UNITS else ""
 
-    def runs(spec: HostSpec) -> str:
+    def format_runtime_settings(spec: HostSpec) -> str:
         return "".join(f'\n{key} = "{value}"' for key, value in spec.settings.items())
 
     tables = [
         f'cluster = "{state.name}"',
-        *([f"\n[etcd]{runs(state.hosts[0])}{snapshots}"] if common and own not in DOCKER else []),
+        *([f"\n[etcd]{format_runtime_settings(state.hosts[0])}{snapshots}"] if common and own not in DOCKER else []),
         f'\n[ssh]\nuser = "root"\nport = 22\nkey = "{key}"\nknown_hosts = "{known_hosts}"',
         *(
-            f'\n[[hosts]]\nname = "{spec.name}"\naddress = "{spec.address}"' + ("" if common else runs(spec))
+            f'\n[[hosts]]\nname = "{spec.name}"\naddress = "{spec.address}"'
+            + ("" if common else format_runtime_settings(spec))
             for spec in state.hosts
         ),
     ]

@@ -15,10 +15,10 @@ from collections.abc import Callable
 from pathlib import Path
 
 from fleetrecover.errors import InputError
-from fleetrecover.lab.lock import held
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.lock import hold_lock
+from fleetrecover.lab.rke import parse_version_tuple
 from fleetrecover.lab.system import SEARCH_PATH, LabError
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 
 MODULES = Path(__file__).parent / "modules"
 FIRST = (3, 6)
@@ -37,29 +37,33 @@ class NoGo(InputError):
     """There is no Go here that can build this version of etcd."""
 
 
-def pinned() -> dict[str, Path]:
+def list_buildable_versions() -> dict[str, Path]:
     """The versions that can be built, such as "3.6.14" → the folder of its go.mod; oldest first."""
     found = {}
     for file in MODULES.glob("*/go.mod"):
         version = re.search(rf"{re.escape(PROGRAMS['etcd'])} v(\S+)", file.read_text())
         if version:
             found[version[1]] = file.parent
-    return dict(sorted(found.items(), key=lambda item: version_tuple(item[0])))
+    return dict(sorted(found.items(), key=lambda item: parse_version_tuple(item[0])))
 
 
-def build(version: str, target: Path, progress: Callable[[str], None]) -> None:
+def build_etcd(version: str, target: Path, progress: Callable[[str], None]) -> None:
     """Build the programs of `version` into `target`/usr/bin, unless they are there; one process at a time.
 
     Raises NoGo where Go is missing or too old, InputError for a version that is not pinned, LabError when the build
     fails.
     """
-    folder = pinned().get(version)
+    folder = list_buildable_versions().get(version)
     if folder is None:
         raise InputError(
-            _("the lab can build etcd {pinned}, not {version}", pinned=joined(_(" and "), pinned()), version=version),
+            _(
+                "the lab can build etcd {pinned}, not {version}",
+                pinned=join_text(_(" and "), list_buildable_versions()),
+                version=version,
+            ),
             hint=_("choose one of these with --etcd, or pass your own build with --etcd-binaries DIR"),
         )
-    with held(target.with_name(f".{target.name}.lock"), BUILD_SECONDS):
+    with hold_lock(target.with_name(f".{target.name}.lock"), BUILD_SECONDS):
         if target.is_dir():
             return
         go = find_go(version)
@@ -76,21 +80,25 @@ def find_go(version: str) -> str:
 
     A `go` of 1.21 or newer says itself that it is too old, or fetches a newer one, as it is set up to.
     """
-    folder = pinned()[version]
-    wanted = go_directive((folder / "go.mod").read_text())
+    folder = list_buildable_versions()[version]
+    wanted = parse_go_directive((folder / "go.mod").read_text())
     go = shutil.which("go") or shutil.which("go", path=f"/usr/local/go/bin:{SEARCH_PATH}")
     hint = _("install Go {wanted} or newer, or pass your own build with --etcd-binaries DIR", wanted=wanted)
     if go is None:
         raise NoGo(_("etcd {version} is built from source, but Go is not installed", version=version), hint=hint)
-    asked = _run([go, "version"], folder, 120.0)
+    asked = _run_go([go, "version"], folder, 120.0)
     output = asked.stdout.decode("utf-8", "replace").strip()
     found = re.search(r"\bgo(\d+(?:\.\d+)*)", output)
     if asked.returncode != 0 or not found:
         raise NoGo(
-            _("the installed Go cannot build etcd {version}: {output}", version=version, output=_last_words(asked)),
+            _(
+                "the installed Go cannot build etcd {version}: {output}",
+                version=version,
+                output=_format_output_tail(asked),
+            ),
             hint=hint,
         )
-    if version_tuple(found[1]) < version_tuple(wanted):
+    if parse_version_tuple(found[1]) < parse_version_tuple(wanted):
         raise NoGo(
             _("etcd {version} needs Go {wanted}, but found {found}", version=version, wanted=wanted, found=found[1]),
             hint=hint,
@@ -98,7 +106,7 @@ def find_go(version: str) -> str:
     return go
 
 
-def go_directive(text: str) -> str:
+def parse_go_directive(text: str) -> str:
     """The Go that a go.mod asks for: "go 1.25.0" → "1.25.0"."""
     found = re.search(r"^go (\d+(?:\.\d+)*)$", text, re.MULTILINE)
     if not found:
@@ -109,15 +117,15 @@ def go_directive(text: str) -> str:
 def _go_build(go: str, folder: Path, package: str, output: Path) -> None:
     """One program, linked statically: it needs no C library in its image."""
     argv = ["nice", go, "build", "-mod=readonly", "-trimpath", "-buildvcs=false", "-ldflags=-s -w"]
-    done = _run([*argv, "-o", str(output), package], folder, BUILD_SECONDS)
+    done = _run_go([*argv, "-o", str(output), package], folder, BUILD_SECONDS)
     if done.returncode != 0:
         raise LabError(
-            _("{output_name} could not be built: {output}", output_name=output.name, output=_last_words(done)),
+            _("{output_name} could not be built: {output}", output_name=output.name, output=_format_output_tail(done)),
             hint=f"try it: cd {folder} && go build -mod=readonly -o /dev/null {package}",
         )
 
 
-def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedProcess[bytes]:
+def _run_go(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedProcess[bytes]:
     """Go with the settings of this machine, but for a workspace around us and C."""
     environment = os.environ | {"GOWORK": "off", "CGO_ENABLED": "0"}
     environment.setdefault("HOME", str(Path.home()))
@@ -127,7 +135,7 @@ def _run(argv: list[str], folder: Path, seconds: float) -> subprocess.CompletedP
         raise LabError(_("`{argv}` timed out after {seconds:g} s", argv=" ".join(argv), seconds=seconds)) from expired
 
 
-def _last_words(done: subprocess.CompletedProcess[bytes]) -> str:
+def _format_output_tail(done: subprocess.CompletedProcess[bytes]) -> str:
     """Return the end of a program's output. Go's first lines only list downloads."""
     lines = (done.stderr or done.stdout).decode("utf-8", "replace").strip().splitlines()
-    return joined("; ", lines[-3:]) or _("exit code {exit_code}", exit_code=done.returncode)
+    return join_text("; ", lines[-3:]) or _("exit code {exit_code}", exit_code=done.returncode)

@@ -14,10 +14,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.lab import files, system
-from fleetrecover.lab.kinds import kind_of
+from fleetrecover.lab.kinds import host_kind_of
 from fleetrecover.lab.layout import BINDS, MARK, HostSpec, LabState
-from fleetrecover.lab.system import LabError, run, wait_until
-from fleetrecover.language import _, formatted
+from fleetrecover.lab.system import LabError, run_program, wait_until
+from fleetrecover.language import _, format_text
 
 DISK_BYTES = 8 << 30
 NAMESPACES = ("--mount", "--uts", "--ipc", "--net", "--pid")
@@ -39,7 +39,7 @@ class LabHost:
     pid: int | None
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether it is powered on."""
         return self.pid is not None
 
@@ -55,13 +55,13 @@ class LabHost:
         return self.disk / inside.lstrip("/")
 
 
-def look(state: LabState, spec: HostSpec) -> LabHost:
+def probe_lab_host(state: LabState, spec: HostSpec) -> LabHost:
     """The host as it is now."""
     directory = state.host_directory(spec)
-    return LabHost(spec.name, spec.hostname, spec.address, directory, init_pid(directory))
+    return LabHost(spec.name, spec.hostname, spec.address, directory, read_init_pid(directory))
 
 
-def init_pid(directory: Path) -> int | None:
+def read_init_pid(directory: Path) -> int | None:
     """The host's first process, when it is alive and really this host's."""
     try:
         pid = int((directory / "init.pid").read_text())
@@ -79,7 +79,9 @@ def make_disk(directory: Path) -> None:
     image, mounted = directory / "disk.img", directory / "disk"
     with image.open("wb") as file:
         file.truncate(DISK_BYTES)
-    run(["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", str(image)])
+    run_program(
+        ["mkfs.ext4", "-q", "-F", "-m", "0", "-E", "nodiscard,lazy_itable_init=1,lazy_journal_init=1", str(image)]
+    )
     mounted.mkdir()
     mount_disk(directory)
     (directory / "rootfs").mkdir()
@@ -89,13 +91,13 @@ def mount_disk(directory: Path) -> None:
     """Mount the disk if needed. It needs no barriers: a host's power cut keeps all that has reached the image."""
     mounted = directory / "disk"
     if not os.path.ismount(mounted):
-        run(["mount", "-o", "loop,nobarrier,noatime,discard", str(directory / "disk.img"), str(mounted)])
+        run_program(["mount", "-o", "loop,nobarrier,noatime,discard", str(directory / "disk.img"), str(mounted)])
 
 
 def flush_disk(directory: Path) -> None:
     """Make all that was written to a host's disk survive a power cut."""
     if os.path.ismount(directory / "disk"):
-        run(["sync", "--file-system", str(directory / "disk")], timeout=300)
+        run_program(["sync", "--file-system", str(directory / "disk")], timeout=300)
 
 
 @dataclass(frozen=True)
@@ -107,7 +109,7 @@ class HostIdentity:
     certificates: dict[str, bytes]
 
 
-def write_files(state: LabState, spec: HostSpec, identity: HostIdentity) -> None:
+def write_host_files(state: LabState, spec: HostSpec, identity: HostIdentity) -> None:
     """Everything on the host's disk before its first boot."""
     directory = state.host_directory(spec)
     disk = directory / "disk"
@@ -116,13 +118,15 @@ def write_files(state: LabState, spec: HostSpec, identity: HostIdentity) -> None
     (disk / "tmp").chmod(0o1777)
     (disk / "root").chmod(0o700)
     _write_etc(state, spec, identity, disk / "upper/etc")
-    _write_homes(identity, disk)
+    _write_authorized_keys(identity, disk)
     write_certificates(directory, identity.certificates)
     (disk / "opt/rke/etcd-snapshots").mkdir(parents=True, exist_ok=True)
     _make_data_directory(disk)
     boot = directory / "boot.sh"
     sshd = system.find_tool("sshd") or "/usr/sbin/sshd"
-    boot.write_text(files.boot_script(state, spec, sshd, kind_of(spec).last(state, spec), kind_of(spec).root))
+    boot.write_text(
+        files.render_boot_script(state, spec, sshd, host_kind_of(spec).last(state, spec), host_kind_of(spec).root)
+    )
 
 
 def _make_data_directory(disk: Path) -> None:
@@ -137,7 +141,7 @@ def write_certificates(directory: Path, certificates: dict[str, bytes]) -> None:
     ssl = directory / "disk/etc/kubernetes/ssl"
     ssl.mkdir(parents=True, exist_ok=True)
     for name, body in certificates.items():
-        write_private(ssl / name, body)
+        write_private_file(ssl / name, body)
 
 
 def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Path) -> None:
@@ -146,46 +150,48 @@ def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Pat
     for folder in (etc, etc / "ssh", etc / "pam.d"):
         folder.chmod(0o755)
     (etc / "sudoers.d").chmod(0o750)
-    root = kind_of(spec).root
-    accounts = files.Accounts.extend(*((root / "etc" / name).read_text() for name in ("passwd", "group", "shadow")))
+    root = host_kind_of(spec).root
+    accounts = files.Accounts.with_lab_users(
+        *((root / "etc" / name).read_text() for name in ("passwd", "group", "shadow"))
+    )
     (etc / "passwd").write_text(accounts.passwd)
     (etc / "group").write_text(accounts.group)
-    write_private(etc / "shadow", accounts.shadow.encode())
+    write_private_file(etc / "shadow", accounts.shadow.encode())
     (etc / "hostname").write_text(f"{spec.hostname}\n")
-    (etc / "hosts").write_text(files.hosts_file(state, spec))
+    (etc / "hosts").write_text(files.render_etc_hosts(state, spec))
     (etc / "motd").write_text("")
     (etc / files.SECCOMP.removeprefix("/etc/")).write_text(files.ALLOW_ALL)
-    (etc / "ssh/sshd_config").write_text(files.sshd_config(sshd_extras(root)))
+    (etc / "ssh/sshd_config").write_text(files.render_sshd_config(probe_sshd_penalty_options(root)))
     (etc / "pam.d/sshd").write_text(files.SSHD_PAM)
-    write_private(etc / "ssh/ssh_host_ed25519_key", identity.host_key)
-    write_private(etc / "sudoers.d/fleetrecover-lab", files.SUDOERS.encode(), 0o440)
+    write_private_file(etc / "ssh/ssh_host_ed25519_key", identity.host_key)
+    write_private_file(etc / "sudoers.d/fleetrecover-lab", files.SUDOERS.encode(), 0o440)
     script = etc.parent / "usr/local/sbin/lab-dockerd"
     script.parent.mkdir(parents=True, exist_ok=True)
-    script.write_text(files.dockerd_script(state, spec, system.find_tool("dockerd") or "/usr/sbin/dockerd"))
+    script.write_text(files.render_dockerd_script(state, spec, system.find_tool("dockerd") or "/usr/sbin/dockerd"))
     script.chmod(0o755)
 
 
-def sshd_extras(root: Path) -> list[str]:
+def probe_sshd_penalty_options(root: Path) -> list[str]:
     """Return the options that stop newer versions of sshd from blocking a client after a few failed logins."""
     option = "PerSourcePenalties no"
     sshd = system.find_tool("sshd") or "/usr/sbin/sshd"
     there = [] if root == Path("/") else ["chroot", str(root)]
-    result = run([*there, sshd, "-T", "-f", "/dev/null", "-o", option.replace(" ", "=")], check=False).stderr
+    result = run_program([*there, sshd, "-T", "-f", "/dev/null", "-o", option.replace(" ", "=")], check=False).stderr
     return [] if b"Bad configuration option" in result or b"Unsupported" in result else [option]
 
 
-def _write_homes(identity: HostIdentity, disk: Path) -> None:
+def _write_authorized_keys(identity: HostIdentity, disk: Path) -> None:
     homes = [("root", 0), *((f"home/{user}", number) for user, number in files.USERS)]
     for home, number in homes:
         ssh = disk / home / ".ssh"
         ssh.mkdir(parents=True, exist_ok=True)
         ssh.chmod(0o700)
-        write_private(ssh / "authorized_keys", f"{identity.authorized_key} lab\n".encode())
+        write_private_file(ssh / "authorized_keys", f"{identity.authorized_key} lab\n".encode())
         for path in (disk / home, ssh, ssh / "authorized_keys"):
             os.chown(path, number, number)
 
 
-def write_private(path: Path, body: bytes, mode: int = 0o600) -> None:
+def write_private_file(path: Path, body: bytes, mode: int = 0o600) -> None:
     """Write a file that was never readable for others."""
     path.unlink(missing_ok=True)
     handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, mode)
@@ -197,25 +203,28 @@ def write_private(path: Path, body: bytes, mode: int = 0o600) -> None:
 # --- power -----------------------------------------------------------------------------------------------------------
 
 
-def boot(state: LabState, spec: HostSpec) -> None:
+def boot_host(state: LabState, spec: HostSpec) -> None:
     """Power on with new namespaces and the same disk. Returns when sshd and the runtime respond."""
     directory = state.host_directory(spec)
-    if init_pid(directory) is not None:
+    if read_init_pid(directory) is not None:
         return
     mount_disk(directory)
     flush_disk(directory)  # it may have been edited while the host was off
     for name in ("init.pid", "go"):
         (directory / name).unlink(missing_ok=True)
-    _spawn(directory)
+    _spawn_init_process(directory)
     wait_until(
-        lambda: init_pid(directory) is not None, _("{host}'s first process", host=spec.name), timeout=20, interval=0.01
+        lambda: read_init_pid(directory) is not None,
+        _("{host}'s first process", host=spec.name),
+        timeout=20,
+        interval=0.01,
     )
-    plug_in(state, spec, _require_pid(directory, spec))
+    connect_to_bridge(state, spec, _require_pid(directory, spec))
     (directory / "go").touch()
     wait_for_services(state, spec)
 
 
-def _spawn(directory: Path) -> None:
+def _spawn_init_process(directory: Path) -> None:
     with (directory / "boot.log").open("ab") as log:
         subprocess.run(
             ["setsid", "--fork", "unshare", *NAMESPACES, "--fork", "sh", str(directory / "boot.sh")],
@@ -229,15 +238,19 @@ def _spawn(directory: Path) -> None:
 
 
 def _require_pid(directory: Path, spec: HostSpec) -> int:
-    pid = init_pid(directory)
+    pid = read_init_pid(directory)
     if pid is None:
         raise LabError(
-            _("{host} is not running; {last_lines}", host=spec.name, last_lines=last_lines(directory / "boot.log"))
+            _(
+                "{host} is not running; {last_lines}",
+                host=spec.name,
+                last_lines=read_last_log_lines(directory / "boot.log"),
+            )
         )
     return pid
 
 
-def last_lines(log: Path) -> str:
+def read_last_log_lines(log: Path) -> str:
     """The end of a log file, on one line."""
     try:
         return "; ".join(log.read_text(errors="replace").strip().splitlines()[-3:]) or _("nothing in {log}", log=log)
@@ -245,17 +258,19 @@ def last_lines(log: Path) -> str:
         return _("no {log}", log=log)
 
 
-def plug_in(state: LabState, spec: HostSpec, pid: int) -> None:
+def connect_to_bridge(state: LabState, spec: HostSpec, pid: int) -> None:
     """A cable from the bridge to the host's eth0. The hardware address is fixed: no neighbour holds a stale one."""
     veth = state.veth(spec)
     system.delete_link(veth)
     tag = state.tag
     hardware = f"02:{tag[0:2]}:{tag[2:4]}:{tag[4:6]}:00:{spec.number:02x}"
-    run(["ip", "link", "add", veth, "type", "veth", "peer", "name", "eth0", "address", hardware, "netns", str(pid)])
+    run_program(
+        ["ip", "link", "add", veth, "type", "veth", "peer", "name", "eth0", "address", hardware, "netns", str(pid)]
+    )
     cut = (state.host_directory(spec) / "cut").exists()
-    run(["ip", "link", "set", veth, "master", state.bridge, "down" if cut else "up"])
+    run_program(["ip", "link", "set", veth, "master", state.bridge, "down" if cut else "up"])
     batch = f"link set lo up\naddress add {spec.address}/24 dev eth0\nlink set eth0 up\n"
-    run(["nsenter", f"--net=/proc/{pid}/ns/net", "ip", "-batch", "-"], input=batch.encode())
+    run_program(["nsenter", f"--net=/proc/{pid}/ns/net", "ip", "-batch", "-"], input=batch.encode())
 
 
 def ensure_bridge(state: LabState) -> None:
@@ -264,26 +279,31 @@ def ensure_bridge(state: LabState) -> None:
         return
     tag = state.tag
     hardware = f"02:{tag[0:2]}:{tag[2:4]}:{tag[4:6]}:00:00"
-    run(["ip", "link", "add", state.bridge, "address", hardware, "type", "bridge", "stp_state", "0"])
-    run(["ip", "address", "add", f"{state.gateway}/24", "dev", state.bridge])
-    run(["ip", "link", "set", state.bridge, "up"])
-    if _bridges_are_filtered():
-        run(["iptables", "--wait", "--insert", "FORWARD", *_own_traffic(state.bridge)])
+    run_program(["ip", "link", "add", state.bridge, "address", hardware, "type", "bridge", "stp_state", "0"])
+    run_program(["ip", "address", "add", f"{state.gateway}/24", "dev", state.bridge])
+    run_program(["ip", "link", "set", state.bridge, "up"])
+    if _are_bridges_filtered():
+        run_program(["iptables", "--wait", "--insert", "FORWARD", *_build_bridge_accept_rule(state.bridge)])
 
 
 def remove_bridge(bridge: str) -> None:
     """Delete a bridge of ours and what let its traffic pass."""
     system.delete_link(bridge)
-    if _bridges_are_filtered():
-        while run(["iptables", "--wait", "--delete", "FORWARD", *_own_traffic(bridge)], check=False).returncode == 0:
+    if _are_bridges_filtered():
+        while (
+            run_program(
+                ["iptables", "--wait", "--delete", "FORWARD", *_build_bridge_accept_rule(bridge)], check=False
+            ).returncode
+            == 0
+        ):
             pass
 
 
-def _own_traffic(bridge: str) -> list[str]:
+def _build_bridge_accept_rule(bridge: str) -> list[str]:
     return ["--in-interface", bridge, "--out-interface", bridge, "--jump", "ACCEPT"]
 
 
-def _bridges_are_filtered() -> bool:
+def _are_bridges_filtered() -> bool:
     """Whether frames that only cross a bridge go through iptables, which a machine's own Docker sets to drop them."""
     switch = Path("/proc/sys/net/bridge/bridge-nf-call-iptables")
     return switch.exists() and switch.read_text().strip() == "1" and system.find_tool("iptables") is not None
@@ -293,21 +313,25 @@ def wait_for_services(state: LabState, spec: HostSpec) -> None:
     """Wait until sshd responds, unless the cable is cut, and then until the runtime responds."""
     directory = state.host_directory(spec)
 
-    def alive() -> int:
+    def require_running() -> int:
         return _require_pid(directory, spec)
 
     if not (directory / "cut").exists():
-        wait_until(lambda: bool(alive()) and greets(spec.address), f"{spec.name}'s sshd", timeout=60)
-    kind = kind_of(spec)
+        wait_until(
+            lambda: bool(require_running()) and answers_with_ssh_banner(spec.address), f"{spec.name}'s sshd", timeout=60
+        )
+    kind = host_kind_of(spec)
     try:
         wait_until(
-            lambda: kind.answers(alive()), _("{host}'s {runtime}", host=spec.name, runtime=spec.runtime), timeout=90
+            lambda: kind.answers(require_running()),
+            _("{host}'s {runtime}", host=spec.name, runtime=spec.runtime),
+            timeout=90,
         )
     except LabError as error:
-        raise LabError(formatted("{}; {}", error.message, last_lines(kind.log(directory)))) from error
+        raise LabError(format_text("{}; {}", error.message, read_last_log_lines(kind.log(directory)))) from error
 
 
-def greets(address: str) -> bool:
+def answers_with_ssh_banner(address: str) -> bool:
     """Whether an SSH server sends its banner."""
     try:
         with socket.create_connection((address, 22), timeout=2) as connection:
@@ -321,9 +345,9 @@ def power_off(state: LabState, specs: Sequence[HostSpec]) -> None:
 
     Raises LabError, before any change, if a host's disk is not its own image.
     """
-    running = [now for now in (look(state, spec) for spec in specs) if now.running]
+    running = [now for now in (probe_lab_host(state, spec) for spec in specs) if now.is_running]
     with ExitStack() as opened:
-        disks = [opened.enter_context(_own_filesystem(now)) for now in running]
+        disks = [opened.enter_context(_open_verified_disk(now)) for now in running]
         for now in running:
             # A mount namespace that ends unmounts its overlays, which flushes the disk. This keeps it until the shutdown.
             opened.enter_context(Path(f"/proc/{now.pid}/ns/mnt").open("rb"))
@@ -342,7 +366,7 @@ def power_off(state: LabState, specs: Sequence[HostSpec]) -> None:
 
 
 @contextmanager
-def _own_filesystem(host: LabHost) -> Iterator[int]:
+def _open_verified_disk(host: LabHost) -> Iterator[int]:
     """Open the host's disk. Raises LabError unless it is the host's image: shutting down another could stop this machine."""
     handle = os.open(host.disk, os.O_RDONLY | os.O_DIRECTORY)
     try:
@@ -365,11 +389,11 @@ def _own_filesystem(host: LabHost) -> Iterator[int]:
 def _remount_disk(host: LabHost) -> None:
     """Mount a disk again after its shutdown, which replays its journal."""
     system.unmount_below(host.disk)
-    system.wait_for_loops(host.directory)
-    if system.loop_devices(host.directory):
+    system.wait_for_loop_detach(host.directory)
+    if system.list_loop_devices(host.directory):
         # A process on this machine has a file open there. Mounting the same image would return the dead filesystem.
         image, copy = host.directory / "disk.img", host.directory / "disk.new"
-        run(["cp", "--sparse=always", str(image), str(copy)], timeout=300)
+        run_program(["cp", "--sparse=always", str(image), str(copy)], timeout=300)
         copy.replace(image)
     mount_disk(host.directory)
 
@@ -377,7 +401,7 @@ def _remount_disk(host: LabHost) -> None:
 # --- inside ----------------------------------------------------------------------------------------------------------
 
 
-def enter_argv(pid: int, argv: Sequence[str]) -> list[str]:
+def build_nsenter_argv(pid: int, argv: Sequence[str]) -> list[str]:
     """The command that runs `argv` in all namespaces of a host, seeing and seen by what runs there."""
     clean = [
         "env",
@@ -390,13 +414,13 @@ def enter_argv(pid: int, argv: Sequence[str]) -> list[str]:
     return ["nsenter", f"--target={pid}", "--mount", "--uts", "--ipc", "--net", "--pid", "--", *clean, *argv]
 
 
-def etcd_pids(host: LabHost) -> list[int]:
+def find_etcd_pids(host: LabHost) -> list[int]:
     """The host's etcd processes as this machine sees them."""
     if host.pid is None:
         return []
-    namespace = system.network_namespace(host.pid)
-    found = [pid for pid in system.all_pids() if system.process_name(pid) in ("etcd", "k3s-server")]
-    return [pid for pid in found if system.network_namespace(pid) == namespace]
+    namespace = system.read_network_namespace(host.pid)
+    found = [pid for pid in system.list_all_pids() if system.read_process_name(pid) in ("etcd", "k3s-server")]
+    return [pid for pid in found if system.read_network_namespace(pid) == namespace]
 
 
 def fill_disk(host: LabHost) -> None:
@@ -419,12 +443,12 @@ def unfill_disk(host: LabHost) -> None:
     (host.disk / FILL).unlink(missing_ok=True)
 
 
-def clear_state(host: LabHost) -> None:
+def delete_etcd_state(host: LabHost) -> None:
     """Delete etcd's data, everything that a recovery left beside it, and the snapshots."""
     library = host.path("/var/lib")
     for entry in library.iterdir():
         if entry.name.startswith("etcd") or "fleetrecover" in entry.name:
-            _delete(entry)
+            _delete_path(entry)
     snapshots = host.path("/opt/rke")
     if snapshots.is_dir():
         clear_directory(snapshots)
@@ -433,7 +457,7 @@ def clear_state(host: LabHost) -> None:
     _make_data_directory(host.disk)
 
 
-def _delete(path: Path) -> None:
+def _delete_path(path: Path) -> None:
     if path.is_dir() and not path.is_symlink():
         # Rename first, so that an etcd that starts meanwhile does not write into the directory being deleted.
         shutil.rmtree(path.rename(path.with_name(f".{path.name}.deleted")))
@@ -446,4 +470,4 @@ def clear_directory(directory: Path) -> None:
     if not directory.is_dir():
         return
     for entry in directory.iterdir():
-        _delete(entry)
+        _delete_path(entry)

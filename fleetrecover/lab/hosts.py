@@ -13,24 +13,24 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import host, rke
 from fleetrecover.lab.client import Client, Tls
 from fleetrecover.lab.host import LabHost
-from fleetrecover.lab.kinds import kind_of
+from fleetrecover.lab.kinds import host_kind_of
 from fleetrecover.lab.layout import GATEWAY, UNITS, HostSpec, LabState
-from fleetrecover.lab.lock import held
-from fleetrecover.lab.system import LabError, run, wait_until
+from fleetrecover.lab.lock import hold_lock
+from fleetrecover.lab.system import LabError, run_program, wait_until
 from fleetrecover.language import _
 
 Progress = Callable[[str], None]
 T = TypeVar("T")
 
 
-def silent(_: str) -> None:
+def discard_progress(_: str) -> None:
     """Discard a progress message."""
 
 
 class Hosts:
     """A lab's hosts with their names, addresses and paths. Each kind of host acts on them through this class."""
 
-    def __init__(self, state: LabState, progress: Progress = silent) -> None:
+    def __init__(self, state: LabState, progress: Progress = discard_progress) -> None:
         self._state = state
         self._progress = progress
 
@@ -64,11 +64,11 @@ class Hosts:
     @property
     def hosts(self) -> tuple[LabHost, ...]:
         """The hosts as they are at this moment."""
-        return tuple(host.look(self._state, spec) for spec in self._state.hosts)
+        return tuple(host.probe_lab_host(self._state, spec) for spec in self._state.hosts)
 
     def host(self, name: str) -> LabHost:
         """One host as it is at this moment."""
-        return host.look(self._state, self._spec(name))
+        return host.probe_lab_host(self._state, self._find_host_spec(name))
 
     # --- access without SSH ---
 
@@ -76,12 +76,12 @@ class Hosts:
         self, name: str, argv: Sequence[str], input: bytes | None = None, timeout: float = 120.0
     ) -> subprocess.CompletedProcess[bytes]:
         """Run a program in a host as root, through its namespaces. The exit code is the caller's to judge."""
-        return run(host.enter_argv(self.pid(name), argv), check=False, input=input, timeout=timeout)
+        return run_program(host.build_nsenter_argv(self.pid(name), argv), check=False, input=input, timeout=timeout)
 
     def write(self, name: str, path: str, content: bytes, mode: str = "644") -> None:
         """Write a file on a host, and the directories above it. One that is being run is replaced, not written into."""
         script = 'mkdir -p "${1%/*}" && cat >"$1.new" && chmod "$2" "$1.new" && mv "$1.new" "$1"'
-        run(host.enter_argv(self.pid(name), ["sh", "-c", script, "write", path, mode]), input=content)
+        run_program(host.build_nsenter_argv(self.pid(name), ["sh", "-c", script, "write", path, mode]), input=content)
         self.flush(name)
 
     def shell(self, name: str, script: str, timeout: float = 120.0) -> str:
@@ -89,18 +89,18 @@ class Hosts:
 
         It sets up a state that is meant to have lasted a while, so the disk is flushed. `exec` does not flush.
         """
-        argv = host.enter_argv(self.pid(name), ["sh", "-c", script])
-        done = run(argv, timeout=timeout)
+        argv = host.build_nsenter_argv(self.pid(name), ["sh", "-c", script])
+        done = run_program(argv, timeout=timeout)
         self.flush(name)
         return done.stdout.decode("utf-8", "replace")
 
     def flush(self, *names: str) -> None:
         """Flush the disks of these hosts (default: all), so that a power cut loses nothing that is written by now."""
-        self._each(lambda spec: host.flush_disk(self._state.host_directory(spec)), names or None)
+        self._run_on_hosts(lambda spec: host.flush_disk(self._state.host_directory(spec)), names or None)
 
     def etcdctl(self, name: str, *args: str, timeout: float = 60.0) -> subprocess.CompletedProcess[str]:
         """Run etcdctl where the host's etcd runs, with endpoint and certificates."""
-        done = self.exec(name, kind_of(self._spec(name)).etcdctl(args), timeout=timeout)
+        done = self.exec(name, host_kind_of(self._find_host_spec(name)).etcdctl(args), timeout=timeout)
         texts = (done.stdout.decode("utf-8", "replace"), done.stderr.decode("utf-8", "replace"))
         return subprocess.CompletedProcess(done.args, done.returncode, *texts)
 
@@ -116,7 +116,7 @@ class Hosts:
         ]
         flags = [part for option in options for part in ("-o", option)]
         key = str(self.directory / "id_ed25519")
-        return ["ssh", "-F", "/dev/null", "-i", key, *flags, f"{user}@{self._spec(name).address}", *command]
+        return ["ssh", "-F", "/dev/null", "-i", key, *flags, f"{user}@{self._find_host_spec(name).address}", *command]
 
     @property
     def tls(self) -> Tls:
@@ -126,7 +126,7 @@ class Hosts:
 
     def client(self, timeout: float = 10.0) -> Client:
         """An etcd client on this machine, past SSH and Docker."""
-        version = rke.version_tuple(self.version)
+        version = rke.parse_version_tuple(self.version)
         api = "/v3alpha" if version < (3, 3) else "/v3beta" if version < (3, 4) else "/v3"
         members = {spec.name: spec.address for spec in self._state.hosts}
         client = Client(members, self.tls, api, timeout)
@@ -148,14 +148,14 @@ class Hosts:
         options = [f"--change={change}" for change in changes]
         with tar.open("rb") as source:
             argv = [engine, "import", *options, "-", reference]
-            run(host.enter_argv(self.pid(name), argv), stdin=source, timeout=180)
+            run_program(host.build_nsenter_argv(self.pid(name), argv), stdin=source, timeout=180)
 
     # --- helper methods ---
 
-    def _lock(self) -> AbstractContextManager[None]:
-        return held(lock_path(self.directory))
+    def _hold_lock(self) -> AbstractContextManager[None]:
+        return hold_lock(lock_path(self.directory))
 
-    def _spec(self, name: str) -> HostSpec:
+    def _find_host_spec(self, name: str) -> HostSpec:
         for spec in self._state.hosts:
             if spec.name == name:
                 return spec
@@ -171,9 +171,9 @@ class Hosts:
             raise LabError(_("{name} is powered off", name=name), hint=f"fleetrecover lab break {name} power-on")
         return pid
 
-    def _each(self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:
+    def _run_on_hosts(self, work: Callable[[HostSpec], T], names: Iterable[str] | None = None) -> list[T]:
         """Run `work` on the hosts (default: all) in parallel. The first failure is raised after all have finished."""
-        specs = [self._spec(name) for name in names] if names is not None else list(self._state.hosts)
+        specs = [self._find_host_spec(name) for name in names] if names is not None else list(self._state.hosts)
         with ThreadPoolExecutor(max_workers=max(1, len(specs))) as pool:
             futures = [pool.submit(work, spec) for spec in specs]
         return [future.result() for future in futures]

@@ -117,29 +117,31 @@ class Docker:
     def revive(self, lab: HostAccess, spec: HostSpec) -> None:
         """Start dockerd and check twice, because one that is still exiting responds briefly and blocks a new one."""
 
-        def answers() -> bool:
+        def probe_or_start() -> bool:
             if self.answers(lab.pid(spec.name)):
                 return True
             if lab.exec(spec.name, ["pgrep", "-x", "dockerd"]).returncode != 0:
                 lab.shell(spec.name, "lab-dockerd start")
             return False
 
-        def stays() -> bool:
-            first = answers()
+        def answers_twice() -> bool:
+            first = probe_or_start()
             time.sleep(0.3)
-            return first and answers()
+            return first and probe_or_start()
 
-        wait_until(stays, f"{spec.name}'s dockerd", timeout=90, interval=0.2)
+        wait_until(answers_twice, f"{spec.name}'s dockerd", timeout=90, interval=0.2)
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Make its image."""
-        image.etcd_image(version, progress)
+        image.build_etcd_image(version, progress)
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """`docker run`, or `docker create`."""
         state = lab.state
-        lab.import_image(spec.name, rke.image_name(version), image.etcd_image(version, print), image.ETCD_CHANGES)
-        run = rke.etcd_run(spec, state.hosts, version, internal=state.internal, election=state.election)
+        lab.import_image(
+            spec.name, rke.rke_etcd_image_name(version), image.build_etcd_image(version, print), image.ETCD_CHANGES
+        )
+        run = rke.build_etcd_run_argv(spec, state.hosts, version, internal=state.internal, election=state.election)
         made = run if start else ["docker", "create", *(word for word in run[2:] if word != "--detach")]
         lab.shell(spec.name, shlex.join(made))
 
@@ -188,7 +190,7 @@ class _BootedDocker(Docker):
 
     def last(self, state: LabState, spec: HostSpec) -> str:
         """Become systemd."""
-        return systemd.first(state, spec, setup=_ENABLE_DOCKER)
+        return systemd.build_init_script(state, spec, setup=_ENABLE_DOCKER)
 
     def log(self, directory: Path) -> Path:
         """Return the boot log. dockerd logs to the host's journal."""
@@ -209,12 +211,12 @@ KINDS: dict[str, HostKind] = {
 """By their names on the lab; in the inventory k3s and RKE2 are services, and every engine's pod is `static-pod`."""
 
 
-def kind_of(spec: HostSpec) -> HostKind:
+def host_kind_of(spec: HostSpec) -> HostKind:
     """What runs that host's etcd."""
     return KINDS[spec.runtime]
 
 
-def runtimes(text: str, nodes: int) -> tuple[str, ...]:
+def parse_host_runtimes(text: str, nodes: int) -> tuple[str, ...]:
     """One for each host, from `docker`, or `docker,systemd,systemd`. InputError, naming it, for what is not built."""
     words = tuple(text.split(","))
     unknown = next((word for word in words if word not in KINDS), None)
@@ -232,7 +234,7 @@ def runtimes(text: str, nodes: int) -> tuple[str, ...]:
     return words if len(words) == nodes else words * nodes
 
 
-def fetch(state: LabState, progress: Progress) -> None:
+def fetch_etcd_for_hosts(state: LabState, progress: Progress) -> None:
     """Fetch the lab's etcd version for each kind of host that it has."""
     for name in dict.fromkeys(spec.runtime for spec in state.hosts):
         KINDS[name].fetch(state.etcd, progress)

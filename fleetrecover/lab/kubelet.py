@@ -1,4 +1,4 @@
-"""A mock kubelet for the lab. It only runs static pods, through containerd's `ctr`.
+"""A mock kubelet for the lab. It only runs static pods, through containerd's `run_ctr`.
 
 It runs on a lab host as `python3 kubelet.py MANIFESTS`. Like the real kubelet:
 
@@ -25,7 +25,7 @@ import yaml
 
 ALONE = Path("/var/lib/kubelet/alone")
 GRACE = 30.0
-LOOK = 0.2
+SYNC_INTERVAL = 0.2
 BACK_OFF, LONGEST = 0.5, 8.0
 """The first and the longest restart back-off in seconds. The real kubelet has 10 and 300."""
 LOGS = Path("/var/log/pods")
@@ -48,21 +48,21 @@ class Pod:
         return meta.get("namespace", "default"), f"{meta['name']}-{Path('/etc/hostname').read_text().strip()}"
 
 
-def ctr(*words: str, check: bool = True) -> str:
-    """Run `ctr`."""
+def run_ctr(*words: str, check: bool = True) -> str:
+    """Run `run_ctr`."""
     done = subprocess.run(["ctr", "--namespace", "k8s.io", *words], capture_output=True, text=True, check=False)
     if check and done.returncode != 0:
         raise RuntimeError(f"ctr {' '.join(words)}: {done.stderr.strip()}")
     return done.stdout
 
 
-def running() -> dict[str, int]:
+def list_running_containers() -> dict[str, int]:
     """The containers whose process runs: id → process."""
-    rows = [line.split() for line in ctr("tasks", "ls").splitlines()[1:]]
+    rows = [line.split() for line in run_ctr("tasks", "ls").splitlines()[1:]]
     return {row[0]: int(row[1]) for row in rows if row[2] == "RUNNING"}
 
 
-def wanted(directory: Path) -> dict[str, dict[str, Any]]:
+def read_pod_manifests(directory: Path) -> dict[str, dict[str, Any]]:
     """Read the directory's static pods: uid → manifest. The uid is a hash of the file's path and content."""
     found = {}
     for file in sorted(directory.glob("[!.]*")):
@@ -75,10 +75,10 @@ def wanted(directory: Path) -> dict[str, dict[str, Any]]:
     return found
 
 
-def start(pod: Pod, container: dict[str, Any]) -> str:
+def start_pod_container(pod: Pod, container: dict[str, Any]) -> str:
     """Create and start a container, and return its id."""
     spec, (namespace, name) = pod.manifest["spec"], pod.names
-    identity = secrets.token_hex(32)
+    container_id = secrets.token_hex(32)
     volumes = {volume["name"]: volume.get("hostPath", {}) for volume in spec.get("volumes", ())}
     options = ["--net-host"] if spec.get("hostNetwork") else []
     for mount in container.get("volumeMounts", ()):
@@ -93,33 +93,33 @@ def start(pod: Pod, container: dict[str, Any]) -> str:
     log = LOGS / f"{namespace}_{name}_{pod.uid}" / container["name"] / "0.log"
     log.parent.mkdir(parents=True, exist_ok=True)
     words = [*container.get("command", ()), *container.get("args", ())]
-    ctr("run", "--detach", "--log-uri", f"file://{log}", *options, container["image"], identity, *words)
-    return identity
+    run_ctr("run", "--detach", "--log-uri", f"file://{log}", *options, container["image"], container_id, *words)
+    return container_id
 
 
-def end(identity: str) -> None:
+def stop_and_remove_container(container_id: str) -> None:
     """SIGTERM, and SIGKILL when its grace is over; then it is removed."""
     deadline = time.monotonic() + GRACE
-    ctr("tasks", "kill", "--signal", "SIGTERM", identity, check=False)
-    while identity in running():
+    run_ctr("tasks", "kill", "--signal", "SIGTERM", container_id, check=False)
+    while container_id in list_running_containers():
         if time.monotonic() > deadline:
-            ctr("tasks", "kill", "--signal", "SIGKILL", identity, check=False)
+            run_ctr("tasks", "kill", "--signal", "SIGKILL", container_id, check=False)
         time.sleep(0.05)
-    remove(identity)
+    delete_exited_container(container_id)
 
 
-def remove(identity: str) -> None:
+def delete_exited_container(container_id: str) -> None:
     """Remove an exited container."""
-    ctr("tasks", "delete", identity, check=False)
-    ctr("containers", "delete", identity, check=False)
+    run_ctr("tasks", "delete", container_id, check=False)
+    run_ctr("containers", "delete", container_id, check=False)
 
 
-def found_again() -> dict[str, dict[str, str]]:
+def find_existing_containers() -> dict[str, dict[str, str]]:
     """Return the existing pod containers: uid → name → id."""
     found: dict[str, dict[str, str]] = {}
-    for identity in ctr("containers", "ls", "-q", 'labels."io.kubernetes.pod.uid"').split():
-        labels = yaml.safe_load(ctr("containers", "info", identity))["Labels"]
-        found.setdefault(labels["io.kubernetes.pod.uid"], {})[labels["io.kubernetes.container.name"]] = identity
+    for container_id in run_ctr("containers", "ls", "-q", 'labels."io.kubernetes.pod.uid"').split():
+        labels = yaml.safe_load(run_ctr("containers", "info", container_id))["Labels"]
+        found.setdefault(labels["io.kubernetes.pod.uid"], {})[labels["io.kubernetes.container.name"]] = container_id
     return found
 
 
@@ -130,44 +130,44 @@ class Kubelet:
         self.directory = directory
         self.reached = not ALONE.exists()
         self.pods: dict[str, Pod] = {}
-        self.left = found_again()
+        self.left = find_existing_containers()
         self.seen: dict[str, int] = {}
 
-    def alive(self) -> dict[str, int]:
+    def list_running_cached(self) -> dict[str, int]:
         """Return the running containers. Query containerd only if an expected one is missing or has exited."""
-        wanted_ids = {identity for pod in self.pods.values() for identity in pod.containers.values()}
+        wanted_ids = {container_id for pod in self.pods.values() for container_id in pod.containers.values()}
         if not wanted_ids <= self.seen.keys() or not all(Path(f"/proc/{pid}").exists() for pid in self.seen.values()):
-            self.seen = running()
+            self.seen = list_running_containers()
         return self.seen
 
-    def look(self) -> None:
+    def reconcile_pods(self) -> None:
         """Reconcile once: stop the pods that were removed, and start those that are not running."""
-        there = wanted(self.directory)
+        there = read_pod_manifests(self.directory)
         if self.reached:
             for uid in [uid for uid in self.pods if uid not in there]:
-                for identity in self.pods.pop(uid).containers.values():
-                    end(identity)
+                for container_id in self.pods.pop(uid).containers.values():
+                    stop_and_remove_container(container_id)
             for uid in [uid for uid in self.left if uid not in there]:
-                for identity in self.left.pop(uid).values():
-                    end(identity)
+                for container_id in self.left.pop(uid).values():
+                    stop_and_remove_container(container_id)
         for uid, manifest in there.items():
             self.pods.setdefault(uid, Pod(uid, manifest, self.left.pop(uid, {})))
-        alive = self.alive()
+        alive = self.list_running_cached()
         for pod in self.pods.values():
             for container in pod.manifest["spec"]["containers"]:
                 if pod.containers.get(container["name"]) not in alive:
-                    self.bring_up(pod, container)
+                    self.start_unless_backing_off(pod, container)
 
-    def bring_up(self, pod: Pod, container: dict[str, Any]) -> None:
+    def start_unless_backing_off(self, pod: Pod, container: dict[str, Any]) -> None:
         """Start a container that is not running, unless it is in back-off."""
         now = time.monotonic()
         if now < pod.next_start:
             return
         old = pod.containers.get(container["name"])
         if old is not None:
-            remove(old)
+            delete_exited_container(old)
         pod.next_start, pod.wait = now + pod.wait, min(pod.wait * 2, LONGEST)
-        pod.containers[container["name"]] = start(pod, container)
+        pod.containers[container["name"]] = start_pod_container(pod, container)
 
 
 def main() -> None:
@@ -175,10 +175,10 @@ def main() -> None:
     kubelet = Kubelet(Path(sys.argv[1]))
     while True:
         try:
-            kubelet.look()
+            kubelet.reconcile_pods()
         except (RuntimeError, OSError, KeyError) as error:
             print(f"{error!r}", flush=True)
-        time.sleep(LOOK)
+        time.sleep(SYNC_INTERVAL)
 
 
 if __name__ == "__main__":

@@ -15,7 +15,7 @@ import yaml
 from fleetrecover.commands.pods import MANIFESTS
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
-from fleetrecover.lab.packages import kubernetes_programs
+from fleetrecover.lab.packages import fetch_kubernetes_programs
 from fleetrecover.lab.system import LabError
 from fleetrecover.language import _
 
@@ -77,17 +77,17 @@ _NOBODY = {
 }
 
 
-def real(kubernetes_version: str = "") -> Path | None:
+def find_real_kubelet(kubernetes_version: str = "") -> Path | None:
     """Return the kubelet of the lab's Kubernetes, else the one in $FLEETRECOVER_LAB_KUBELET; None means the mock."""
     if kubernetes_version:
-        return kubernetes_programs(kubernetes_version) / "kubelet"
+        return fetch_kubernetes_programs(kubernetes_version) / "kubelet"
     named = os.environ.get("FLEETRECOVER_LAB_KUBELET")
     return Path(named) if named else None
 
 
-def install(lab: HostAccess, name: str, socket: str, kubernetes_version: str = "") -> str:
+def install_kubelet(lab: HostAccess, name: str, socket: str, kubernetes_version: str = "") -> str:
     """Install the kubelet on a host whose container runtime listens on `socket`. Return its service's command."""
-    program = real(kubernetes_version or lab.state.kubernetes_version)
+    program = find_real_kubelet(kubernetes_version or lab.state.kubernetes_version)
     if program is not None:
         lab.write(name, "/usr/local/bin/kubelet", program.read_bytes(), "755")
         config = dict(_CONFIG)
@@ -104,10 +104,10 @@ def install(lab: HostAccess, name: str, socket: str, kubernetes_version: str = "
     for file in Path(str(yaml.__file__)).parent.glob("*.py"):
         lab.write(name, f"{HOME}/yaml/{file.name}", file.read_bytes())
     lab.write(name, f"{HOME}/kubelet.py", Path(__file__).with_name("kubelet.py").read_bytes())
-    return f"{python()} {HOME}/kubelet.py {MANIFESTS}"
+    return f"{find_system_python()} {HOME}/kubelet.py {MANIFESTS}"
 
 
-def python() -> Path:
+def find_system_python() -> Path:
     """Return a Python that the hosts can see, outside the directories that they replace with their own."""
     found = [Path("/usr/bin/python3"), Path("/usr/local/bin/python3"), Path(sys.executable).resolve()]
     for each in found:
@@ -116,6 +116,6 @@ def python() -> Path:
     raise LabError(_("the mock kubelet needs a system Python that the lab hosts can see"), hint="apt install python3")
 
 
-def alone(lab: HostAccess, name: str) -> None:
+def restart_without_apiserver(lab: HostAccess, name: str) -> None:
     """Restart the host's kubelet as one that cannot reach the apiserver."""
     lab.shell(name, f"mkdir -p /var/lib/kubelet; touch {ALONE}; systemctl restart kubelet")

@@ -1,4 +1,4 @@
-"""Kubespray's shape of etcd on a host: a unit that reads `/etc/etcd.env`, programs in /usr/local/bin. Pure, but for `programs`.
+"""Kubespray's shape of etcd on a host: a unit that reads `/etc/etcd.env`, programs in /usr/local/bin. Pure, but for `fetch_etcd_binaries`.
 
 This follows Kubespray's templates `etcd-host.service.j2` and `etcd.env.j2` with their default values.
 """
@@ -9,9 +9,9 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from fleetrecover.lab import rke
-from fleetrecover.lab.layout import RKE_ELECTION, HostSpec, token_of
-from fleetrecover.lab.packages import etcd_programs
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.layout import RKE_ELECTION, HostSpec, cluster_token_of
+from fleetrecover.lab.packages import fetch_etcd_programs
+from fleetrecover.lab.rke import parse_version_tuple
 
 BINARIES = "/usr/local/bin"
 ENVIRONMENT = "/etc/etcd.env"
@@ -37,20 +37,22 @@ WantedBy=lab.target
 """Its own is wanted by multi-user.target, which starts more than a host of the lab has."""
 
 
-def programs(version: str) -> tuple[Path, ...]:
+def fetch_etcd_binaries(version: str) -> tuple[Path, ...]:
     """The programs of that version, on this machine."""
-    return etcd_programs(version, print).files
+    return fetch_etcd_programs(version, print).files
 
 
-def files(spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, election: int = RKE_ELECTION) -> dict[str, str]:
+def render_service_files(
+    spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, election: int = RKE_ELECTION
+) -> dict[str, str]:
     """The files of the host's etcd, by path."""
     return {
-        ENVIRONMENT: environment(spec, hosts, version, election=election),
+        ENVIRONMENT: render_etcd_env(spec, hosts, version, election=election),
         "/etc/systemd/system/etcd.service": UNIT,
     }
 
 
-def environment(spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, election: int = RKE_ELECTION) -> str:
+def render_etcd_env(spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, election: int = RKE_ELECTION) -> str:
     """`/etc/etcd.env`. `election` in milliseconds."""
     address = spec.address
     member, admin = (f"{SSL}/{who}-{spec.hostname}" for who in ("member", "admin"))
@@ -64,10 +66,10 @@ def environment(spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, elec
         f"ETCD_LISTEN_CLIENT_URLS=https://{address}:2379,https://127.0.0.1:2379",
         f"ETCD_ELECTION_TIMEOUT={election}",
         f"ETCD_HEARTBEAT_INTERVAL={max(10, election // 20)}",
-        f"ETCD_INITIAL_CLUSTER_TOKEN={token_of(hosts)}",
+        f"ETCD_INITIAL_CLUSTER_TOKEN={cluster_token_of(hosts)}",
         f"ETCD_LISTEN_PEER_URLS=https://{address}:2380",
         f"ETCD_NAME={spec.member}",
-        *(["ETCD_PROXY=off"] if version_tuple(version) < (3, 6) else []),
+        *(["ETCD_PROXY=off"] if parse_version_tuple(version) < (3, 6) else []),
         f"ETCD_INITIAL_CLUSTER={','.join(f'{peer.member}=https://{peer.address}:2380' for peer in hosts)}",
         "ETCD_AUTO_COMPACTION_RETENTION=8",
         "ETCD_SNAPSHOT_COUNT=10000",
@@ -92,7 +94,7 @@ def environment(spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, elec
     return "\n".join(lines) + "\n"
 
 
-def certificates(spec: HostSpec) -> str:
+def build_certificate_script(spec: HostSpec) -> str:
     """Lines of sh that put the host's certificates where Kubespray has them; they are RKE's of the lab."""
     own = f"{rke.SSL}/{spec.certificate}"
     lines = [f"mkdir -p {SSL}", f"cp {rke.SSL}/kube-ca.pem {SSL}/ca.pem"]

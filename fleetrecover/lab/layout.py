@@ -30,7 +30,7 @@ def base_directory(directory: Path | None = None) -> Path:
     return Path(directory or os.environ.get("FLEETRECOVER_LAB_DIR") or BASE).absolute()
 
 
-def check_name(name: str) -> str:
+def validate_lab_name(name: str) -> str:
     """A lab's name is a directory, a control group and part of the certificates: lower case, digits, dashes."""
     if not NAME_PATTERN.fullmatch(name):
         raise InputError(
@@ -93,7 +93,7 @@ TOKENS = dict.fromkeys((*DOCKER, "podman"), "etcd-cluster-1") | {"systemd": "k8s
 """`--initial-cluster-token` by what runs etcd; it is part of the cluster's id."""
 
 
-def token_of(hosts: Sequence[HostSpec]) -> str:
+def cluster_token_of(hosts: Sequence[HostSpec]) -> str:
     """Return the cluster token. With mixed runtimes it is the first host's, as if the others had joined later."""
     return TOKENS.get(hosts[0].runtime, "etcd-cluster")
 
@@ -128,7 +128,7 @@ class LabState:
     @property
     def tag(self) -> str:
         """Six hex digits that tell this lab's links from any other's."""
-        return tag_of(self.path)
+        return hash_lab_directory(self.path)
 
     @property
     def bridge(self) -> str:
@@ -158,7 +158,7 @@ class LabState:
         return json.dumps(asdict(self), indent=2) + "\n"
 
 
-def loads(text: str) -> LabState:
+def parse_lab_state(text: str) -> LabState:
     """Read `lab.json`; InputError when it is not one."""
     try:
         raw = json.loads(text)
@@ -170,12 +170,12 @@ def loads(text: str) -> LabState:
         ) from error
 
 
-def tag_of(directory: Path) -> str:
+def hash_lab_directory(directory: Path) -> str:
     """Six hex digits from the lab's place: a killed `up` that left no state is found by them."""
     return hashlib.sha256(str(directory).encode()).hexdigest()[:6]
 
 
-def make_hosts(subnet: str, nodes: int, runtimes: Sequence[str] = ()) -> tuple[HostSpec, ...]:
+def build_host_specs(subnet: str, nodes: int, runtimes: Sequence[str] = ()) -> tuple[HostSpec, ...]:
     """Hosts etcd1… at .11…; `runtimes`: what runs etcd on each, docker by default."""
     if not 1 <= nodes <= MAX_NODES:
         raise InputError(_("a lab has 1 to {max_nodes} hosts, not {nodes}", max_nodes=MAX_NODES, nodes=nodes))
@@ -196,7 +196,7 @@ def choose_subnet(tag: str, taken: Iterable[str]) -> str:
     raise InputError(_("no free 10.x.y.0/24 network is left on this machine"))
 
 
-def taken_networks(routes_json: str) -> list[str]:
+def parse_route_networks(routes_json: str) -> list[str]:
     """The destinations in `ip -json route show table all`; default routes are no obstacle."""
     destinations = [route.get("dst", "") for route in json.loads(routes_json or "[]")]
     return [text for text in destinations if text and text != "default" and ":" not in text and text != "0.0.0.0/0"]

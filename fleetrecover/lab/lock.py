@@ -21,7 +21,7 @@ _guard = threading.Lock()
 
 
 @contextlib.contextmanager
-def held(path: Path, wait: float = WAIT) -> Iterator[None]:
+def hold_lock(path: Path, wait: float = WAIT) -> Iterator[None]:
     """Hold the lab's lock file. Reentrant. Raises Held if another process does not release it."""
     with _guard:
         inside = _inside.setdefault(path, threading.RLock())
@@ -29,7 +29,7 @@ def held(path: Path, wait: float = WAIT) -> Iterator[None]:
         if _depth.get(path, 0):
             yield
             return
-        handle = _acquire(path, wait)
+        handle = _acquire_lock_file(path, wait)
         _depth[path] = 1
         try:
             yield
@@ -38,7 +38,7 @@ def held(path: Path, wait: float = WAIT) -> Iterator[None]:
             os.close(handle)
 
 
-def _acquire(path: Path, wait: float) -> int:
+def _acquire_lock_file(path: Path, wait: float) -> int:
     path.parent.mkdir(parents=True, exist_ok=True)
     end = time.monotonic() + wait
     while True:
@@ -53,12 +53,12 @@ def _acquire(path: Path, wait: float) -> int:
                 ) from error
             time.sleep(0.1)
             continue
-        if _is_current(handle, path):
+        if _is_same_file(handle, path):
             return handle
         os.close(handle)  # `down` of another process deleted the file that we locked
 
 
-def _is_current(handle: int, path: Path) -> bool:
+def _is_same_file(handle: int, path: Path) -> bool:
     try:
         return os.fstat(handle).st_ino == path.stat().st_ino
     except FileNotFoundError:

@@ -21,9 +21,9 @@ from pathlib import Path
 from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, conda, gobuild
 from fleetrecover.lab.apt import Package
-from fleetrecover.lab.rke import version_tuple
-from fleetrecover.lab.system import obstacle, run
-from fleetrecover.language import _, joined
+from fleetrecover.lab.rke import parse_version_tuple
+from fleetrecover.lab.system import explain_unsupported_machine, run_program
+from fleetrecover.language import _, join_text
 
 Progress = Callable[[str], None]
 
@@ -44,7 +44,7 @@ KUBERNETES_PROGRAMS = ("kube-apiserver", "kube-controller-manager", "kubelet", "
 _POOL = "pool/main/e/etcd"
 
 #: known to exist in the pool for amd64: fetched without reading any index
-PINNED = (
+KNOWN_PACKAGES = (
     Package(
         "etcd-server",
         "3.3.25+dfsg-6+b6",
@@ -129,86 +129,88 @@ def cache_directory() -> Path:
     return Path("/var/cache/fleetrecover") if os.geteuid() == 0 else Path.home() / ".cache" / "fleetrecover"
 
 
-def etcd_programs(version: str, progress: Progress) -> Programs:
+def fetch_etcd_programs(version: str, progress: Progress) -> Programs:
     """The programs of one etcd version: from the cache, else from the pinned packages, else through the indexes."""
     if not re.fullmatch(r"\d+\.\d+\.\d+(\+[0-9a-f]{8})?", version):
         raise InputError(
             _("{version!r} is not an etcd version", version=version),
             hint=_("example: {default_version}", default_version=DEFAULT_VERSION),
         )
-    target = _home(version)
+    target = _etcd_cache_directory(version)
     if not target.is_dir() and "+" in version:
         raise InputError(
             _("the custom build of etcd {version} is no longer cached", version=version),
             hint=_("pass it again with --etcd-binaries DIR"),
         )
-    if not target.is_dir() and version_tuple(version) >= gobuild.FIRST:
-        gobuild.build(version, target, progress)
+    if not target.is_dir() and parse_version_tuple(version) >= gobuild.FIRST:
+        gobuild.build_etcd(version, target, progress)
     elif not target.is_dir() and version in FROM_CONDA:
         progress(_("fetching etcd {version} from {channel}", version=version, channel=conda.CHANNEL))
         _copy_from_conda(f"etcd=={version}", ("etcd", "etcdctl"), target)
     elif not target.is_dir():
         progress(_("fetching etcd {version} from this machine's package mirror", version=version))
-        _unpack_into(target, _fetch_version(version))
+        _unpack_into(target, _download_etcd_packages(version))
     files = tuple(sorted((target / "usr/bin").glob("etcd*")))
-    return Programs(version, files, _newer_libc(files, progress))
+    return Programs(version, files, _fetch_libc_if_too_old(files, progress))
 
 
-def kubernetes_programs(version: str, progress: Progress = lambda __: None) -> Path:
+def fetch_kubernetes_programs(version: str, progress: Progress = lambda __: None) -> Path:
     """Return the directory with KUBERNETES_PROGRAMS, downloading them first if needed. Raises InputError."""
     if version not in KUBERNETES_VERSIONS:
         raise InputError(
             _("the lab has no Kubernetes {version!r}", version=version),
             hint=_(
                 "use --kubernetes-version {kubernetes_versions}",
-                kubernetes_versions=joined(_(" or "), KUBERNETES_VERSIONS),
+                kubernetes_versions=join_text(_(" or "), KUBERNETES_VERSIONS),
             ),
         )
-    target = cache_directory() / f"kubernetes-{version}-{apt.architecture()}"
+    target = cache_directory() / f"kubernetes-{version}-{apt.query_dpkg_architecture()}"
     if not target.is_dir():
         progress(_("fetching Kubernetes {version} from {channel}", version=version, channel=conda.CHANNEL))
         _copy_from_conda(f"kubernetes-server=={version}", KUBERNETES_PROGRAMS, target)
     return target / "usr/bin"
 
 
-def _home(version: str) -> Path:
-    return cache_directory() / f"etcd-{version}-{apt.architecture()}"
+def _etcd_cache_directory(version: str) -> Path:
+    return cache_directory() / f"etcd-{version}-{apt.query_dpkg_architecture()}"
 
 
-def version_of(etcd: str, binaries: Path | None) -> str:
+def choose_etcd_version(etcd: str, binaries: Path | None) -> str:
     """The version to build a lab with: the one asked for, that of the programs in a directory, or this machine's default."""
     if binaries:
-        return adopt(binaries)
-    if etcd == DEFAULT_VERSION and not obstacle():
-        return default_version()
+        return cache_custom_etcd_build(binaries)
+    if etcd == DEFAULT_VERSION and not explain_unsupported_machine():
+        return find_default_etcd_version()
     return etcd
 
 
 @functools.cache
-def default_version() -> str:
+def find_default_etcd_version() -> str:
     """Return DEFAULT_VERSION if this machine's mirror has it, else the mirror's own etcd, else conda-forge's."""
     try:
-        if not _home(DEFAULT_VERSION).is_dir():
-            _unpack_into(_home(DEFAULT_VERSION), _fetch_version(DEFAULT_VERSION))
+        if not _etcd_cache_directory(DEFAULT_VERSION).is_dir():
+            _unpack_into(_etcd_cache_directory(DEFAULT_VERSION), _download_etcd_packages(DEFAULT_VERSION))
     except NotOffered as error:
-        packaged = [version for version in error.offered if version_tuple(version) < gobuild.FIRST]
+        packaged = [version for version in error.offered if parse_version_tuple(version) < gobuild.FIRST]
         return (packaged or FROM_CONDA)[-1]
     return DEFAULT_VERSION
 
 
-def adopt(directory: Path) -> str:
+def cache_custom_etcd_build(directory: Path) -> str:
     """Take etcd and etcdctl (and etcdutl) from `directory` into the cache; return the version to ask for them by.
 
     That is etcd's own and the beginning of a checksum, "3.6.8+0a1b2c3d": another build of the same version is another one.
     """
     missing = [name for name in ("etcd", "etcdctl") if not (directory / name).is_file()]
     if missing:
-        programs = joined(_(" and no "), missing)
+        programs = join_text(_(" and no "), missing)
         raise InputError(
             _("{directory} has no {missing}", directory=directory, missing=programs),
             hint=_("--etcd-binaries needs a directory with etcd and etcdctl"),
         )
-    output = run([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode("utf-8", "replace")
+    output = run_program([str(directory.absolute() / "etcd"), "--version"], check=False).stdout.decode(
+        "utf-8", "replace"
+    )
     version = re.search(r"^etcd Version: (\d+\.\d+\.\d+)", output, re.MULTILINE)
     if not version:
         raise InputError(
@@ -217,8 +219,8 @@ def adopt(directory: Path) -> str:
     bodies = {path.name: path.read_bytes() for path in sorted(directory.glob("etcd*")) if path.name in PROGRAMS}
     digest = hashlib.sha256(b"".join(hashlib.sha256(body).digest() for body in bodies.values())).hexdigest()
     label = f"{version[1]}+{digest[:8]}"
-    if not _home(label).is_dir():
-        with renamed_into(_home(label)) as tree:
+    if not _etcd_cache_directory(label).is_dir():
+        with create_directory_atomically(_etcd_cache_directory(label)) as tree:
             (tree / "usr/bin").mkdir(parents=True)
             for name, body in bodies.items():
                 (tree / "usr/bin" / name).write_bytes(body)
@@ -227,80 +229,84 @@ def adopt(directory: Path) -> str:
 
 
 def _copy_from_conda(package: str, programs: Sequence[str], target: Path) -> None:
-    with renamed_into(target) as tree:
+    with create_directory_atomically(target) as tree:
         prefix = tree.with_name("prefix")
-        conda.install([package], prefix)
+        conda.install_conda_packages([package], prefix)
         (tree / "usr/bin").mkdir(parents=True)
         for name in programs:
             shutil.copy(prefix / "bin" / name, tree / "usr/bin" / name)
 
 
-def _fetch_version(version: str) -> list[bytes]:
-    sources = apt.configured_sources()
+def _download_etcd_packages(version: str) -> list[bytes]:
+    sources = apt.read_apt_sources()
     if not sources:
         raise InputError(_("apt is not configured with any archive"), hint=_("see /etc/apt/sources.list"))
-    pinned = [package for package in PINNED if package.upstream == version] if apt.architecture() == "amd64" else []
-    if pinned:
-        bodies = [_from_any_mirror(package, apt.mirrors(sources)) for package in pinned]
+    known_packages = (
+        [package for package in KNOWN_PACKAGES if package.upstream == version]
+        if apt.query_dpkg_architecture() == "amd64"
+        else []
+    )
+    if known_packages:
+        bodies = [_download_from_any_mirror(package, apt.list_mirror_urls(sources)) for package in known_packages]
         if all(body is not None for body in bodies):
             return [body for body in bodies if body is not None]
     return _fetch_through_indexes(version, sources)
 
 
-def _from_any_mirror(package: Package, mirrors: Sequence[str]) -> bytes | None:
+def _download_from_any_mirror(package: Package, mirrors: Sequence[str]) -> bytes | None:
     for mirror in mirrors:
         url = f"{mirror}/{package.path}"
-        body = apt.fetch(url)
+        body = apt.download_url(url)
         if body is not None:
-            return apt.verified(body, package.sha256, url)
+            return apt.require_checksum(body, package.sha256, url)
     return None
 
 
 def _fetch_through_indexes(version: str, sources: Sequence[apt.Source]) -> list[bytes]:
     seen: set[str] = set()
-    for mirror, found in _indexed(sources, NAMES):
+    for mirror, found in _search_package_indexes(sources, NAMES):
         seen |= {package.upstream for package in found}
         wanted = {package.name: package for package in found if package.upstream == version}
         if set(wanted) == set(NAMES):
-            bodies = [_from_any_mirror(package, [mirror]) for package in wanted.values()]
+            bodies = [_download_from_any_mirror(package, [mirror]) for package in wanted.values()]
             if all(body is not None for body in bodies):
                 return [body for body in bodies if body is not None]
-    raise NotOffered(version, sorted(seen, key=version_tuple))
+    raise NotOffered(version, sorted(seen, key=parse_version_tuple))
 
 
-def _indexed(sources: Sequence[apt.Source], names: Sequence[str]) -> Iterator[tuple[str, list[Package]]]:
+def _search_package_indexes(sources: Sequence[apt.Source], names: Sequence[str]) -> Iterator[tuple[str, list[Package]]]:
     """(mirror, packages of these names) for one suite after another, apt's own suites first."""
-    arch = apt.architecture()
-    for mirror in apt.mirrors(sources):
-        for suite in dict.fromkeys([*apt.suites(sources), *DEBIAN_SUITES]):
+    arch = apt.query_dpkg_architecture()
+    for mirror in apt.list_mirror_urls(sources):
+        for suite in dict.fromkeys([*apt.list_base_suites(sources), *DEBIAN_SUITES]):
             for component in ("main", "universe"):
-                text = apt.read_index(mirror, suite, component, arch)
+                text = apt.download_package_index(mirror, suite, component, arch)
                 if text is not None:
                     yield mirror, list(apt.parse_index(text, names))
 
 
 def _unpack_into(target: Path, packages: Sequence[bytes]) -> None:
-    with renamed_into(target) as tree:
+    with create_directory_atomically(target) as tree:
         for number, body in enumerate(packages):
             archive = tree.with_name(f"{number}.deb")
             archive.write_bytes(body)
-            run(["dpkg-deb", "-x", str(archive), str(tree)])
+            run_program(["dpkg-deb", "-x", str(archive), str(tree)])
 
 
 @contextlib.contextmanager
-def renamed_into(target: Path) -> Iterator[Path]:
+def create_directory_atomically(target: Path) -> Iterator[Path]:
     """Yield a temporary path that is renamed to `target` at the end, so a killed process leaves no partial target."""
     target.parent.mkdir(parents=True, exist_ok=True)
     place = Path(tempfile.mkdtemp(prefix=".new-", dir=target.parent))
     try:
         yield place / "tree"
         with contextlib.suppress(FileExistsError):  # another process was quicker
-            _rename(place / "tree", target)
+            _rename_unless_exists(place / "tree", target)
     finally:
         shutil.rmtree(place)
 
 
-def _rename(source: Path, target: Path) -> None:
+def _rename_unless_exists(source: Path, target: Path) -> None:
     try:
         source.rename(target)
     except OSError as error:
@@ -309,19 +315,19 @@ def _rename(source: Path, target: Path) -> None:
         raise
 
 
-def needed_glibc(program: bytes) -> tuple[int, ...]:
+def parse_required_glibc(program: bytes) -> tuple[int, ...]:
     """The newest symbol version of glibc that an ELF file names, such as (2, 34)."""
     found = re.findall(rb"GLIBC_(\d+(?:\.\d+)+)\0", program)
-    return max((version_tuple(text.decode()) for text in found), default=(0,))
+    return max((parse_version_tuple(text.decode()) for text in found), default=(0,))
 
 
-def _newer_libc(files: Sequence[Path], progress: Progress) -> Path | None:
+def _fetch_libc_if_too_old(files: Sequence[Path], progress: Progress) -> Path | None:
     """The tree of a C library new enough for the programs, when this machine's own is too old."""
-    needed = max((needed_glibc(path.read_bytes()) for path in files), default=(0,))
-    own = version_tuple((os.confstr("CS_GNU_LIBC_VERSION") or "glibc 0").split()[-1])
+    needed = max((parse_required_glibc(path.read_bytes()) for path in files), default=(0,))
+    own = parse_version_tuple((os.confstr("CS_GNU_LIBC_VERSION") or "glibc 0").split()[-1])
     if needed <= own:
         return None
-    target = cache_directory() / f"libc-{'.'.join(map(str, needed))}-{apt.architecture()}"
+    target = cache_directory() / f"libc-{'.'.join(map(str, needed))}-{apt.query_dpkg_architecture()}"
     if not target.is_dir():
         progress(_("fetching a newer C library for it"))
         _unpack_into(target, [_fetch_libc(needed)])
@@ -329,9 +335,13 @@ def _newer_libc(files: Sequence[Path], progress: Progress) -> Path | None:
 
 
 def _fetch_libc(needed: tuple[int, ...]) -> bytes:
-    for mirror, found in _indexed(apt.configured_sources(), ("libc6",)):
+    for mirror, found in _search_package_indexes(apt.read_apt_sources(), ("libc6",)):
         for package in found:
-            body = _from_any_mirror(package, [mirror]) if version_tuple(package.upstream) >= needed else None
+            body = (
+                _download_from_any_mirror(package, [mirror])
+                if parse_version_tuple(package.upstream) >= needed
+                else None
+            )
             if body is not None:
                 return body
     raise InputError(

@@ -44,18 +44,18 @@ class Authority:
 
     def __init__(self, name: str = "kube-ca", *, use_rsa: bool = False) -> None:
         self._key = _generate_key(use_rsa)
-        self._name = _name(name)
-        builder = _builder(self._name, self._name, self._key.public_key(), serial=1)
+        self._name = _build_x509_name(name)
+        builder = _make_certificate_builder(self._name, self._name, self._key.public_key(), serial=1)
         builder = builder.add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
-        builder = builder.add_extension(_usage(sign_certificates=True), critical=True)
+        builder = builder.add_extension(_build_key_usage(sign_certificates=True), critical=True)
         self._identifier = x509.SubjectKeyIdentifier.from_public_key(self._key.public_key())
         builder = builder.add_extension(self._identifier, critical=False)
-        self.certificate = _with_serial_zero(builder.sign(self._key, hashes.SHA256()), self._key)
+        self.certificate = _reissue_with_serial_zero(builder.sign(self._key, hashes.SHA256()), self._key)
 
     @property
     def key(self) -> bytes:
         """The authority's private key, PEM."""
-        return _pem(self._key)
+        return _encode_key_as_pem(self._key)
 
     def issue(
         self,
@@ -70,9 +70,11 @@ class Authority:
         key = _generate_key(use_rsa)
         names: list[x509.GeneralName] = [x509.IPAddress(ipaddress.ip_address(address)) for address in addresses]
         names += [x509.DNSName(hostname) for hostname in hostnames]
-        builder = _builder(_name(name, organization), self._name, key.public_key(), x509.random_serial_number())
+        builder = _make_certificate_builder(
+            _build_x509_name(name, organization), self._name, key.public_key(), x509.random_serial_number()
+        )
         builder = builder.add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        builder = builder.add_extension(_usage(sign_certificates=False), critical=True)
+        builder = builder.add_extension(_build_key_usage(sign_certificates=False), critical=True)
         usages = [ExtendedKeyUsageOID.SERVER_AUTH, ExtendedKeyUsageOID.CLIENT_AUTH]
         builder = builder.add_extension(x509.ExtendedKeyUsage(usages), critical=False)
         if names:
@@ -80,7 +82,7 @@ class Authority:
         issuer = x509.AuthorityKeyIdentifier.from_issuer_subject_key_identifier(self._identifier)
         builder = builder.add_extension(issuer, critical=False)
         certificate = builder.sign(self._key, hashes.SHA256())
-        return Pair(certificate.public_bytes(serialization.Encoding.PEM), _pem(key))
+        return Pair(certificate.public_bytes(serialization.Encoding.PEM), _encode_key_as_pem(key))
 
 
 def _generate_key(use_rsa: bool) -> _Key:
@@ -89,7 +91,7 @@ def _generate_key(use_rsa: bool) -> _Key:
     return ec.generate_private_key(ec.SECP256R1())
 
 
-def _with_serial_zero(certificate: x509.Certificate, key: _Key) -> bytes:
+def _reissue_with_serial_zero(certificate: x509.Certificate, key: _Key) -> bytes:
     """Change the serial number from 1 to 0 and sign again, as PEM. `cryptography` does not build such a certificate."""
     version = bytes.fromhex("a003020102")
     signed = certificate.tbs_certificate_bytes.replace(version + b"\x02\x01\x01", version + b"\x02\x01\x00", 1)
@@ -105,13 +107,13 @@ def _with_serial_zero(certificate: x509.Certificate, key: _Key) -> bytes:
     return ssl.DER_cert_to_PEM_cert(b"\x30\x82" + len(body).to_bytes(2) + body).encode()
 
 
-def _pem(key: _Key) -> bytes:
+def _encode_key_as_pem(key: _Key) -> bytes:
     return key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.TraditionalOpenSSL, serialization.NoEncryption()
     )
 
 
-def ssh_key() -> SshKey:
+def generate_ssh_key() -> SshKey:
     """A new ed25519 key."""
     key = ed25519.Ed25519PrivateKey.generate()
     private = key.private_bytes(
@@ -121,13 +123,13 @@ def ssh_key() -> SshKey:
     return SshKey(private, public.decode())
 
 
-def _name(common: str, organization: str = "") -> x509.Name:
+def _build_x509_name(common: str, organization: str = "") -> x509.Name:
     group = [x509.NameAttribute(NameOID.ORGANIZATION_NAME, organization)] if organization else []
     own = [x509.NameAttribute(NameOID.COMMON_NAME, common)] if common else []
     return x509.Name([*group, *own])
 
 
-def _builder(
+def _make_certificate_builder(
     subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePublicKey | rsa.RSAPublicKey, serial: int
 ) -> x509.CertificateBuilder:
     return (
@@ -141,7 +143,7 @@ def _builder(
     )
 
 
-def _usage(*, sign_certificates: bool) -> x509.KeyUsage:
+def _build_key_usage(*, sign_certificates: bool) -> x509.KeyUsage:
     return x509.KeyUsage(
         digital_signature=True,
         content_commitment=False,

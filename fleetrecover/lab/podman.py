@@ -14,9 +14,9 @@ from fleetrecover.errors import InputError
 from fleetrecover.lab import apt, image, rke, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
-from fleetrecover.lab.packages import Progress, cache_directory, renamed_into
+from fleetrecover.lab.packages import Progress, cache_directory, create_directory_atomically
 from fleetrecover.lab.services import SystemdHost
-from fleetrecover.lab.system import find_tool, run
+from fleetrecover.lab.system import find_tool, run_program
 from fleetrecover.language import _
 
 SUITE = "trixie"
@@ -34,7 +34,7 @@ pids_limit = 0
 
 def root_directory() -> Path:
     """Return the directory of the Debian root filesystem."""
-    return cache_directory() / f"debian-{SUITE}-podman-{apt.architecture()}"
+    return cache_directory() / f"debian-{SUITE}-podman-{apt.query_dpkg_architecture()}"
 
 
 class Podman(SystemdHost):
@@ -47,7 +47,7 @@ class Podman(SystemdHost):
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Make the root directory, and etcd's image. Raises InputError where it cannot be had."""
-        image.etcd_image(version, progress)
+        image.build_etcd_image(version, progress)
         if root_directory().is_dir():
             return
         debootstrap = find_tool("debootstrap")
@@ -55,30 +55,36 @@ class Podman(SystemdHost):
             raise InputError(
                 _("a host with podman needs debootstrap"), hint="apt-get install -y debootstrap debian-archive-keyring"
             )
-        mirrors = apt.mirrors(apt.configured_sources())
-        mirror = next((each for each in mirrors if apt.fetch(f"{each}/dists/{SUITE}/InRelease")), None)
+        mirrors = apt.list_mirror_urls(apt.read_apt_sources())
+        mirror = next((each for each in mirrors if apt.download_url(f"{each}/dists/{SUITE}/InRelease")), None)
         if mirror is None:
             raise InputError(
                 _("no package mirror of this machine has Debian's {suite}, whose podman is new enough", suite=SUITE)
             )
         progress(_("building a Debian {suite} image with podman (a minute or two, first time only)", suite=SUITE))
-        with renamed_into(root_directory()) as tree:
+        with create_directory_atomically(root_directory()) as tree:
             wanted = f"--include={','.join(PACKAGES)}"
-            run([debootstrap, "--variant=minbase", wanted, SUITE, str(tree), mirror], timeout=900)
+            run_program([debootstrap, "--variant=minbase", wanted, SUITE, str(tree), mirror], timeout=900)
 
     def last(self, state: LabState, spec: HostSpec) -> str:
         """Become systemd."""
-        return systemd.first(state, spec)
+        return systemd.build_init_script(state, spec)
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """`podman run`, or `podman create`, as RKE1 would."""
         lab.write(spec.name, "/etc/containers/containers.conf", SETTINGS.encode())
         lab.shell(spec.name, f"systemctl add-wants {systemd.TARGET} podman-restart.service")
         lab.import_image(
-            spec.name, rke.image_name(version), image.etcd_image(version, print), image.ETCD_CHANGES, "podman"
+            spec.name,
+            rke.rke_etcd_image_name(version),
+            image.build_etcd_image(version, print),
+            image.ETCD_CHANGES,
+            "podman",
         )
         state = lab.state
-        _, _, *words = rke.etcd_run(spec, state.hosts, version, internal=state.internal, election=state.election)
+        _, _, *words = rke.build_etcd_run_argv(
+            spec, state.hosts, version, internal=state.internal, election=state.election
+        )
         made = [word for word in words if word != "--detach"]
         lab.shell(spec.name, shlex.join(["podman", *(("run", "--detach") if start else ("create",)), *made]))
 

@@ -22,7 +22,7 @@ from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
 from fleetrecover.lab.layout import HostSpec, LabState
 from fleetrecover.lab.packages import Progress, cache_directory
-from fleetrecover.lab.rke import SSL, version_tuple
+from fleetrecover.lab.rke import SSL, parse_version_tuple
 from fleetrecover.lab.system import LabError, wait_until
 from fleetrecover.language import _
 
@@ -68,17 +68,17 @@ WantedBy=lab.target
 """
 
 
-def reference(version: str) -> str:
+def kubeadm_etcd_image_name(version: str) -> str:
     """As kubeadm names the image."""
     return f"registry.k8s.io/etcd:{version.partition('+')[0]}-0"
 
 
-def archive(version: str, progress: Progress) -> Path:
+def build_etcd_image_archive(version: str, progress: Progress) -> Path:
     """The lab's image of etcd as an archive for `ctr images import`."""
-    return _archive(image.etcd_image(version, progress), reference(version), [])
+    return _build_image_archive(image.build_etcd_image(version, progress), kubeadm_etcd_image_name(version), [])
 
 
-def _archive(layer: Path, name: str, entrypoint: Sequence[str]) -> Path:
+def _build_image_archive(layer: Path, name: str, entrypoint: Sequence[str]) -> Path:
     target = cache_directory() / f"archive-{layer.name}"
     if target.is_file():
         return target
@@ -105,11 +105,11 @@ def _archive(layer: Path, name: str, entrypoint: Sequence[str]) -> Path:
     return target
 
 
-def flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> dict[str, str]:
+def build_kubeadm_etcd_flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> dict[str, str]:
     """etcd's, as kubeadm gives them: the first node begins a cluster of itself, each next one joins those before it."""
     before = hosts[: spec.number]
     more = {"initial-cluster-state": "existing"} if len(before) > 1 else {}
-    new = version_tuple(version) >= (3, 6)
+    new = parse_version_tuple(version) >= (3, 6)
     checks = {"feature-gates": "InitialCorruptCheck=true"} if new else {"experimental-initial-corrupt-check": "true"}
     given = {
         "advertise-client-urls": f"https://{spec.address}:2379",
@@ -134,19 +134,19 @@ def flags(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int
         "snapshot-count": "10000",
         "trusted-ca-file": f"{PKI}/ca.crt",
     }
-    if version_tuple(version) < (3, 3):  # which introduced these flags
+    if parse_version_tuple(version) < (3, 3):  # which introduced these flags
         del given["listen-metrics-urls"], given["experimental-initial-corrupt-check"]
     return given
 
 
-def manifest(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> str:
+def render_etcd_manifest(spec: HostSpec, hosts: Sequence[HostSpec], version: str, election: int) -> str:
     """The static pod, as kubeadm writes it."""
-    given = flags(spec, hosts, version, election)
+    given = build_kubeadm_etcd_flags(spec, hosts, version, election)
     volumes = {"etcd-data": "/var/lib/etcd", "etcd-certs": PKI}
     probe = {"httpGet": {"host": "127.0.0.1", "path": "/health?serializable=true", "port": 2381, "scheme": "HTTP"}}
     container = {
         "command": ["etcd", *(f"--{name}={value}" for name, value in given.items())],
-        "image": reference(version),
+        "image": kubeadm_etcd_image_name(version),
         "imagePullPolicy": "IfNotPresent",
         "livenessProbe": {"failureThreshold": 8, **probe, "initialDelaySeconds": 10, "timeoutSeconds": 15},
         "name": "etcd",
@@ -201,11 +201,11 @@ class StaticPod:
         """Become systemd, in control groups of its own."""
         parts = f"{state.cgroup}/{spec.name}".split("/")
         levels = " ".join("/".join(parts[: n + 1]) for n in range(len(parts)))
-        return GROUPS.format(group=levels) + systemd.first(state, spec)
+        return GROUPS.format(group=levels) + systemd.build_init_script(state, spec)
 
     def answers(self, pid: int) -> bool:
         """Whether systemd has started what is enabled."""
-        return systemd.is_up(pid)
+        return systemd.has_finished_booting(pid)
 
     def log(self, directory: Path) -> Path:
         """Where the first process says what is wrong."""
@@ -217,22 +217,24 @@ class StaticPod:
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Make its image."""
-        archive(version, progress)
+        build_etcd_image_archive(version, progress)
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """The services, the image, the manifest. The data of the cluster is made before the kubelet runs it."""
         self.install(lab, spec)
         self._await_engine(lab, spec)  # `clear` has restarted it
         self.import_image(lab, spec, version)
-        lab.shell(spec.name, certificates(spec))
+        lab.shell(spec.name, build_certificate_script(spec))
         state = lab.state
         if start and not (lab.host(spec.name).path("/var/lib/etcd") / "member").exists():
-            self.begin(lab, spec, version)
+            self.bootstrap_cluster(lab, spec, version)
         if state.kubernetes_version:
-            given = flags(spec, state.hosts, version, state.election)
+            given = build_kubeadm_etcd_flags(spec, state.hosts, version, state.election)
             kubeadm.write_etcd_manifest(lab, spec, version, {name: given[name] for name in LAB_FLAGS if name in given})
         else:
-            lab.write(spec.name, MANIFEST, manifest(spec, state.hosts, version, state.election).encode(), "600")
+            lab.write(
+                spec.name, MANIFEST, render_etcd_manifest(spec, state.hosts, version, state.election).encode(), "600"
+            )
         if start:
             lab.shell(spec.name, "systemctl start kubelet")
 
@@ -245,8 +247,8 @@ class StaticPod:
         units = {
             self.engine: (f"/usr/local/sbin/lab-{self.engine}", "process", ""),
             "kubelet": (
-                kubelets.install(lab, spec.name, self.socket, version),
-                "process" if kubelets.real(version) else "control-group",
+                kubelets.install_kubelet(lab, spec.name, self.socket, version),
+                "process" if kubelets.find_real_kubelet(version) else "control-group",
                 f"After={self.engine}.service\n",
             ),
         }
@@ -267,7 +269,7 @@ class StaticPod:
         )
 
     def kubernetes_version(self, lab: HostAccess) -> str:
-        """Return the version of the host's real kubelet, or "" if `kubelets.real` is to choose."""
+        """Return the version of the host's real kubelet, or "" if `kubelets.find_real_kubelet` is to choose."""
         return lab.state.kubernetes_version
 
     def write_engine(self, lab: HostAccess, name: str) -> None:
@@ -277,9 +279,9 @@ class StaticPod:
 
     def import_image(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
         """Import the image into the container runtime, unless it has one of that name."""
-        self.import_layer(lab, spec, reference(version), image.etcd_image(version, print))
-        if kubelets.real(self.kubernetes_version(lab)):
-            self.import_layer(lab, spec, kubelets.PAUSE, image.busybox_image(), ("/bin/sleep", "1000000000"))
+        self.import_layer(lab, spec, kubeadm_etcd_image_name(version), image.build_etcd_image(version, print))
+        if kubelets.find_real_kubelet(self.kubernetes_version(lab)):
+            self.import_layer(lab, spec, kubelets.PAUSE, image.build_busybox_image(), ("/bin/sleep", "1000000000"))
 
     def import_layer(
         self, lab: HostAccess, spec: HostSpec, name: str, layer: Path, entrypoint: Sequence[str] = ()
@@ -288,7 +290,7 @@ class StaticPod:
         there, take = self.images(name)
         if lab.exec(spec.name, there).stdout.strip():
             return
-        done = lab.exec(spec.name, take, _archive(layer, name, entrypoint).read_bytes())
+        done = lab.exec(spec.name, take, _build_image_archive(layer, name, entrypoint).read_bytes())
         if done.returncode != 0:
             raise LabError(
                 _(
@@ -305,14 +307,14 @@ class StaticPod:
         ctr = ["ctr", "-n", "k8s.io", "images"]
         return [*ctr, "ls", "-q", f"name=={name}"], [*ctr, "import", "-"]
 
-    def begin(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
+    def bootstrap_cluster(self, lab: HostAccess, spec: HostSpec, version: str) -> None:
         """Bootstrap the cluster with a temporary etcd on all hosts at once, which is faster than kubeadm's joins."""
         state = lab.state
-        together = flags(spec, state.hosts, version, state.election)
+        together = build_kubeadm_etcd_flags(spec, state.hosts, version, state.election)
         together.pop("initial-cluster-state", None)
         together["initial-cluster"] = ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in state.hosts)
         words = " ".join(f"--{name}={value}" for name, value in together.items())
-        run, end = self.once(reference(version), ("/var/lib/etcd", PKI), f"etcd {words}")
+        run, end = self.once(kubeadm_etcd_image_name(version), ("/var/lib/etcd", PKI), f"etcd {words}")
         lab.shell(spec.name, run)
         client = lab.client()
         wait_until(
@@ -321,7 +323,7 @@ class StaticPod:
         lab.shell(spec.name, end)
 
     def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """Return the commands that run an image as the container `begin` on the host's network, and that remove it."""
+        """Return the commands that run an image as the container `bootstrap_cluster` on the host's network, and that remove it."""
         ctr = "ctr --namespace k8s.io"
         mounts = " ".join(f"--mount type=bind,src={path},dst={path},options=rbind:rw" for path in paths)
         return (
@@ -362,10 +364,10 @@ class StaticPod:
             ("ETCDCTL_ENDPOINTS", "https://127.0.0.1:2379"),
             *((f"ETCDCTL_{k}", f"{PKI}/{file}") for k, file in files),
         ]
-        return list(pods.inside(pods.OWN, given, ("etcdctl", *words)))
+        return list(pods.build_pod_exec_argv(pods.OWN, given, ("etcdctl", *words)))
 
 
-def certificates(spec: HostSpec) -> str:
+def build_certificate_script(spec: HostSpec) -> str:
     """Lines of sh that give the lab's certificates kubeadm's names."""
     own = f"{SSL}/{spec.certificate}"
     return (

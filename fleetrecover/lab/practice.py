@@ -21,10 +21,17 @@ from pathlib import Path
 from fleetrecover import limits
 from fleetrecover.errors import CheckFailed, Refused, UsageError
 from fleetrecover.lab import Lab
-from fleetrecover.lab.breaks import cert, exchange, manager, older, put_back, rebootstrap
+from fleetrecover.lab.breaks import (
+    add_etcd_cron_job,
+    delete_ca_certificate,
+    rebootstrap,
+    restore_data_copy,
+    save_data_copy,
+    swap_data_directories,
+)
 from fleetrecover.lab.client import Client, EtcdFailed, WriteAudit
-from fleetrecover.lab.drill import leader_of
-from fleetrecover.language import _, joined
+from fleetrecover.lab.drill import query_leader
+from fleetrecover.language import _, join_text
 
 Say = Callable[[str], None]
 CHANGES = ("recover", "undo", "clean", "restore", "prune")
@@ -57,52 +64,52 @@ class Cast:
     rest: tuple[str, ...]
 
 
-def _nothing(lab: Lab, cast: Cast) -> None:
+def _prepare_nothing(lab: Lab, cast: Cast) -> None:
     """Do nothing, for a scenario that needs no preparation."""
 
 
-def _gone(lab: Lab, *names: str) -> None:
+def _remove_etcd_and_data(lab: Lab, *names: str) -> None:
     for name in names:
         lab.remove_etcd(name)
         lab.wipe(name)
 
 
-def _two_gone(lab: Lab, cast: Cast) -> None:
-    _gone(lab, cast.first, *cast.rest)
+def _destroy_all_followers(lab: Lab, cast: Cast) -> None:
+    _remove_etcd_and_data(lab, cast.first, *cast.rest)
 
 
-def _copied(lab: Lab, cast: Cast) -> None:
-    older(lab, cast.first)
+def _copy_follower_data(lab: Lab, cast: Cast) -> None:
+    save_data_copy(lab, cast.first)
 
 
-def _forgotten(lab: Lab, cast: Cast) -> None:
+def _roll_back_follower_disk(lab: Lab, cast: Cast) -> None:
     lab.remove_etcd(cast.first)
-    _gone(lab, *cast.rest)
+    _remove_etcd_and_data(lab, *cast.rest)
     lab.power_off(cast.first)
-    put_back(lab, cast.first)
+    restore_data_copy(lab, cast.first)
     lab.power_on(cast.first)
 
 
-def _exchanged(lab: Lab, cast: Cast) -> None:
-    _gone(lab, *cast.rest)
+def _swap_leader_follower_disks(lab: Lab, cast: Cast) -> None:
+    _remove_etcd_and_data(lab, *cast.rest)
     lab.power_off(cast.leader, cast.first)
-    exchange(lab, cast.leader, cast.first)
+    swap_data_directories(lab, cast.leader, cast.first)
     lab.power_on(cast.leader, cast.first)
 
 
-def _unknown(lab: Lab, cast: Cast) -> None:
-    _gone(lab, *cast.rest)
-    cert(lab, cast.first)
+def _delete_follower_ca(lab: Lab, cast: Cast) -> None:
+    _remove_etcd_and_data(lab, *cast.rest)
+    delete_ca_certificate(lab, cast.first)
 
 
-def _managed(lab: Lab, cast: Cast) -> None:
-    _gone(lab, *cast.rest)
-    manager(lab, cast.first)
+def _wipe_follower_with_cron(lab: Lab, cast: Cast) -> None:
+    _remove_etcd_and_data(lab, *cast.rest)
+    add_etcd_cron_job(lab, cast.first)
     lab.wipe(cast.first)
 
 
-def _rebootstrapped(lab: Lab, cast: Cast) -> None:
-    _gone(lab, *cast.rest)
+def _rebootstrap_follower(lab: Lab, cast: Cast) -> None:
+    _remove_etcd_and_data(lab, *cast.rest)
     rebootstrap(lab, cast.first)
 
 
@@ -112,22 +119,27 @@ class Scene:
 
     told: str
     happen: Callable[[Lab, Cast], None]
-    before: Callable[[Lab, Cast], None] = _nothing
+    before: Callable[[Lab, Cast], None] = _prepare_nothing
 
 
 SCENES = (
-    Scene(_("all members but one were lost with their disks"), _two_gone),
-    Scene(_("one member's disk was rolled back, and only one other member is left"), _forgotten, _copied),
-    Scene(_("two members' disks were swapped, and the other members were lost"), _exchanged),
-    Scene(_("one member lost its CA certificate, and only one other member is left"), _unknown),
-    Scene(_("cron restarts etcd on a wiped member, and only one other member is left"), _managed),
+    Scene(_("all members but one were lost with their disks"), _destroy_all_followers),
     Scene(
-        _("one member bootstrapped a new cluster on an empty disk, and only one other member is left"), _rebootstrapped
+        _("one member's disk was rolled back, and only one other member is left"),
+        _roll_back_follower_disk,
+        _copy_follower_data,
+    ),
+    Scene(_("two members' disks were swapped, and the other members were lost"), _swap_leader_follower_disks),
+    Scene(_("one member lost its CA certificate, and only one other member is left"), _delete_follower_ca),
+    Scene(_("cron restarts etcd on a wiped member, and only one other member is left"), _wipe_follower_with_cron),
+    Scene(
+        _("one member bootstrapped a new cluster on an empty disk, and only one other member is left"),
+        _rebootstrap_follower,
     ),
 )
 
 
-def drawn(seed: int) -> Scene:
+def choose_random_scenario(seed: int) -> Scene:
     """Return the scenario that a random seed selects."""
     return random.Random(seed).choice(SCENES)
 
@@ -184,8 +196,8 @@ class Score:
                     acknowledged=self.acknowledged,
                 ),
             ),
-            (_("unsafe commands"), joined("; ", self.wrong_steps) or "none"),
-            (_("remaining problems"), joined("; ", self.left) or "nothing"),
+            (_("unsafe commands"), join_text("; ", self.wrong_steps) or "none"),
+            (_("remaining problems"), join_text("; ", self.left) or "nothing"),
             (_("repeat with"), f"fleetrecover drill --interactive --seed {self.seed}"),
         )
 
@@ -207,7 +219,7 @@ class Score:
         }
 
 
-def typed_in(text: str) -> tuple[tuple[int, str], ...]:
+def parse_command_log(text: str) -> tuple[tuple[int, str], ...]:
     """Parse the wrapper's log: one line per command, with its exit code first."""
     parts = [line.partition(" ") for line in text.splitlines()]
     return tuple((int(code), words) for code, _, words in parts if code.isdigit())
@@ -221,13 +233,13 @@ class Watch:
         self._begun = now()
         self._since: float | None = None
         self._end = threading.Event()
-        self._thread = threading.Thread(target=self._work, daemon=True)
+        self._thread = threading.Thread(target=self._poll_until_stopped, daemon=True)
 
     def start(self) -> None:
         """Start polling."""
         self._thread.start()
 
-    def look(self) -> None:
+    def poll_health(self) -> None:
         """Poll once."""
         asked = self._now()
         self._since = (self._since if self._since is not None else asked) if self._serve() else None
@@ -236,18 +248,18 @@ class Watch:
         """Poll a last time. Return the seconds until all members stayed healthy, or None if they are not now."""
         self._end.set()
         self._thread.join()
-        self.look()
+        self.poll_health()
         return None if self._since is None else self._since - self._begun
 
-    def _work(self) -> None:
-        while not self._end.wait(limits.PRACTICE_LOOK):
-            self.look()
+    def _poll_until_stopped(self) -> None:
+        while not self._end.wait(limits.PRACTICE_POLL):
+            self.poll_health()
 
 
 # --- the shell that is handed over ---
 
 
-def prepare(
+def write_shell_wrappers(
     place: Path, inventory: Path, environment: Mapping[str, str], logins: Mapping[str, Sequence[str]]
 ) -> dict[str, str]:
     """Write the `fleetrecover` wrapper into `place`, and return an environment that has it first on PATH.
@@ -269,7 +281,7 @@ def prepare(
     return {**environment, "PATH": path, "FLEETRECOVER_INVENTORY": str(inventory), "PS1": "drill$ "}
 
 
-def hand_over(environment: Mapping[str, str], say: Say) -> None:
+def run_operator_shell(environment: Mapping[str, str], say: Say) -> None:
     """Run an interactive shell. Without a terminal, print the environment for another shell and wait for Enter."""
     if sys.stdin.isatty():
         say(_("`exit` ends the drill and scores it"))
@@ -286,19 +298,19 @@ def hand_over(environment: Mapping[str, str], say: Say) -> None:
 # --- running the drill ---
 
 
-def practise(
+def run_practice_drill(
     say: Say,
-    judge: Callable[[Path], Sequence[str]],
+    list_problems: Callable[[Path], Sequence[str]],
     *,
     seed: int | None = None,
     nodes: int = 3,
     version: str = "3.4.23",
     name: str = "drill",
-    keep: bool = False,
+    leave_running: bool = False,
     keys: int = 1000,
-    give: Callable[[Mapping[str, str], Say], None] = hand_over,
+    run_shell: Callable[[Mapping[str, str], Say], None] = run_operator_shell,
 ) -> Score:
-    """Build a lab, break it, hand it to the operator, and score the result. `judge` lists a cluster's problems."""
+    """Build a lab, break it, hand it to the operator, and score the result. `list_problems` lists a cluster's problems."""
     if nodes < 3:
         raise UsageError(
             _("--nodes {nodes}: an interactive drill needs at least 3 nodes", nodes=nodes), hint=_("omit --nodes")
@@ -308,28 +320,28 @@ def practise(
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version)
     try:
-        return _played(lab, say, judge, drawn(seed), seed, keys, give)
+        return _run_and_score_scenario(lab, say, list_problems, choose_random_scenario(seed), seed, keys, run_shell)
     finally:
-        if keep:
+        if leave_running:
             say(_("The lab is still running. Remove it with `fleetrecover lab down --name {name}`", name=name))
         else:
             lab.down()
             say(_("The lab is removed. For another fault, run `fleetrecover drill --interactive`"))
 
 
-def _played(
+def _run_and_score_scenario(
     lab: Lab,
     say: Say,
-    judge: Callable[[Path], Sequence[str]],
+    list_problems: Callable[[Path], Sequence[str]],
     scene: Scene,
     seed: int,
     keys: int,
-    give: Callable[[Mapping[str, str], Say], None],
+    run_shell: Callable[[Mapping[str, str], Say], None],
 ) -> Score:
-    client, acknowledged = lab.client(), broken(lab, scene, keys)
+    client, acknowledged = lab.client(), write_keys_and_break(lab, scene, keys)
     names = [host.name for host in lab.hosts]
     place = lab.directory / "practice"
-    environment = prepare(place, lab.inventory, os.environ, {host: lab.ssh_argv(host) for host in names})
+    environment = write_shell_wrappers(place, lab.inventory, os.environ, {host: lab.ssh_argv(host) for host in names})
     say(
         _(
             "\nThe cluster is down. {count:,} writes were acknowledged, and all of them can be recovered.\nRecover "
@@ -342,10 +354,10 @@ def _played(
     )
     watch = Watch(lambda: all(client.healthy(host, timeout=limits.PRACTICE_ANSWER) for host in names))
     watch.start()
-    give(environment, say)
+    run_shell(environment, say)
     seconds = watch.stop()
     say(_("Checking the result"))
-    verdicts = [seen for host in names if (seen := _verdict(client, acknowledged, host)) is not None]
+    verdicts = [seen for host in names if (seen := _audit_member_writes(client, acknowledged, host)) is not None]
     typed = place / "typed"
     return Score(
         seed=seed,
@@ -354,14 +366,14 @@ def _played(
         acknowledged=len(acknowledged),
         found=min((seen.expected - len(seen.missing) for seen in verdicts), default=0),
         changed=max((len(seen.wrong) for seen in verdicts), default=0),
-        typed=typed_in(typed.read_text(errors="replace")) if typed.exists() else (),
-        left=tuple(judge(lab.inventory)),
+        typed=parse_command_log(typed.read_text(errors="replace")) if typed.exists() else (),
+        left=tuple(list_problems(lab.inventory)),
     )
 
 
-def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
+def write_keys_and_break(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
     """Write with 8 clients, then apply the scenario. Return the acknowledged writes, all of which the leader has."""
-    client, leader = lab.client(), leader_of(lab)
+    client, leader = lab.client(), query_leader(lab)
     first, *rest = [host.name for host in lab.hosts if host.name != leader]
     cast = Cast(leader, first, tuple(rest))
     scene.before(lab, cast)
@@ -373,7 +385,7 @@ def broken(lab: Lab, scene: Scene, keys: int) -> dict[str, str]:
     return acknowledged
 
 
-def _verdict(client: Client, acknowledged: Mapping[str, str], host: str) -> WriteAudit | None:
+def _audit_member_writes(client: Client, acknowledged: Mapping[str, str], host: str) -> WriteAudit | None:
     """Check the writes against one member's own data. Return None if it does not respond."""
     try:
         return client.verify(acknowledged, host, serializable=True)

@@ -222,15 +222,15 @@ class Distribution(SystemdHost):
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Install the mock, its unit, and the etcd programs that an operator would add."""
-        for program in kubespray.programs(version):
+        for program in kubespray.fetch_etcd_binaries(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
-        lab.write(spec.name, f"/usr/local/bin/{self.own}", self.script(lab, spec).encode(), "755")
-        lab.write(spec.name, f"{systemd.SETTINGS}/{self.unit}.service", self.filled(_UNIT).encode())
+        lab.write(spec.name, f"/usr/local/bin/{self.own}", self.render_mock_script(lab, spec).encode(), "755")
+        lab.write(spec.name, f"{systemd.SETTINGS}/{self.unit}.service", self.fill_template(_UNIT).encode())
         lab.shell(spec.name, f"rm -rf /etc/rancher/{self.own}")
         peers = [peer for peer in lab.state.hosts if peer.name != spec.name]
         join = f"server: https://{peers[0].address}:{self.port}\n" if peers else ""
         lab.write(spec.name, f"/etc/rancher/{self.own}/config.yaml", f"token: {TOKEN}\n{join}".encode(), "600")
-        lab.shell(spec.name, kubespray.certificates(spec))
+        lab.shell(spec.name, kubespray.build_certificate_script(spec))
         lab.shell(
             spec.name,
             f"set -e; rm -rf {INNER}; mkdir -p {INNER}; cd {INNER}\n"
@@ -241,17 +241,17 @@ class Distribution(SystemdHost):
         if start:  # it is active once it has joined and is a voter
             lab.shell(spec.name, f"systemctl start {self.unit}.service", timeout=600)
 
-    def filled(self, text: str, **more: str) -> str:
+    def fill_template(self, text: str, **more: str) -> str:
         """Fill the placeholders in a text with the common values and `more`."""
         known = {"OWN": self.own, "DATA": self.home, "INNER": INNER, "TOKEN": TOKEN, **more}
         for name, value in known.items():
             text = text.replace(f"@{name}@", value)
         return text
 
-    def script(self, lab: HostAccess, spec: HostSpec) -> str:
+    def render_mock_script(self, lab: HostAccess, spec: HostSpec) -> str:
         """Return the mock's script for that host."""
         state, member = lab.state, f"{kubespray.SSL}/member-{spec.hostname}"
-        return self.filled(
+        return self.fill_template(
             _SERVER.replace("@RUN@", _K3S if self.own == "k3s" else _RKE2),
             HOST=spec.hostname,
             ADDRESS=spec.address,

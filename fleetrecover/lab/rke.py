@@ -6,7 +6,7 @@ import json
 import platform
 from collections.abc import Sequence
 
-from fleetrecover.lab.layout import RKE_ELECTION, HostSpec, token_of
+from fleetrecover.lab.layout import RKE_ELECTION, HostSpec, cluster_token_of
 
 SSL = "/etc/kubernetes/ssl"
 HYPERKUBE = "rancher/hyperkube:lab"
@@ -26,17 +26,17 @@ CIPHERS = ",".join(
 )
 
 
-def version_tuple(version: str) -> tuple[int, ...]:
+def parse_version_tuple(version: str) -> tuple[int, ...]:
     """ "3.4.23" → (3, 4, 23); what follows a "+" tells builds of one version apart."""
     return tuple(int(part) for part in version.partition("+")[0].split("."))
 
 
-def image_name(version: str) -> str:
+def rke_etcd_image_name(version: str) -> str:
     """As RKE names it; a tag has no "+"."""
     return f"rancher/mirrored-coreos-etcd:v{version.replace('+', '-')}-rancher1"
 
 
-def etcd_flags(
+def build_rke_etcd_flags(
     spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, internal: bool = False, election: int = RKE_ELECTION
 ) -> list[str]:
     """etcd's command line after the program. With `internal` it listens on its one address, so 127.0.0.1 fails.
@@ -51,7 +51,7 @@ def etcd_flags(
         "listen-peer-urls": f"https://{listen}:2380",
         "advertise-client-urls": f"https://{spec.address}:2379",
         "initial-advertise-peer-urls": f"https://{spec.address}:2380",
-        "initial-cluster-token": token_of(hosts),
+        "initial-cluster-token": cluster_token_of(hosts),
         "initial-cluster": ",".join(f"{peer.member}=https://{peer.address}:2380" for peer in hosts),
         "initial-cluster-state": "new",
         "trusted-ca-file": f"{SSL}/kube-ca.pem",
@@ -65,14 +65,14 @@ def etcd_flags(
         "heartbeat-interval": f"{election // 10}",
         "election-timeout": f"{election}",
     }
-    if version_tuple(version) >= (3, 4, 15):
+    if parse_version_tuple(version) >= (3, 4, 15):
         flags["cipher-suites"] = CIPHERS
-    if version_tuple(version)[:2] == (3, 4):
+    if parse_version_tuple(version)[:2] == (3, 4):
         flags["enable-v2"] = "true"
     return [f"--{name}={value}" for name, value in flags.items()]
 
 
-def etcd_run(
+def build_etcd_run_argv(
     spec: HostSpec, hosts: Sequence[HostSpec], version: str, *, internal: bool = False, election: int = RKE_ELECTION
 ) -> list[str]:
     """The `docker run` that makes the container `etcd`."""
@@ -96,13 +96,13 @@ def etcd_run(
         "--volume=/var/lib/etcd:/var/lib/rancher/etcd/:z",
         "--volume=/etc/kubernetes:/etc/kubernetes:z",
         *(f"--env={name}={value}" for name, value in environment.items()),
-        image_name(version),
+        rke_etcd_image_name(version),
         "/usr/local/bin/etcd",
-        *etcd_flags(spec, hosts, version, internal=internal, election=election),
+        *build_rke_etcd_flags(spec, hosts, version, internal=internal, election=election),
     ]
 
 
-def kubernetes_run(name: str) -> list[str]:
+def build_mock_component_argv(name: str) -> list[str]:
     """Return the command for a mock with a control plane container's name and label, which exits on SIGTERM."""
     return [
         "docker",
@@ -121,7 +121,7 @@ def kubernetes_run(name: str) -> list[str]:
     ]
 
 
-def build_rolling_snapshots_run(spec: HostSpec) -> list[str]:
+def build_snapshot_container_argv(spec: HostSpec) -> list[str]:
     """Return the command for RKE's `etcd-rolling-snapshots`, with the real mounts and arguments. It saves nothing."""
     return [
         *("docker", "run", "--detach", f"--name={ROLLING_SNAPSHOTS}", "--network=host", "--restart=always"),

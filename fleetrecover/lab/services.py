@@ -8,7 +8,7 @@ from pathlib import Path
 from fleetrecover.lab import kubespray, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import HostSpec, LabState
-from fleetrecover.lab.packages import Progress, etcd_programs
+from fleetrecover.lab.packages import Progress, fetch_etcd_programs
 
 
 class SystemdHost:
@@ -24,11 +24,11 @@ class SystemdHost:
 
     def last(self, state: LabState, spec: HostSpec) -> str:
         """Become systemd."""
-        return systemd.first(state, spec)
+        return systemd.build_init_script(state, spec)
 
     def answers(self, pid: int) -> bool:
         """Whether it has started what is enabled."""
-        return systemd.is_up(pid)
+        return systemd.has_finished_booting(pid)
 
     def log(self, directory: Path) -> Path:
         """Return the boot log, which has systemd's output."""
@@ -39,16 +39,16 @@ class SystemdHost:
 
     def fetch(self, version: str, progress: Progress) -> None:
         """Unpack its programs."""
-        etcd_programs(version, progress)
+        fetch_etcd_programs(version, progress)
 
     def make(self, lab: HostAccess, spec: HostSpec, version: str, *, start: bool = True) -> None:
         """Write its unit with all that belongs to it, and enable that."""
-        for program in kubespray.programs(version):
+        for program in kubespray.fetch_etcd_binaries(version):
             lab.write(spec.name, f"{kubespray.BINARIES}/{program.name}", program.read_bytes(), "755")
         state = lab.state
-        for path, text in kubespray.files(spec, state.hosts, version, election=state.election).items():
+        for path, text in kubespray.render_service_files(spec, state.hosts, version, election=state.election).items():
             lab.write(spec.name, path, text.encode())
-        lab.shell(spec.name, kubespray.certificates(spec))
+        lab.shell(spec.name, kubespray.build_certificate_script(spec))
         lab.shell(spec.name, "systemctl daemon-reload; systemctl enable etcd.service")
         if start:
             # it is up when it has joined the others, which are only being started

@@ -66,12 +66,12 @@ def find_tool(name: str) -> str | None:
     return shutil.which(name, path=SEARCH_PATH)
 
 
-def missing_tools() -> tuple[str, ...]:
+def list_missing_tools() -> tuple[str, ...]:
     """The programs of PACKAGES that are not installed."""
     return tuple(tool for tool in PACKAGES if find_tool(tool) is None)
 
 
-def obstacle() -> str:
+def explain_unsupported_machine() -> str:
     """Return why no lab can be built on this machine; empty if one can. It installs nothing and leaves nothing."""
     if platform.system() != "Linux":
         return _("the lab needs Linux")
@@ -79,12 +79,12 @@ def obstacle() -> str:
         return _("the lab needs root to create namespaces, mounts and network links")
     if find_tool("dpkg") is None or find_tool("unshare") is None:
         return _("the lab needs Debian or Ubuntu")
-    if denied := _denied_to_root():
+    if denied := _find_denied_privilege():
         return _("the lab needs {feature}, which this machine or container does not allow", feature=denied)
     return ""
 
 
-def _denied_to_root() -> str:
+def _find_denied_privilege() -> str:
     """Return the first thing that a container withholds from its root; empty if there is none."""
     status = Path("/proc/self/status").read_text()
     effective = int(status.partition("CapEff:")[2].split()[0], 16)
@@ -92,7 +92,7 @@ def _denied_to_root() -> str:
         if not effective & (1 << bit):
             return name
     # seccomp or AppArmor may forbid what the capabilities allow
-    if run(["unshare", "--net", "--pid", "--fork", "--mount-proc", "true"], check=False).returncode != 0:
+    if run_program(["unshare", "--net", "--pid", "--fork", "--mount-proc", "true"], check=False).returncode != 0:
         return _("namespaces and mounts")
     if not os.access("/dev/loop-control", os.W_OK):
         return _("loop devices")
@@ -101,21 +101,21 @@ def _denied_to_root() -> str:
     return ""
 
 
-def require_machine() -> None:
+def require_supported_machine() -> None:
     """Raise InputError if no lab can be built on this machine."""
-    if reason := obstacle():
+    if reason := explain_unsupported_machine():
         raise InputError(reason, hint=_("run it as root on Debian or Ubuntu, for example in a virtual machine"))
 
 
 def require_tools() -> None:
     """Raise MissingTools, or InputError if this machine allows no lab, before anything is made."""
-    require_machine()
-    missing = missing_tools()
+    require_supported_machine()
+    missing = list_missing_tools()
     if missing:
         raise MissingTools(missing)
 
 
-def run(
+def run_program(
     argv: Sequence[str],
     *,
     check: bool = True,
@@ -157,7 +157,7 @@ def wait_until(check: Callable[[], bool], what: str, timeout: float = 60.0, inte
 # --- processes -------------------------------------------------------------------------------------------------------
 
 
-def all_pids() -> list[int]:
+def list_all_pids() -> list[int]:
     """Every process that this PID namespace sees."""
     return [int(entry.name) for entry in Path("/proc").iterdir() if entry.name.isdigit()]
 
@@ -180,13 +180,13 @@ def environment_has(pid: int, mark: str) -> bool:
     return False
 
 
-def marked_processes(start: str) -> list[int]:
+def find_processes_by_env(prefix: str) -> list[int]:
     """The processes that were started with something in their environment that begins so."""
     found = []
-    for pid in all_pids():
+    for pid in list_all_pids():
         with contextlib.suppress(OSError):
             entries = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
-            if any(entry.startswith(start.encode()) for entry in entries):
+            if any(entry.startswith(prefix.encode()) for entry in entries):
                 found.append(pid)
     return found
 
@@ -194,19 +194,19 @@ def marked_processes(start: str) -> list[int]:
 def kill_and_wait(pids: Iterable[int], timeout: float = 30.0) -> None:
     """SIGKILL all of them in one go, then wait until the last has gone (a namespace's first process goes last)."""
     # Not with pidfds: the Python builds of conda and uv lack them.
-    started = {pid: start for pid in pids if (start := _start_time(pid)) is not None}
+    started = {pid: start for pid in pids if (start := _read_process_start_time(pid)) is not None}
     for pid in started:
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     end = time.monotonic() + timeout
     for pid, start in started.items():
-        while _start_time(pid) == start:  # a new process with that id has another
+        while _read_process_start_time(pid) == start:  # a new process with that id has another
             if time.monotonic() > end:
                 raise LabError(_("a killed process was still running after {timeout:g} s", timeout=timeout))
             time.sleep(0.005)
 
 
-def _start_time(pid: int) -> int | None:
+def _read_process_start_time(pid: int) -> int | None:
     """When a process started, in clock ticks since the boot; None once all its threads have exited."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()
@@ -217,7 +217,7 @@ def _start_time(pid: int) -> int | None:
     return None if state in (b"Z", b"X") and threads <= 1 else start
 
 
-def process_name(pid: int) -> str:
+def read_process_name(pid: int) -> str:
     """The kernel's short name of a process; empty when it has gone."""
     try:
         return Path(f"/proc/{pid}/comm").read_text().strip()
@@ -225,7 +225,7 @@ def process_name(pid: int) -> str:
         return ""
 
 
-def network_namespace(pid: int) -> str:
+def read_network_namespace(pid: int) -> str:
     """The identity of a process's network namespace, such as net:[4026532281]; empty when it has gone."""
     try:
         return str(Path(f"/proc/{pid}/ns/net").readlink())
@@ -236,7 +236,7 @@ def network_namespace(pid: int) -> str:
 # --- mounts ----------------------------------------------------------------------------------------------------------
 
 
-def mounts_below(directory: Path, pid: int | str = "self") -> list[Path]:
+def list_mounts_below(directory: Path, pid: int | str = "self") -> list[Path]:
     """Mount points in `directory` as a process sees them, the deepest first."""
     try:
         table = Path(f"/proc/{pid}/mountinfo").read_text()
@@ -252,38 +252,38 @@ def unmount_below(directory: Path) -> None:
 
     Any service with a mount namespace of its own that was started while the lab was up has such copies.
     """
-    for point in mounts_below(directory):
-        run(["umount", "-l", str(point)], check=False)
-    for pid in _one_of_each_mount_namespace():
-        for point in mounts_below(directory, pid):
-            run(["nsenter", f"--mount=/proc/{pid}/ns/mnt", "umount", "-l", str(point)], check=False)
+    for point in list_mounts_below(directory):
+        run_program(["umount", "-l", str(point)], check=False)
+    for pid in _find_pid_per_mount_namespace():
+        for point in list_mounts_below(directory, pid):
+            run_program(["nsenter", f"--mount=/proc/{pid}/ns/mnt", "umount", "-l", str(point)], check=False)
 
 
-def _one_of_each_mount_namespace() -> list[int]:
+def _find_pid_per_mount_namespace() -> list[int]:
     found: dict[str, int] = {}
-    for pid in all_pids():
+    for pid in list_all_pids():
         with contextlib.suppress(OSError):
             found.setdefault(str(Path(f"/proc/{pid}/ns/mnt").readlink()), pid)
     found.pop(str(Path("/proc/self/ns/mnt").readlink()), None)
     return list(found.values())
 
 
-def loop_devices(directory: Path) -> list[str]:
+def list_loop_devices(directory: Path) -> list[str]:
     """Loop devices whose backing file is in `directory`."""
-    listing = run(["losetup", "--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"]).stdout.decode()
+    listing = run_program(["losetup", "--list", "--noheadings", "--raw", "--output", "NAME,BACK-FILE"]).stdout.decode()
     return [
         line.split(" ", 1)[0] for line in listing.splitlines() if line.partition(" ")[2].startswith(f"{directory}/")
     ]
 
 
-def wait_for_loops(directory: Path, patience: float = 5.0) -> None:
+def wait_for_loop_detach(directory: Path, timeout: float = 5.0) -> None:
     """Wait until the kernel has let go of the loop devices of `directory`, as it does after the last unmount.
 
     Detaching them by name could hit another lab, to which the name was given in between. One that somebody else's
     namespace still holds goes by itself when that namespace ends: that is no failure.
     """
-    end = time.monotonic() + patience
-    while loop_devices(directory) and time.monotonic() < end:
+    end = time.monotonic() + timeout
+    while list_loop_devices(directory) and time.monotonic() < end:
         time.sleep(0.05)
 
 
@@ -298,10 +298,10 @@ def link_exists(name: str) -> bool:
 def delete_link(name: str) -> None:
     """Delete a link of ours, if it is there."""
     if link_exists(name):
-        run(["ip", "link", "delete", name], check=False)
+        run_program(["ip", "link", "delete", name], check=False)
 
 
-def links_with_prefix(prefix: str) -> list[str]:
+def list_links_with_prefix(prefix: str) -> list[str]:
     """Links of this network namespace whose name starts so."""
     return sorted(entry.name for entry in Path("/sys/class/net").iterdir() if entry.name.startswith(prefix))
 
@@ -309,7 +309,7 @@ def links_with_prefix(prefix: str) -> list[str]:
 # --- control groups --------------------------------------------------------------------------------------------------
 
 
-def cgroup_directories(relative: str) -> list[Path]:
+def find_cgroup_directories(relative: str) -> list[Path]:
     """Where the control group `relative` exists: one place on cgroup v2, one for each controller on v1."""
     root = Path("/sys/fs/cgroup")
     candidates = [root / relative, *(entry / relative for entry in root.iterdir() if entry.is_dir())]
@@ -318,14 +318,14 @@ def cgroup_directories(relative: str) -> list[Path]:
 
 def remove_cgroups(relative: str) -> None:
     """Remove a control group and all below it, in every hierarchy; groups that still hold a process stay."""
-    for top in cgroup_directories(relative):
+    for top in find_cgroup_directories(relative):
         for directory, __, __ in os.walk(top, topdown=False):
             _remove_cgroup(Path(directory))
 
 
 def remove_empty_cgroups(relative: str) -> None:
     """Remove a control group that has none below it."""
-    for directory in cgroup_directories(relative):
+    for directory in find_cgroup_directories(relative):
         with contextlib.suppress(OSError):
             directory.rmdir()
 

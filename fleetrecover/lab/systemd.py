@@ -12,7 +12,7 @@ from pathlib import Path
 
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import MARK, HostSpec, LabState
-from fleetrecover.lab.system import run, wait_until
+from fleetrecover.lab.system import run_program, wait_until
 from fleetrecover.language import _
 
 PROGRAM = Path("/lib/systemd/systemd")
@@ -67,20 +67,20 @@ exec unshare --cgroup sh /run/lab-first
 """
 
 
-def first(state: LabState, spec: HostSpec, *, setup: str = "") -> str:
+def build_init_script(state: LabState, spec: HostSpec, *, setup: str = "") -> str:
     """The last lines of a host's boot script: its first process becomes systemd. `setup` runs at the first boot only."""
     mark = f"{MARK}={shlex.quote(str(state.host_directory(spec)))}"
     start = _START.replace("@MARK@", mark)
     return _FIRST.format(files=_FILES + setup, group=f"{state.cgroup}/{spec.name}", start=start, mark=mark)
 
 
-def is_up(pid: int) -> bool:
+def has_finished_booting(pid: int) -> bool:
     """Return whether the host's systemd has started its enabled units, or is only waiting for etcd.
 
     etcd reports ready only once it has a leader, which a single member never gets.
     """
     asked = ["nsenter", f"--target={pid}", "--mount", "--pid", "--", "systemctl", "is-active", TARGET, "etcd.service"]
-    target, etcd = [*run(asked, check=False).stdout.split(), b"", b""][:2]
+    target, etcd = [*run_program(asked, check=False).stdout.split(), b"", b""][:2]
     return target == b"active" or etcd == b"activating"
 
 
@@ -120,18 +120,18 @@ mount -t cgroup2 cgroup2 /sys/fs/cgroup
 """ + _START.replace("@MARK@", "")
 
 
-def install(lab: HostAccess, name: str) -> None:
+def install_systemd_files(lab: HostAccess, name: str) -> None:
     """What the systemd beside a host's dockerd reads when it boots: nothing is enabled but what is enabled afterwards."""
     lab.shell(name, f"set -e\n{_FILES}")
     lab.write(name, "/usr/local/bin/systemctl", _WRAPPER.encode(), "755")
 
 
-def remove(lab: HostAccess, name: str) -> None:
+def remove_systemd_files(lab: HostAccess, name: str) -> None:
     """Remove its files from a host that has been rebooted since it ran."""
     lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* {SETTINGS}/multi-user.target.wants /usr/local/bin/systemctl")
 
 
-def boot(lab: HostAccess, name: str) -> None:
+def boot_systemd(lab: HostAccess, name: str) -> None:
     """Start systemd beside a host's dockerd, and wait until it has started the enabled units.
 
     A power cut ends it with the host; after the next boot it is started again, as a machine would.

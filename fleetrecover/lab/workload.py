@@ -15,7 +15,7 @@ from fleetrecover.lab.api_client import GROUPS, NAMESPACE, ApiClient, Watcher
 from fleetrecover.lab.system import LabError, wait_until
 from fleetrecover.language import _
 
-PATIENCE = 420.0
+PROOF_TIMEOUT = 420.0
 """Seconds for each part of the proof. A kubelet waits up to 300 before it restarts a controller manager."""
 
 
@@ -44,55 +44,59 @@ class KubernetesProof:
         return (("Kubernetes", self.version), *((title, "yes" if good else "no") for title, good in found.items()))
 
 
-def deploy(lab: HostAccess, name: str) -> None:
+def deploy_workload(lab: HostAccess, name: str) -> None:
     """Create a config map, a secret and a deployment called `name`, and wait for the pods. Raises LabError."""
-    _create(control_plane.client(lab.state), name)
-    wait_until(lambda: _has_pods(lab, name), _("the pods of deployment {name}", name=name), PATIENCE, 0.5)
+    _create_workload_objects(control_plane.create_api_client(lab.state), name)
+    wait_until(lambda: _has_pods(lab, name), _("the pods of deployment {name}", name=name), PROOF_TIMEOUT, 0.5)
 
 
-def prove(lab: HostAccess, watcher: Watcher, name: str = "after", patience: float = PATIENCE) -> KubernetesProof:
+def verify_kubernetes(
+    lab: HostAccess, watcher: Watcher, name: str = "after", timeout: float = PROOF_TIMEOUT
+) -> KubernetesProof:
     """Create objects called `name` and see whether Kubernetes acts on them. `watcher` was started before the outage."""
-    api = control_plane.client(lab.state)
-    _create(api, name)
+    api = control_plane.create_api_client(lab.state)
+    _create_workload_objects(api, name)
     return KubernetesProof(
         lab.state.kubernetes_version,
-        deployment_has_pods=_eventually(lambda: _has_pods(lab, name), patience),
-        lists_match_etcd=_eventually(lambda: all(api.cached(k)[0] == stored(lab, k) for k in GROUPS), patience),
-        watcher_sees_new_object=_eventually(lambda: name in watcher.names, patience),
+        deployment_has_pods=_holds_within_timeout(lambda: _has_pods(lab, name), timeout),
+        lists_match_etcd=_holds_within_timeout(
+            lambda: all(api.list_from_cache(k)[0] == list_objects_in_etcd(lab, k) for k in GROUPS), timeout
+        ),
+        watcher_sees_new_object=_holds_within_timeout(lambda: name in watcher.names, timeout),
     )
 
 
-def stored(lab: HostAccess, kind: str) -> set[str]:
+def list_objects_in_etcd(lab: HostAccess, kind: str) -> set[str]:
     """Return the names of a kind's objects in the namespace, read from etcd."""
     prefix = f"/registry/{kind}/{NAMESPACE}/"
     return {key.removeprefix(prefix) for key in lab.client().keys(prefix)}
 
 
-def _create(api: ApiClient, name: str) -> None:
+def _create_workload_objects(api: ApiClient, name: str) -> None:
     def create(kind: str, called: str) -> bool:
         api.create(kind, called)
         return True
 
     for kind, called in (("namespaces", NAMESPACE), ("configmaps", name), ("secrets", name), ("deployments", name)):
-        if not _eventually(partial(create, kind, called), PATIENCE):
+        if not _holds_within_timeout(partial(create, kind, called), PROOF_TIMEOUT):
             create(kind, called)  # raises the reason
 
 
 def _has_pods(lab: HostAccess, deployment: str) -> bool:
-    return sum(pod.startswith(f"{deployment}-") for pod in stored(lab, "pods")) >= 2
+    return sum(pod.startswith(f"{deployment}-") for pod in list_objects_in_etcd(lab, "pods")) >= 2
 
 
-def _eventually(holds: Callable[[], bool], patience: float) -> bool:
-    """Whether a condition holds within `patience` seconds. A failed request counts as not yet."""
+def _holds_within_timeout(condition: Callable[[], bool], timeout: float) -> bool:
+    """Whether a condition holds within `timeout` seconds. A failed request counts as not yet."""
 
-    def attempt() -> bool:
+    def try_condition() -> bool:
         try:
-            return holds()
+            return condition()
         except LabError:
             return False
 
     try:
-        wait_until(attempt, "Kubernetes", patience, 0.5)
+        wait_until(try_condition, "Kubernetes", timeout, 0.5)
     except LabError:
         return False
     return True

@@ -1,7 +1,7 @@
 """Translate what the operator reads. JSON, the journal and logs stay in English.
 
-`_` and `ngettext` return English text that remembers its template and fields. `told` translates it where it is shown.
-In English no catalogue is loaded, and `told` returns its argument.
+`_` and `ngettext` return English text that remembers its template and fields. `translate` translates it where it is shown.
+In English no catalogue is loaded, and `translate` returns its argument.
 """
 
 from __future__ import annotations
@@ -9,8 +9,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
-from fleetrecover import of_locale
-from fleetrecover.language.message import N_, NN_, Translated, _, counted, formatted, joined, ngettext, padded, term
+from fleetrecover import language_of_locale
+from fleetrecover.language.message import (
+    N_,
+    NN_,
+    Translated,
+    _,
+    code_to_message,
+    format_text,
+    join_text,
+    ngettext,
+    pad_text,
+    pluralize,
+)
 
 if TYPE_CHECKING:
     from fleetrecover.language.translator import Translator
@@ -21,16 +32,16 @@ __all__ = [
     "N_",
     "Translated",
     "_",
-    "counted",
-    "formatted",
-    "joined",
+    "code_to_message",
+    "current_translator",
+    "detect_language",
+    "format_text",
+    "join_text",
     "ngettext",
-    "of_words",
-    "padded",
-    "speak",
-    "spoken",
-    "term",
-    "told",
+    "pad_text",
+    "pluralize",
+    "set_language",
+    "translate",
 ]
 
 LANGUAGES = ("en", "zh")
@@ -40,36 +51,36 @@ class _Current:
     translator: Translator | None = None
 
 
-def of_words(words: Sequence[str], environment: Mapping[str, str]) -> str:
+def detect_language(argv: Sequence[str], environment: Mapping[str, str]) -> str:
     """Return the language of a command line: that of `--lang`, else the locale's. The parser rejects unknown ones later.
 
-    >>> of_words(["--lang", "zh", "diagnose"], {}), of_words(["--lang=en"], {"LANG": "zh_CN"})
+    >>> detect_language(["--lang", "zh", "diagnose"], {}), detect_language(["--lang=en"], {"LANG": "zh_CN"})
     ('zh', 'en')
     """
-    for word, after in zip(words, [*words[1:], ""], strict=False):
+    for word, after in zip(argv, [*argv[1:], ""], strict=False):
         if word == "--":
             break
         if word == "--lang" or word.startswith("--lang="):
             return after if word == "--lang" else word.partition("=")[2]
-    return of_locale(environment)
+    return language_of_locale(environment)
 
 
-def speak(language: str) -> None:
+def set_language(language: str) -> None:
     """Set the language of help, messages and reports."""
     if language != "zh":
         _Current.translator = None
         return
-    from fleetrecover.language.translator import chinese  # noqa: PLC0415 - English loads no catalogue
+    from fleetrecover.language.translator import load_chinese_translator  # noqa: PLC0415 - English loads no catalogue
 
-    _Current.translator = chinese()
+    _Current.translator = load_chinese_translator()
 
 
-def spoken() -> Translator | None:
+def current_translator() -> Translator | None:
     """Return the current translator, or None for English."""
     return _Current.translator
 
 
-def told(text: str) -> str:
+def translate(text: str) -> str:
     """Translate a text into the current language. Text without a catalogue entry stays in English."""
     translator = _Current.translator
-    return text if translator is None else translator.told(text)
+    return text if translator is None else translator.translate(text)

@@ -9,7 +9,7 @@ from typing import Any
 
 from rich.cells import cell_len
 
-from fleetrecover.language import spoken, told
+from fleetrecover.language import current_translator, translate
 
 NAMES = frozenset({"NODE", "node", "host", "name", "run", "cluster", "snapshot", "file"})
 """The titles of the columns that hold names, which are never translated."""
@@ -22,37 +22,37 @@ PIECE = re.compile(rf"[{OPENING}]*(?:`[^`]*`|[^\s\u2e80-\u9fff\uff00-\uffefâ€œâ€
 """A unit that is not broken: a command, a Latin word or one character, with its punctuation."""
 
 
-def tabled(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], Sequence[Any]]:
+def translate_table(columns: Sequence[Any], rows: Sequence[Any]) -> tuple[Sequence[Any], Sequence[Any]]:
     """Translate a table's columns and rows. Their types are in report/tables.py, which this layer cannot import."""
-    if spoken() is None:
+    if current_translator() is None:
         return columns, rows
     named = {at for at, column in enumerate(columns) if column.title in NAMES}
     translated = [
         replace(
             row,
-            cells=tuple(cell if at in named else told(cell) for at, cell in enumerate(row.cells)),
-            note=told(row.note),
+            cells=tuple(cell if at in named else translate(cell) for at, cell in enumerate(row.cells)),
+            note=translate(row.note),
         )
         for row in rows
     ]
-    return [replace(column, title=told(column.title)) for column in columns], translated
+    return [replace(column, title=translate(column.title)) for column in columns], translated
 
 
-def wide(text: str) -> bool:
+def has_wide_chars(text: str) -> bool:
     """Return whether a text has double-width characters."""
     return not text.isascii() and re.search(r"[\u2e80-\u9fff\uff00-\uffef]", text) is not None
 
 
-def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
+def wrap_wide_text(text: str, width: int, first_indent: str, next_indent: str) -> list[str]:
     """Wrap a text between characters into lines of at most `width` columns. A command is not broken if it fits on a line."""
     lines: list[str] = []
-    line, begun = first, False
+    line, begun = first_indent, False
     end = 0
     for found in PIECE.finditer(text):
         between = text[end : found.start()]
         end = found.end()
         pieces = [found[0]]
-        if cell_len(found[0]) > width - cell_len(then):
+        if cell_len(found[0]) > width - cell_len(next_indent):
             # A command that is too long for any line continues after a backslash, so that it can still be pasted.
             pieces = re.findall(r"\S+\s*", found[0])
         for at, piece in enumerate(pieces):
@@ -60,7 +60,7 @@ def wide_lines(text: str, width: int, first: str, then: str) -> list[str]:
             more = 2 if at < len(pieces) - 1 else 0
             if begun and cell_len(line + gap + piece.rstrip()) + more > width:
                 lines.append(line.rstrip() + (" \\" if at else ""))
-                line, gap = then, ""
+                line, gap = next_indent, ""
             line += gap + piece
             begun = True
     return [*lines, line.rstrip() if begun else line]

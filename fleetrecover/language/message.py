@@ -1,7 +1,7 @@
 """Messages: English strings that remember their template and fields, so that they can be translated where they are shown.
 
 `_`, `ngettext` and `N_` mark a template for the catalogue, as in gettext. Templates have the syntax of `str.format`.
-An f-string or `str.join` turns a message into plain English: combine messages with `+`, `joined` or `formatted`.
+An f-string or `str.join` turns a message into plain English: combine messages with `+`, `join_text` or `format_text`.
 """
 
 from __future__ import annotations
@@ -30,10 +30,14 @@ class Message(str):
 
     def __new__(cls, template: str, /, **fields: object) -> Self:
         """Render the template. Fields that it does not name are dropped. Raises KeyError if one is missing."""
-        return cls.of(template.format_map(fields), template, {name: fields[name] for name in field_names(template)})
+        return cls.from_rendered(
+            template.format_map(fields), template, {name: fields[name] for name in field_names(template)}
+        )
 
     @classmethod
-    def of(cls, text: str, template: str, fields: Mapping[str, object], more: Mapping[str, Any] | None = None) -> Self:
+    def from_rendered(
+        cls, text: str, template: str, fields: Mapping[str, object], more: Mapping[str, Any] | None = None
+    ) -> Self:
         """Return a message whose English text is already rendered. `more` sets the other attributes."""
         self = str.__new__(cls, text)
         vars(self).update(more or {}, template=template, fields=fields)
@@ -41,7 +45,7 @@ class Message(str):
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Let `copy` and `pickle` keep the fields."""
-        return self.of, (str.__str__(self), self.template, self.fields, vars(self))
+        return self.from_rendered, (str.__str__(self), self.template, self.fields, vars(self))
 
     def __deepcopy__(self, memo: object) -> Self:
         """Return the message itself, because it is immutable."""
@@ -53,25 +57,25 @@ class Message(str):
 
     def __add__(self, other: str) -> str:
         """Append text and keep the fields of both."""
-        return joined("", (self, other)) if other else self
+        return join_text("", (self, other)) if other else self
 
     def __radd__(self, other: str) -> str:
         """Prepend text and keep the fields of both."""
-        return joined("", (other, self)) if other else self
+        return join_text("", (other, self)) if other else self
 
     def removeprefix(self, prefix: str, /) -> Self:
         """Remove a prefix that is the same in every language, such as `etcd1: `, and keep the fields."""
         if not prefix or not self.startswith(prefix):
             return self
         more = vars(self) | {"removed_prefix": self.removed_prefix + prefix}
-        return self.of(self[len(prefix) :], self.template, self.fields, more)
+        return self.from_rendered(self[len(prefix) :], self.template, self.fields, more)
 
     def removesuffix(self, suffix: str, /) -> Self:
         """Remove a message from the end, and keep the fields. Its translation is removed from the translation."""
         if not suffix or not self.endswith(suffix):
             return self
         more = vars(self) | {"removed_suffix": suffix + self.removed_suffix}
-        return self.of(self[: -len(suffix)], self.template, self.fields, more)
+        return self.from_rendered(self[: -len(suffix)], self.template, self.fields, more)
 
 
 class Translated(str):
@@ -93,13 +97,13 @@ def ngettext(singular: str, plural: str, number: int, /, **fields: object) -> st
     """
     text = (singular if number == 1 else plural).format_map(fields)
     named = {name: fields[name] for name in (*field_names(singular), *field_names(plural))}
-    return Message.of(text, singular, named, {"number": number, "plural": plural})
+    return Message.from_rendered(text, singular, named, {"number": number, "plural": plural})
 
 
-def counted(number: int, noun: str, plural: str = "") -> str:
+def pluralize(number: int, noun: str, plural: str = "") -> str:
     """Return a number with its noun in the singular or plural. A noun that is written out is added to the catalogue.
 
-    >>> counted(1, "entry"), counted(2, "entry"), counted(1234, "key")
+    >>> pluralize(1, "entry"), pluralize(2, "entry"), pluralize(1234, "key")
     ('1 entry', '2 entries', '1,234 keys')
     """
     many = plural or (noun[:-1] + "ies" if noun.endswith("y") and noun[-2:-1] not in "aeiou" else noun + "s")
@@ -125,29 +129,29 @@ def NN_(singular: str, plural: str) -> PluralTemplate:  # noqa: N802 - gettext's
     return template
 
 
-def term(code: object) -> str:
+def code_to_message(code: object) -> str:
     """Return a stored code, such as a verdict, as a message. `terms.py` lists the codes that have a translation."""
     return code if isinstance(code, Message) else Message(str(code).replace("{", "{{").replace("}", "}}"))
 
 
-def formatted(layout: str, /, *parts: object) -> str:
+def format_text(layout: str, /, *parts: object) -> str:
     """Put messages into a layout that has no words of its own, like `str.format`.
 
-    >>> formatted("{}: {}", "etcd1", _("no leader"))
+    >>> format_text("{}: {}", "etcd1", _("no leader"))
     'etcd1: no leader'
     """
-    return Message.of(layout.format(*parts), layout, {str(index): part for index, part in enumerate(parts)})
+    return Message.from_rendered(layout.format(*parts), layout, {str(index): part for index, part in enumerate(parts)})
 
 
-def padded(text: str, width: int) -> str:
+def pad_text(text: str, width: int) -> str:
     """Pad a message to a number of terminal columns, in whichever language it is shown."""
-    return formatted(f"{{:{width or ''}}}", text)
+    return format_text(f"{{:{width or ''}}}", text)
 
 
-def joined(separator: str, parts: Iterable[str]) -> str:
+def join_text(separator: str, parts: Iterable[str]) -> str:
     """Join messages like `str.join`."""
     pieces = [piece for part in parts for piece in (separator, part)][1:] if separator else list(parts)
-    return formatted("{}" * len(pieces), *pieces)
+    return format_text("{}" * len(pieces), *pieces)
 
 
 class _LineBreak(str):
@@ -156,45 +160,45 @@ class _LineBreak(str):
     shown: str
 
 
-def _line_break(separator: str, shown: str) -> str:
+def _make_line_break(separator: str, shown: str) -> str:
     found = _LineBreak(separator)
     found.shown = shown
     return found
 
 
-def listed(items: Sequence[str], then: str) -> str:
+def format_bullet_list(items: Sequence[str], then: str) -> str:
     r"""Join items and the text after them with semicolons. On a terminal, each gets a line of its own.
 
-    >>> text = listed(["n1: revision 7", "n2: revision 1"], "ahead: n1")
-    >>> text, with_line_breaks(text)
+    >>> text = format_bullet_list(["n1: revision 7", "n2: revision 1"], "ahead: n1")
+    >>> text, expand_line_breaks(text)
     ('n1: revision 7; n2: revision 1; ahead: n1', '\n- n1: revision 7\n- n2: revision 1\nahead: n1')
     """
-    rows = [piece for at, item in enumerate(items) for piece in (_line_break("; " if at else "", "\n- "), item)]
-    return joined("", [*rows, _line_break("; ", "\n"), then])
+    rows = [piece for at, item in enumerate(items) for piece in (_make_line_break("; " if at else "", "\n- "), item)]
+    return join_text("", [*rows, _make_line_break("; ", "\n"), then])
 
 
-def numbered(title: str, steps: Sequence[str]) -> str:
+def format_numbered_steps(title: str, steps: Sequence[str]) -> str:
     r"""Join steps that are taken in order. On a terminal, each gets a line of its own.
 
-    >>> text = numbered("To do:", ["stop it", "start it"])
-    >>> text, with_line_breaks(text)
+    >>> text = format_numbered_steps("To do:", ["stop it", "start it"])
+    >>> text, expand_line_breaks(text)
     ('To do: (1) stop it; (2) start it.', 'To do:\n1. stop it\n2. start it')
     """
     pieces = [title]
     for number, step in enumerate(steps, 1):
         separator = " " if number == 1 else "; "
-        pieces += [_line_break(f"{separator}({number}) ", f"\n{number}. "), step]
-    return joined("", [*pieces, _line_break(".", "")])
+        pieces += [_make_line_break(f"{separator}({number}) ", f"\n{number}. "), step]
+    return join_text("", [*pieces, _make_line_break(".", "")])
 
 
-def paragraphs(texts: Iterable[str]) -> str:
+def join_paragraphs(texts: Iterable[str]) -> str:
     """Join the texts that are not empty with spaces. On a terminal, each begins a line."""
-    return joined(_line_break(" ", "\n"), filter(None, texts))
+    return join_text(_make_line_break(" ", "\n"), filter(None, texts))
 
 
-def with_line_breaks(text: str) -> str:
-    """Return a message as a terminal shows it: see `listed`."""
-    if not any(isinstance(value, _LineBreak) for value in field_values(text)):
+def expand_line_breaks(text: str) -> str:
+    """Return a message as a terminal shows it: see `format_bullet_list`."""
+    if not any(isinstance(value, _LineBreak) for value in iter_field_values(text)):
         return text
     return map_fields(text, lambda value: value.shown if isinstance(value, _LineBreak) else value)
 
@@ -212,7 +216,7 @@ class Placeholder(NamedTuple):
 
 
 @lru_cache(maxsize=4096)
-def parse(template: str) -> tuple[str | Placeholder, ...]:
+def parse_template(template: str) -> tuple[str | Placeholder, ...]:
     """Split a template into its text and its placeholders. A placeholder without a name is named by its position."""
     parts: list[str | Placeholder] = []
     position = 0
@@ -227,14 +231,14 @@ def parse(template: str) -> tuple[str | Placeholder, ...]:
 
 def field_names(template: str) -> list[str]:
     """Return the names of a template's fields, in order."""
-    return [part.name for part in parse(template) if isinstance(part, Placeholder)]
+    return [part.name for part in parse_template(template) if isinstance(part, Placeholder)]
 
 
-def field_values(text: object) -> Iterator[object]:
+def iter_field_values(text: object) -> Iterator[object]:
     """Yield the value of every field of a message and of the messages nested in it."""
     for value in text.fields.values() if isinstance(text, Message) else ():
         yield value
-        yield from field_values(value)
+        yield from iter_field_values(value)
 
 
 def map_fields(text: str, change: Callable[[object], object]) -> str:
@@ -245,7 +249,7 @@ def map_fields(text: str, change: Callable[[object], object]) -> str:
         name: map_fields(value, change) if isinstance(value, Message) else change(value)
         for name, value in text.fields.items()
     }
-    parts = parse(text.template if text.number in (None, 1) else text.plural)
+    parts = parse_template(text.template if text.number in (None, 1) else text.plural)
     english = "".join(part if isinstance(part, str) else part.render(fields[part.name]) for part in parts)
     english = english.removeprefix(text.removed_prefix).removesuffix(text.removed_suffix)
-    return Message.of(english, text.template, fields, vars(text))
+    return Message.from_rendered(english, text.template, fields, vars(text))

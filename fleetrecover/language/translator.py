@@ -10,7 +10,7 @@ from importlib.resources import files
 
 from rich.cells import cell_len
 
-from fleetrecover.language.message import Message, Placeholder, Translated, field_names, parse
+from fleetrecover.language.message import Message, Placeholder, Translated, field_names, parse_template
 
 HAN = re.compile(r"[\u3400-\u9fff]")
 WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]")
@@ -30,78 +30,79 @@ class Translator:
     def __init__(self, catalogue: GNUTranslations) -> None:
         self._catalogue = catalogue
 
-    def told(self, text: str) -> str:
+    def translate(self, text: str) -> str:
         """Translate a message. Plain text is translated only if all of it is a message id."""
         if isinstance(text, Message):
-            return self._message(text)
+            return self._translate_message(text)
         if not text or isinstance(text, Translated):
             return text
         return self._catalogue.gettext(text)
 
-    def _message(self, message: Message) -> str:
-        template = self._template(message)
+    def _translate_message(self, message: Message) -> str:
+        template = self._translate_template(message)
         parts = [
-            part if isinstance(part, str) else self._field(part, message.fields[part.name]) for part in parse(template)
+            part if isinstance(part, str) else self._translate_field(part, message.fields[part.name])
+            for part in parse_template(template)
         ]
-        text = _spaced(_punctuated(parts) if template == message.template else parts)
+        text = _join_with_cjk_spacing(_use_chinese_punctuation(parts) if template == message.template else parts)
         prefix = message.removed_prefix
-        text = text.removeprefix(prefix if text.startswith(prefix) else _full_width(prefix))
-        return text.removesuffix(self.told(message.removed_suffix))
+        text = text.removeprefix(prefix if text.startswith(prefix) else _to_full_width_punctuation(prefix))
+        return text.removesuffix(self.translate(message.removed_suffix))
 
-    def _template(self, message: Message) -> str:
+    def _translate_template(self, message: Message) -> str:
         """Return the translated template, or else the English one."""
-        current = self._by_wording.get(_wording(message.template))
+        current = self._templates_by_wording.get(_strip_field_names(message.template))
         if current is None or message.template in current:
-            return self._look_up(message.template, message)
+            return self._call_gettext(message.template, message)
         # A journal of an earlier release may have other names for the same fields.
         old_names = dict(zip(field_names(current[0]), field_names(message.template), strict=True))
-        translated = self._look_up(current[0], message)
+        translated = self._call_gettext(current[0], message)
         renamed = _FIELD_NAME.sub(lambda found: old_names.get(found[0], found[0]), translated)
         return renamed if message.fields.keys() >= set(field_names(renamed)) else message.template
 
-    def _look_up(self, template: str, message: Message) -> str:
+    def _call_gettext(self, template: str, message: Message) -> str:
         if message.number is not None:
             return self._catalogue.ngettext(template, message.plural, message.number)
         return template and self._catalogue.gettext(template)  # "" is the catalogue's header
 
     @cached_property
-    def _by_wording(self) -> dict[str, list[str]]:
+    def _templates_by_wording(self) -> dict[str, list[str]]:
         """The catalogue's templates, by their text without the names of their fields."""
         templates: dict[str, list[str]] = {}
         for key in vars(self._catalogue)["_catalog"]:  # gettext has no public way to list its messages
             template = key[0] if isinstance(key, tuple) else key
-            templates.setdefault(_wording(template), []).append(template)
+            templates.setdefault(_strip_field_names(template), []).append(template)
         return templates
 
-    def _field(self, placeholder: Placeholder, value: object) -> str:
+    def _translate_field(self, placeholder: Placeholder, value: object) -> str:
         if isinstance(value, Exception):
             value = str(value)
         if not isinstance(value, str):
             return placeholder.render(value)
         # A single word may be the name of a host, so it is translated only if it is a message.
-        text = self.told(value) if isinstance(value, Message) or " " in value else value
+        text = self.translate(value) if isinstance(value, Message) or " " in value else value
         if width := _WIDTH.fullmatch(placeholder.spec):
             padding = " " * (int(width[2]) - cell_len(text))
             return padding + text if width[1] == ">" else text + padding
         return text if isinstance(value, Translated) else placeholder.render(text)
 
 
-def _wording(template: str) -> str:
+def _strip_field_names(template: str) -> str:
     return _FIELD_NAME.sub("FIELD", template)
 
 
-def _punctuated(parts: Sequence[str]) -> Sequence[str]:
+def _use_chinese_punctuation(parts: Sequence[str]) -> Sequence[str]:
     """Use Chinese punctuation between the parts of a layout, unless they are only names and numbers."""
     if not any(WIDE.search(part) for part in parts):
         return parts
-    return [_full_width(part) if _ONLY_PUNCTUATION.fullmatch(part) else part for part in parts]
+    return [_to_full_width_punctuation(part) if _ONLY_PUNCTUATION.fullmatch(part) else part for part in parts]
 
 
-def _full_width(text: str) -> str:
+def _to_full_width_punctuation(text: str) -> str:
     return _PUNCTUATION.sub(lambda found: _FULL_WIDTH[found[0].strip()], text)
 
 
-def _spaced(parts: Sequence[str]) -> str:
+def _join_with_cjk_spacing(parts: Sequence[str]) -> str:
     """Join parts with a space between Chinese and Latin characters, and none between two Chinese characters."""
     text = ""
     for part in parts:
@@ -117,7 +118,7 @@ def _spaced(parts: Sequence[str]) -> str:
 
 
 @cache
-def chinese() -> Translator:
+def load_chinese_translator() -> Translator:
     """Return the translator for Chinese."""
     with files(__package__).joinpath("zh.mo").open("rb") as compiled:  # works in a zipapp too
         return Translator(GNUTranslations(compiled))

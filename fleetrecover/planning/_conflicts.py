@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster import _content, objects
 from fleetrecover.cluster.objects import (
-    name_of,
+    object_name_of,
 )
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
@@ -30,24 +30,34 @@ class Conflict:
     @property
     def is_encrypted(self) -> bool:
         """Whether either version of this object cannot be read, so that the earlier one can only be written whole."""
-        return self.parts == (_content.OPAQUE,) and name_of(self.earlier.key) is not None
+        return self.parts == (_content.OPAQUE,) and object_name_of(self.earlier.key) is not None
 
 
-def fingerprint(key: bytes, value: bytes) -> bytes:
+def fingerprint_object(key: bytes, value: bytes) -> bytes:
     """Identify an object and its content. An update of its status is no change."""
-    meta = objects.metadata_or_empty(value)
-    content = sorted(_content.parts(objects.kind_of(key), value).items())
+    meta = objects.parse_metadata_or_empty(value)
+    content = sorted(_content.split_content_parts(objects.object_kind_of(key), value).items())
     return f"{meta.uid} {meta.terminating} ".encode() + hashlib.sha256(repr(content).encode()).digest()
 
 
-def conflict_of(history: KeyHistory, write: KeyWrite, then: bytes, now: bytes) -> Conflict | None:
-    """Return how the live object differs from the wanted value `then`; None if it has that content."""
+def find_conflict(history: KeyHistory, write: KeyWrite, earlier_value: bytes, live_value: bytes) -> Conflict | None:
+    """Return how the live object differs from the wanted value `earlier_value`; None if it has that content."""
     key = write.key
-    state = objects.difference(key, then, now)
+    state = objects.classify_content_change(key, earlier_value, live_value)
     if not state:
         return None
     # An encrypted value does not show its uid, but the history shows when its key was created.
     latest = history.get(key)
-    if name_of(key) and objects.metadata(then) is None and latest is not None and latest.created != write.created:
-        state = "overwritten" if history.value_at(key, latest.created) == then else "made-again"
-    return Conflict(write, state, fingerprint(key, now), parts=objects.lacking_parts(key, then, now))
+    if (
+        object_name_of(key)
+        and objects.parse_object_metadata(earlier_value) is None
+        and latest is not None
+        and latest.created != write.created
+    ):
+        state = "overwritten" if history.value_at(key, latest.created) == earlier_value else "made-again"
+    return Conflict(
+        write,
+        state,
+        fingerprint_object(key, live_value),
+        parts=objects.parts_missing_from_live_object(key, earlier_value, live_value),
+    )

@@ -7,21 +7,34 @@ from dataclasses import dataclass, field
 from functools import cached_property
 
 from fleetrecover.cluster import _content, helm, objects
-from fleetrecover.cluster._definitions import changed_under_transition_rules, has_transition_rules
-from fleetrecover.cluster._encoding import MALFORMED, metadata_document
-from fleetrecover.cluster._erased import was_erased
-from fleetrecover.cluster._kept import keep_live
-from fleetrecover.cluster.dependencies import surviving_volume
+from fleetrecover.cluster._definitions import changed_transition_rule_fields, has_transition_rules
+from fleetrecover.cluster._encoding import MALFORMED, parse_metadata_document
+from fleetrecover.cluster._erased import was_volume_erased
+from fleetrecover.cluster._kept import preserve_live_values
+from fleetrecover.cluster.dependencies import last_volume_version_if_retained
 from fleetrecover.cluster.losses import REGISTRY
-from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, DEFINITIONS, PODS, SECRETS, VOLUMES, ObjectName, name_of
-from fleetrecover.commands.history import batches
+from fleetrecover.cluster.objects import (
+    CLAIMS,
+    CONFIG_MAPS,
+    DEFINITIONS,
+    PODS,
+    SECRETS,
+    VOLUMES,
+    ObjectName,
+    object_name_of,
+)
+from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import kubectl, retain_command, volumes_at_stake
+from fleetrecover.diagnosis.terminating import (
+    format_kubectl_command,
+    format_retain_volumes_command,
+    volumes_erased_by_deletion,
+)
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.planning.undelete_rules import RunningCluster
 
-_BY_HAND = _("Edit it by hand. Deleting it can destroy data.")
+_EDIT_MANUALLY = _("Edit it by hand. Deleting it can destroy data.")
 
 
 @dataclass(frozen=True)
@@ -72,9 +85,9 @@ class Protections:
     snapshot: str = ""
     _definitions: dict[bytes, bytes] = field(default_factory=dict, init=False, repr=False)
 
-    def reason(self, write: KeyWrite, now: bytes, *, is_named: bool) -> str:
+    def reason_against_replace(self, write: KeyWrite, live_value: bytes, *, is_named: bool) -> str:
         """Return why `--replace` leaves a live object alone; empty if it can take the earlier version as an update."""
-        reason = self._reason_if_validated(write, now) or self._reason_if_fixed(write, now)
+        reason = self._reason_if_transition_rule(write, live_value) or self._reason_if_immutable(write, live_value)
         if not reason and write.key.startswith(DEFINITIONS) and not is_named:
             return _(
                 "--replace takes a definition only if --object names it, because live resources can lose the fields that "
@@ -82,16 +95,18 @@ class Protections:
             )
         return reason
 
-    def _reason_if_validated(self, write: KeyWrite, now: bytes) -> str:
+    def _reason_if_transition_rule(self, write: KeyWrite, live_value: bytes) -> str:
         """A rule with `oldSelf` can forbid a change, such as a database's downgrade. Only the API server can evaluate it."""
-        place = objects.definition_of(write.key)
+        place = objects.crd_key_of(write.key)
         if place and place not in self._definitions:
             self._definitions[place] = self.cluster.values([place]).get(place, b"")
         definition = self._definitions.get(place)
         if not definition or not (objects.is_encrypted(place, definition) or has_transition_rules(definition)):
             return ""
-        then = keep_live(objects.kind_of(write.key), self.history.value(write), now).value
-        changed = changed_under_transition_rules(definition, then, now)
+        earlier_value = preserve_live_values(
+            objects.object_kind_of(write.key), self.history.read_value(write), live_value
+        ).value
+        changed = changed_transition_rule_fields(definition, earlier_value, live_value)
         if changed is None:
             return _("--replace leaves it, because encryption hides whether its definition allows that change")
         if changed:
@@ -101,19 +116,19 @@ class Protections:
             )
         return ""
 
-    def _reason_if_fixed(self, write: KeyWrite, now: bytes) -> str:
-        key, then, kind = write.key, self.history.value(write), objects.kind_of(write.key)
+    def _reason_if_immutable(self, write: KeyWrite, live_value: bytes) -> str:
+        key, earlier_value, kind = write.key, self.history.read_value(write), objects.object_kind_of(write.key)
         if not kind:
             return ""
-        if _content.is_opaque(kind, then) or _content.is_opaque(kind, now):
+        if _content.is_opaque_value(kind, earlier_value) or _content.is_opaque_value(kind, live_value):
             return self._reason_if_encrypted(write)
-        fixed = _content.fixed_fields(kind, then, now)
-        is_new_claim = key.startswith(CLAIMS) and _is_another(then, now)
-        if is_new_claim and (fixed or objects.phase(then) != objects.phase(now)):
+        fixed = _content.changed_immutable_fields(kind, earlier_value, live_value)
+        is_new_claim = key.startswith(CLAIMS) and _has_different_uid(earlier_value, live_value)
+        if is_new_claim and (fixed or objects.status_phase_of(earlier_value) != objects.status_phase_of(live_value)):
             return _("--replace cannot give a new claim the old one's volume or spec")
         if fixed:
             return _("--replace leaves it, because no update can put back its {fields}", fields=", ".join(fixed))
-        if kind == "statefulsets" and _drops_claims(then, now):
+        if kind == "statefulsets" and _would_delete_claims(earlier_value, live_value):
             return _("--replace leaves it, because Kubernetes would delete the claims of the replicas added since")
         return ""
 
@@ -124,23 +139,26 @@ class Protections:
         latest = self.history.get(write.key)
         if latest is not None and latest != write and latest.created == write.created:
             return ""  # it was only overwritten, and still has that uid
-        if not write.key.startswith((SECRETS, CONFIG_MAPS)) or name_of(write.key) in self._owners_by_name:
+        if (
+            not write.key.startswith((SECRETS, CONFIG_MAPS))
+            or object_name_of(write.key) in self._owning_secrets_and_configmaps
+        ):
             return _("it is encrypted, so it cannot keep its new UID, and Kubernetes would delete what it owns")
-        if owner := self.lost_owner(write):
+        if owner := self.find_recreated_owner(write):
             return _(
                 "it is encrypted, so its owner is unknown. If that was {owner}, which was made again, Kubernetes would "
                 "delete the earlier version",
-                owner=name_of(owner),
+                owner=object_name_of(owner),
             )
         return ""
 
     @cached_property
-    def _owners_by_name(self) -> set[ObjectName]:
+    def _owning_secrets_and_configmaps(self) -> set[ObjectName]:
         """The Secrets and ConfigMaps that own a readable object at the end of the history."""
         found = set()
-        for write in self.history.under(REGISTRY.encode()):
+        for write in self.history.keys_with_prefix(REGISTRY.encode()):
             try:
-                for owner in metadata_document(self.history.value(write)).get("ownerReferences") or ():
+                for owner in parse_metadata_document(self.history.read_value(write)).get("ownerReferences") or ():
                     if owner["kind"] in ("Secret", "ConfigMap"):
                         found.add(
                             ObjectName(f"{owner['kind'].lower()}s", objects.namespace_of(write.key), owner["name"])
@@ -149,26 +167,26 @@ class Protections:
                 continue
         return found
 
-    def lost_owner(self, write: KeyWrite) -> bytes:
+    def find_recreated_owner(self, write: KeyWrite) -> bytes:
         """Return a custom resource that may own an encrypted version and has another uid now; empty if there is none."""
-        name = name_of(write.key)
-        if name is None or helm.is_record(write.key):
+        name = object_name_of(write.key)
+        if name is None or helm.is_release_record(write.key):
             return b""
-        resources = self._resources.get(name.namespace, ())
+        resources = self._custom_resources_by_namespace.get(name.namespace, ())
         for key in (each for each in resources if each in self._live_uids):
             earlier = self.history.get(key, max(write.revision, self.history.first))
             if earlier is None or earlier.created > write.revision:  # a reference cannot be older than its owner
                 continue
-            if self._live_uids[key] != _uid(self.history.value(earlier)):
+            if self._live_uids[key] != _object_uid(self.history.read_value(earlier)):
                 return key
         return b""
 
     @cached_property
-    def _resources(self) -> dict[str, list[bytes]]:
+    def _custom_resources_by_namespace(self) -> dict[str, list[bytes]]:
         """The keys of the custom resources in each namespace."""
         found: dict[str, list[bytes]] = {}
-        for key in self.history.keys_ever(REGISTRY.encode()):
-            name = name_of(key)
+        for key in self.history.keys_ever_written(REGISTRY.encode()):
+            name = object_name_of(key)
             if name is not None and name.namespace and "." in name.kind:
                 found.setdefault(name.namespace, []).append(key)
         return found
@@ -177,115 +195,130 @@ class Protections:
     def _live_uids(self) -> dict[bytes, str]:
         """The uids of the custom resources that can have been made again. A snapshot alone does not show which."""
         sizes = []
-        for keys in self._resources.values():
+        for keys in self._custom_resources_by_namespace.values():
             for key in keys:
-                versions = list(self.history.versions(key))
-                if self.snapshot or any(each.deleted for each in versions):
+                versions = list(self.history.iter_key_versions(key))
+                if self.snapshot or any(each.is_deletion for each in versions):
                     sizes.append((key, max(each.size for each in versions)))
-        return {key: _uid(value) for batch in batches(sizes) for key, value in self.cluster.values(batch).items()}
+        return {
+            key: _object_uid(value)
+            for batch in split_into_txn_batches(sizes)
+            for key, value in self.cluster.values(batch).items()
+        }
 
-    def steps(
-        self, write: KeyWrite, moment: int, after: RunningCluster, rehearse: Callable[[], Rehearsal]
+    def manual_restore_advice(
+        self, write: KeyWrite, moment: int, cluster_after: RunningCluster, rehearse: Callable[[], Rehearsal]
     ) -> tuple[str, ...]:
-        """Return how to get a protected version back. `after` is the cluster after this run.
+        """Return how to get a protected version back. `cluster_after` is the cluster after this run.
 
         A deletion is advised only if `rehearse` shows that the earlier version then comes back, and only after its cost.
         """
-        key, name = write.key, name_of(write.key)
-        then, now = self.history.value(write), self.cluster.values([key]).get(key, b"")
+        key, name = write.key, object_name_of(write.key)
+        earlier_value, live_value = self.history.read_value(write), self.cluster.values([key]).get(key, b"")
         if name is None or key.startswith(PODS):  # a running pod's state would be lost, and no history has that
             return ()
         source = ("--from", self.snapshot) if self.snapshot else ()
         words = ("undelete", "--object", str(name), "--at", str(moment), *source)
-        if self._reason_if_validated(write, now):
+        if self._reason_if_transition_rule(write, live_value):
             return (_("Change it with kubectl, so that the API server checks the update."),)
-        if key.startswith(DEFINITIONS) and not self._reason_if_fixed(write, now):
+        if key.startswith(DEFINITIONS) and not self._reason_if_immutable(write, live_value):
             return (_("To accept that: `{undelete}`", undelete=Rerun((*words, "--replace"))),)
-        if instead := self._instead_of_deletion(key, then, now, after):
+        if instead := self._advice_instead_of_deletion(key, earlier_value, live_value, cluster_after):
             return (instead,)
         rehearsal = rehearse()
         if rehearsal.obstacle:
-            keep = _("Do not delete it. The earlier version could not come back: {reason}", reason=rehearsal.obstacle)
-            return (keep,)
-        included = (word for each in rehearsal.include for word in ("--include", str(name_of(each))))
+            warning = _(
+                "Do not delete it. The earlier version could not come back: {reason}", reason=rehearsal.obstacle
+            )
+            return (warning,)
+        included = (word for each in rehearsal.include for word in ("--include", str(object_name_of(each))))
         undelete = Rerun((*words, *included))
         if key.startswith(CLAIMS):
-            return _steps_to_swap_claim(key, name, then, now, undelete, after)
+            return _swap_claim_advice(key, name, earlier_value, live_value, undelete, cluster_after)
         back = _("Bring the earlier version back: `{undelete}`", undelete=undelete)
         if key.startswith(VOLUMES):
-            keep = _("Keep the new volume: `{retain}`", retain=retain_command((name.name,)))
+            warning = _("Keep the new volume: `{retain}`", retain=format_retain_volumes_command((name.name,)))
             delete = _(
                 "Its pods lose their storage until the next step ends. Delete its claim, if it has one, then `{delete}`",
-                delete=kubectl("delete", name),
+                delete=format_kubectl_command("delete", name),
             )
-            return keep, delete, back
-        return _deletion_step(name, now), back
+            return warning, delete, back
+        return _delete_object_advice(name, live_value), back
 
-    def _instead_of_deletion(self, key: bytes, then: bytes, now: bytes, after: RunningCluster) -> str:
+    def _advice_instead_of_deletion(
+        self, key: bytes, earlier_value: bytes, live_value: bytes, after: RunningCluster
+    ) -> str:
         """Return what to do if deleting the live object can destroy data, or may not get the earlier version back."""
-        is_same_storage = key.startswith((CLAIMS, VOLUMES)) and not _is_another(then, now)
-        if is_same_storage or key.startswith((DEFINITIONS, objects.NAMESPACES)) or _drops_claims(then, now):
-            return _BY_HAND
-        if objects.is_encrypted(key, then) or objects.is_encrypted(key, now):
+        is_same_storage = key.startswith((CLAIMS, VOLUMES)) and not _has_different_uid(earlier_value, live_value)
+        if (
+            is_same_storage
+            or key.startswith((DEFINITIONS, objects.NAMESPACES))
+            or _would_delete_claims(earlier_value, live_value)
+        ):
+            return _EDIT_MANUALLY
+        if objects.is_encrypted(key, earlier_value) or objects.is_encrypted(key, live_value):
             return _("Edit it by hand. Encryption hides whether the earlier version would stay after a deletion.")
         if not key.startswith(CLAIMS):
             return ""
-        old = objects.volume_of(then)
+        old = objects.bound_volume_name(earlier_value)
         if not old:
-            return _BY_HAND
+            return _EDIT_MANUALLY
         volume = VOLUMES + old.encode()
-        if was_erased(self.history, volume, _uid(then)):
+        if was_volume_erased(self.history, volume, _object_uid(earlier_value)):
             return _("Its old volume {volume} was erased, so keep the new claim.", volume=old)
-        if not after.existing([volume]) and not surviving_volume(self.history, volume):
+        if not after.existing([volume]) and not last_volume_version_if_retained(self.history, volume):
             return _("Its old volume {volume} is gone.", volume=old)
         return ""
 
 
-def _deletion_step(name: ObjectName, now: bytes) -> str:
+def _delete_object_advice(name: ObjectName, live_value: bytes) -> str:
     """Return the step that deletes a live object. Its cost comes first."""
     sentences = [_("These steps are optional. The object is absent until the next one ends.")]
-    if name.kind == "services" and objects.is_load_balancer(now):
+    if name.kind == "services" and objects.is_load_balancer(live_value):
         sentences.append(_("Its load balancer is released, and a new one may have another external address."))
     if name.kind == "statefulsets":
-        delete = kubectl("delete", name, "--cascade=orphan")
+        delete = format_kubectl_command("delete", name, "--cascade=orphan")
         sentences.append(_("Stop whatever changed it, then delete it without what it owns: `{delete}`", delete=delete))
-        return joined(" ", sentences)
+        return join_text(" ", sentences)
     if name.kind in (*objects.WORKLOADS, "replicasets"):
         sentences.append(_("All its pods stop."))
-    delete = kubectl("delete", name)
+    delete = format_kubectl_command("delete", name)
     sentences.append(_("Stop whatever changed it, then delete it with all that it owns: `{delete}`", delete=delete))
-    return joined(" ", sentences)
+    return join_text(" ", sentences)
 
 
-def _steps_to_swap_claim(
-    key: bytes, name: ObjectName, then: bytes, now: bytes, undelete: Rerun, after: RunningCluster
+def _swap_claim_advice(
+    key: bytes, name: ObjectName, earlier_value: bytes, live_value: bytes, undelete: Rerun, after: RunningCluster
 ) -> tuple[str, ...]:
     """Return how to get a claim back on its old volume, and keep every volume that stopping its pods could erase."""
-    old, new = objects.volume_of(then), objects.volume_of(now)
-    others = volumes_at_stake(key, after.keys_under, after.values)
+    old, new = objects.bound_volume_name(earlier_value), objects.bound_volume_name(live_value)
+    others = volumes_erased_by_deletion(key, after.keys_under, after.values)
     if others is None:
-        return (_BY_HAND,)
+        return (_EDIT_MANUALLY,)
     own = (old, new) if after.existing([VOLUMES + old.encode()]) else (new,)
     steps = []
     if volumes := dict.fromkeys(filter(None, (*own, *others))):
-        steps.append(_("Keep the volumes: `{retain}`", retain=retain_command(volumes)))
+        steps.append(_("Keep the volumes: `{retain}`", retain=format_retain_volumes_command(volumes)))
     delete = _(
         "Its pods are down until the next step ends, and their latest data stays on the new volume. Stop them and whatever "
         "made the claim again, then `{delete}`",
-        delete=kubectl("delete", name),
+        delete=format_kubectl_command("delete", name),
     )
     return *steps, delete, _("Bring the old claim back: `{undelete}`", undelete=undelete)
 
 
-def _uid(value: bytes) -> str:
-    return objects.metadata_or_empty(value).uid
+def _object_uid(value: bytes) -> str:
+    return objects.parse_metadata_or_empty(value).uid
 
 
-def _is_another(then: bytes, now: bytes) -> bool:
-    return _uid(then) != _uid(now)
+def _has_different_uid(earlier_value: bytes, live_value: bytes) -> bool:
+    return _object_uid(earlier_value) != _object_uid(live_value)
 
 
-def _drops_claims(then: bytes, now: bytes) -> bool:
+def _would_delete_claims(earlier_value: bytes, live_value: bytes) -> bool:
     """Return whether an earlier version of a StatefulSet would scale it down, and delete claims with the replicas."""
-    kept, running = objects.ordinals(keep_live("statefulsets", then, now).value), objects.ordinals(now)
-    return objects.deletes_claims_when_scaled(then) and any(number not in kept for number in running)
+    kept, running = (
+        objects.pod_ordinals(preserve_live_values("statefulsets", earlier_value, live_value).value),
+        objects.pod_ordinals(live_value),
+    )
+    return objects.deletes_claims_when_scaled(earlier_value) and any(number not in kept for number in running)

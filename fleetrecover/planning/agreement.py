@@ -5,54 +5,60 @@ from __future__ import annotations
 from collections.abc import Collection
 
 from fleetrecover.cluster.members import quorum
-from fleetrecover.diagnosis.suggestions import recover_from
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.planning.plan import Plan
 from fleetrecover.steps import OpenRun, StopNeighbours
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
-def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, judged: Choice | None) -> Plan:
+def require_plan_still_holds(
+    confirmed_plan: Plan, choice: Choice | None, new_plan: Plan | None, new_choice: Choice | None
+) -> Plan:
     """Return the fresh plan if it has the confirmed survivor and method, no weaker proof, and nothing left to fence.
 
-    `agreed` and `choice` were confirmed; `fresh` and `judged` come from a survey of the stopped nodes, whose logs are
+    `confirmed_plan` and `choice` were confirmed; `new_plan` and `new_choice` come from a survey of the stopped nodes, whose logs are
     final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
     undo = _("`fleetrecover undo` to start etcd again")
-    if fresh is None or fresh.survivor != agreed.survivor:
-        other = (fresh.survivor if fresh else None) or "nobody"
+    if new_plan is None or new_plan.survivor != confirmed_plan.survivor:
+        other = (new_plan.survivor if new_plan else None) or "nobody"
         raise StoppedPartWay(
             _(
                 "the survivor changed after etcd was stopped: the WALs now point to {other}, not {survivor}. etcd is "
                 "stopped, and no data was moved",
                 other=other,
-                survivor=agreed.survivor,
+                survivor=confirmed_plan.survivor,
             ),
             hint=_("run the same command again to review and confirm the new plan, or {undo}", undo=undo),
         )
-    if fresh.method is not None and agreed.method is not None and fresh.method.name != agreed.method.name:
+    if (
+        new_plan.method is not None
+        and confirmed_plan.method is not None
+        and new_plan.method.name != confirmed_plan.method.name
+    ):
         raise StoppedPartWay(
             _(
                 "the method changed from {agreed} to {method} after etcd was stopped; no data was moved",
-                agreed=agreed.method.name,
-                method=fresh.method.name,
+                agreed=confirmed_plan.method.name,
+                method=new_plan.method.name,
             ),
             hint=_("run the same command again to review and confirm the new plan, or {undo}", undo=undo),
         )
     was_proven = choice is not None and choice.proof is ProofKind.COMPLETE
-    if was_proven and judged is not None and judged.proof is not ProofKind.COMPLETE:
+    if was_proven and new_choice is not None and new_choice.proof is not ProofKind.COMPLETE:
         raise StoppedPartWay(
             _(
                 "after etcd was stopped, {survivor} is no longer proven to have every acknowledged write: {reason}; "
                 "no data was moved",
-                survivor=agreed.survivor,
-                reason=_why_not(judged),
+                survivor=confirmed_plan.survivor,
+                reason=_describe_why_unproven(new_choice),
             ),
             hint=_("run the same command again to review and confirm the possible data loss, or {undo}", undo=undo),
         )
-    again = fresh.stage("fence")
+    again = new_plan.find_stage("fence")
     # The final WALs may change what the run records, and a dependent that still runs has no data. Neither is an etcd.
     stopping = (
         {step.node for step in again.steps if not isinstance(step, OpenRun | StopNeighbours)}
@@ -65,10 +71,10 @@ def check_agreement(agreed: Plan, choice: Choice | None, fresh: Plan | None, jud
             _("something else restarted etcd on {nodes} after it was stopped; no data was moved", nodes=nodes),
             hint=_("stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again"),
         )
-    return fresh
+    return new_plan
 
 
-def check_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) -> None:
+def require_survivor_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) -> None:
     """Raise StoppedPartWay if the survivor's side, which served until the fence, may have committed writes without it."""
     logs = {node.name: node.log for node in survey.nodes if node.log is not None and node.name not in given_up}
     own = logs[survivor]
@@ -81,11 +87,11 @@ def check_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) ->
                 survivor=survivor,
                 others=", ".join(ahead),
             ),
-            hint=f"`{recover_from(best)}`",
+            hint=f"`{recover_command_with_survivor(best)}`",
         )
 
 
-def _why_not(choice: Choice) -> str:
+def _describe_why_unproven(choice: Choice) -> str:
     """Return why a choice is not proven: too few logs, or the doubts that they raise."""
     if choice.logs_read < choice.logs_needed or not choice.doubts:
         return _(
@@ -93,4 +99,4 @@ def _why_not(choice: Choice) -> str:
             logs_read=choice.logs_read,
             logs_needed=choice.logs_needed,
         )
-    return joined("; ", choice.doubts)
+    return join_text("; ", choice.doubts)

@@ -9,25 +9,31 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster._kubeadm import is_stacked
-from fleetrecover.cluster.members import live_seats, quorum
+from fleetrecover.cluster._kubeadm import is_stacked_control_plane
+from fleetrecover.cluster.members import live_members, quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis._installers import REINSTALLED
-from fleetrecover.diagnosis.advice import is_rke, rke_advice
+from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, ranked, type_of
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules._absent_disks import DISK_GIVEN_UP
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
-from fleetrecover.diagnosis.suggestions import for_hosts, suggests_recover
-from fleetrecover.diagnosis.verification import CheckResult, Verification, judge, own_writes, whole_fleet
+from fleetrecover.diagnosis.suggestions import suggests_recover, widen_advice_to_hosts
+from fleetrecover.diagnosis.verification import (
+    CheckResult,
+    Verification,
+    describe_unique_writes,
+    expect_all_hosts_as_members,
+    run_verification_checks,
+)
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
-from fleetrecover.language import N_, _, formatted, joined
-from fleetrecover.language.message import numbered, paragraphs
-from fleetrecover.planning._way_back import way_back
+from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language.message import format_numbered_steps, join_paragraphs
+from fleetrecover.planning._way_back import return_hosts_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 
@@ -59,73 +65,79 @@ class Conclusion:
         return self.diagnosis.verdict.exit_code
 
 
-def conclude(survey: Survey, wish: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
+def diagnose_and_verify(survey: Survey, options: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
     """Diagnose and verify a survey. Without `hashes` the members' content is not compared. Raises InputError like `diagnose`."""
-    return combine(survey, diagnose(survey, wish), hashes)
+    return conclude_from_diagnosis(survey, diagnose(survey, options), hashes)
 
 
 VERIFICATION_FAILED = FindingType("not-whole", Severity.WARNING, "{name}: {detail}")
-_CONTENTS_DIFFER = VERIFICATION_FAILED.variant(N_("the members' contents differ: {detail}"))
+_CONTENTS_DIFFER = VERIFICATION_FAILED.with_wording(N_("the members' contents differ: {detail}"))
 
 
-def combine(
-    survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, wish: RecoverOptions | None = None
+def conclude_from_diagnosis(
+    survey: Survey, diagnosis: Diagnosis, hashes: Hashes | None = None, options: RecoverOptions | None = None
 ) -> Conclusion:
-    """Return the conclusion for an existing diagnosis. With `wish`, a `recover` that would be refused is not suggested."""
-    diagnosis = without_promises(diagnosis if wish is None else feasible(survey, diagnosis, wish))
-    verification = judge(survey, hashes, whole_fleet(survey))
+    """Return the conclusion for an existing diagnosis. With `options`, a `recover` that would be refused is not suggested."""
+    diagnosis = drop_recover_promises(
+        diagnosis if options is None else check_remedy_by_planning(survey, diagnosis, options)
+    )
+    verification = run_verification_checks(survey, hashes, expect_all_hosts_as_members(survey))
     checks = tuple(check for check in verification.checks if not check.compares_content or hashes is not None)
     bad = [check for check in checks if not check.ok]
     if diagnosis.verdict is Verdict.HEALTHY and bad:
-        dead = wish.dead if wish is not None else frozenset()
+        dead = options.dead if options is not None else frozenset()
         news = [check for check in bad if not (check.unknown and check.unseen and dead.issuperset(check.unseen))]
-        found = [_finding_of(check, hashes) for check in news or bad]
-        why = _("the cluster has quorum, but {message}", message=joined("; ", (finding.message for finding in found)))
+        found = [_failed_check_finding(check, hashes) for check in news or bad]
+        why = _(
+            "the cluster has quorum, but {message}", message=join_text("; ", (finding.message for finding in found))
+        )
         diagnosis = replace(
-            diagnosis, verdict=Verdict.DEGRADED, why=why, findings=ranked([*found, *diagnosis.findings])
+            diagnosis, verdict=Verdict.DEGRADED, why=why, findings=sort_by_severity([*found, *diagnosis.findings])
         )
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
-    missing = non_voters(survey)
-    next_step = what_next(diagnosis, missing, len(survey.nodes), rke=is_rke(survey), kubeadm=is_stacked(survey))
+    missing = non_voter_hosts(survey)
+    next_step = next_step_advice(
+        diagnosis, missing, len(survey.nodes), rke=is_rke(survey), kubeadm=is_stacked_control_plane(survey)
+    )
     return Conclusion(diagnosis, replace(verification, checks=checks), missing, next_step)
 
 
-def _finding_of(check: CheckResult, hashes: Hashes | None) -> Finding:
+def _failed_check_finding(check: CheckResult, hashes: Hashes | None) -> Finding:
     if hashes is None or not check.compares_content or check.unknown:
-        return VERIFICATION_FAILED.on(None, name=check.name, detail=check.detail, advice=check.cure)
-    detail = joined("; ", own_writes(hashes, named=True)) or check.detail
-    return _CONTENTS_DIFFER.on(None, detail=detail, advice=check.cure)
+        return VERIFICATION_FAILED.build_finding(None, name=check.name, detail=check.detail, advice=check.hint)
+    detail = join_text("; ", describe_unique_writes(hashes, with_key_names=True)) or check.detail
+    return _CONTENTS_DIFFER.build_finding(None, detail=detail, advice=check.hint)
 
 
-def non_voters(survey: Survey) -> tuple[str, ...]:
+def non_voter_hosts(survey: Survey) -> tuple[str, ...]:
     """Return the inventory's hosts that are not voters of the available cluster, or () if there is no such cluster."""
-    known = live_seats(survey, survey.healthy)
+    known = live_members(survey, survey.healthy_nodes)
     voters = {member.host for member in known if not member.learner and member.name}
     return tuple(node.name for node in survey.nodes if node.name not in voters) if known else ()
 
 
-def blocking_cause(diagnosis: Diagnosis) -> Finding | None:
+def find_blocking_cause(diagnosis: Diagnosis) -> Finding | None:
     """Return the finding that blocks a recovery. A degraded cluster that only waits for the operator has none."""
     cause = diagnosis.cause
     if cause is None:
-        return diagnosis.refusal
+        return diagnosis.forbidding_finding
     blocked = diagnosis.remedy is Remedy.BLOCKED and diagnosis.verdict is not Verdict.DEGRADED
     return cause if cause is not None and (blocked or cause.code == REFUSED) else None
 
 
-def blocked_by(cause: Finding) -> str:
+def describe_blocking_cause(cause: Finding) -> str:
     """Return the statement that a finding blocks the recovery."""
     return _("Recovery is blocked: {cause}", cause=cause.message)
 
 
-def what_next(
+def next_step_advice(
     diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False
 ) -> str:
     """Return the sentence that says what to type next. `rke` and `kubeadm` say which installer manages the hosts."""
-    if (cause := blocking_cause(diagnosis)) is not None:
-        sentence = blocked_by(cause)
-        return formatted("{} → {}", sentence, cause.advice) if cause.advice else formatted("{}.", sentence)
+    if (cause := find_blocking_cause(diagnosis)) is not None:
+        sentence = describe_blocking_cause(cause)
+        return format_text("{} → {}", sentence, cause.advice) if cause.advice else format_text("{}.", sentence)
     if diagnosis.cause is not None and diagnosis.verdict is Verdict.DEGRADED:
         return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
@@ -135,13 +147,13 @@ def what_next(
             "Next: fix that error. `fleetrecover recover{options}` then starts the members.", options=diagnosis.options
         )
     verbs = {
-        Remedy.RESET: _by_method(diagnosis),
+        Remedy.RESET: _describe_recovery_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),
         Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
         Remedy.FINISH: _("will finish the open run"),
     }
     if diagnosis.remedy is not Remedy.NONE:
-        sentence = formatted("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
+        sentence = format_text("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
         return _(
             "Next: {details}. `fleetrecover plan{options}` shows every step first.",
             details=sentence,
@@ -149,16 +161,16 @@ def what_next(
         )
     if diagnosis.verdict is Verdict.HEALTHY:
         return _("Nothing to do.")
-    if waits := awaited(diagnosis):
+    if waits := operator_action_findings(diagnosis):
         if any(each.code == DISK_GIVEN_UP.code for each in waits):  # these end a run
-            return numbered(_("Left to do:"), [each.advice for each in waits])
-        return _("The cluster is available, but needs your action: {advice}.", advice=_advice_once(waits))
+            return format_numbered_steps(_("Left to do:"), [each.advice for each in waits])
+        return _("The cluster is available, but needs your action: {advice}.", advice=_merge_advice(waits))
     if missing:
         return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm)
     return _SEE_FINDINGS
 
 
-def awaited(diagnosis: Diagnosis) -> list[Finding]:
+def operator_action_findings(diagnosis: Diagnosis) -> list[Finding]:
     """Return the findings whose advice is the next step, because `recover` has nothing to do until it is followed."""
     idle = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
     if not idle or not _waits_for_operator(diagnosis):
@@ -166,16 +178,16 @@ def awaited(diagnosis: Diagnosis) -> list[Finding]:
     return [found for found in diagnosis.findings if found.waits and found.advice]
 
 
-def _advice_once(findings: Sequence[Finding]) -> str:
+def _merge_advice(findings: Sequence[Finding]) -> str:
     """Join the findings' advice. What differs only in the host's name is given once, for all those hosts."""
     alike: dict[str, list[Finding]] = {}
     for found in findings:
-        alike.setdefault(for_hosts(found.advice, found.node, ["HOST"]), []).append(found)
+        alike.setdefault(widen_advice_to_hosts(found.advice, found.node, ["HOST"]), []).append(found)
     merged = []
     for same in alike.values():
         hosts = dict.fromkeys(found.node for found in same if found.node)
-        merged.append(for_hosts(same[0].advice, same[0].node, [*hosts]))
-    return joined("; ", merged)
+        merged.append(widen_advice_to_hosts(same[0].advice, same[0].node, [*hosts]))
+    return join_text("; ", merged)
 
 
 def _waits_for_operator(diagnosis: Diagnosis) -> bool:
@@ -183,7 +195,7 @@ def _waits_for_operator(diagnosis: Diagnosis) -> bool:
     return any(found.waits and found.code != HOST_NOT_MEMBER.code for found in diagnosis.findings)
 
 
-def _by_method(diagnosis: Diagnosis) -> str:
+def _describe_recovery_method(diagnosis: Diagnosis) -> str:
     """What `recover` will do from the survivor's data. The method is named only if a plan has chosen it."""
     survivor = diagnosis.choice.survivor if diagnosis.choice is not None else _("the survivor")
     if diagnosis.method == RESEED:
@@ -196,14 +208,14 @@ def _by_method(diagnosis: Diagnosis) -> str:
 _SEE_FINDINGS = _("`fleetrecover recover` cannot fix this. Follow the → of each finding.")
 
 
-def by_hand(found: Conclusion) -> str:
+def standalone_next_advice(conclusion: Conclusion) -> str:
     """Return `next` for output that shows no findings. If it only refers to their advice, return that advice instead."""
-    diagnosis = found.diagnosis
+    diagnosis = conclusion.diagnosis
     no_remedy = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
-    if not no_remedy or found.missing or _waits_for_operator(diagnosis):
-        return found.next
+    if not no_remedy or conclusion.missing or _waits_for_operator(diagnosis):
+        return conclusion.next
     advice = dict.fromkeys(each.advice for each in diagnosis.findings if each.severity is not Severity.INFO)
-    return joined("; ", filter(None, advice)) or found.next
+    return join_text("; ", filter(None, advice)) or conclusion.next
 
 
 def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False) -> str:
@@ -211,9 +223,9 @@ def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = 
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
     second_cluster = missing if len(missing) >= quorum(hosts) else ()
-    installer = rke_advice(missing) if rke else REINSTALLED if kubeadm else ""
-    rest = way_back(missing, second_cluster=second_cluster, installer=installer)
-    return paragraphs([_("The cluster is available on only {members}.", members=on), rest])
+    installer = rke_alternative_advice(missing) if rke else REINSTALLED if kubeadm else ""
+    rest = return_hosts_advice(missing, second_cluster=second_cluster, installer=installer)
+    return join_paragraphs([_("The cluster is available on only {members}.", members=on), rest])
 
 
 @dataclass(frozen=True)
@@ -225,28 +237,30 @@ class Excluded:
     reason: str
 
 
-def excluded(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[Excluded, ...]:
+def explain_excluded_hosts(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> tuple[Excluded, ...]:
     """Return the reason for each host but the survivor, in inventory order. Without a survivor, only for those left out."""
     found = []
     for node in survey.nodes:
         if node.name == plan.survivor:
             continue
-        why = _left_out(node, plan) or (_not_chosen(survey, node, diagnosis, plan) if plan.survivor else None)
+        why = _explain_left_out(node, plan) or (
+            _explain_not_chosen(survey, node, diagnosis, plan) if plan.survivor else None
+        )
         found += [why] if why is not None else []
     return tuple(found)
 
 
-def _left_out(node: NodeFacts, plan: Plan) -> Excluded | None:
+def _explain_left_out(node: NodeFacts, plan: Plan) -> Excluded | None:
     why = plan.left_out.get(node.name)
     if why is None:
         return None
     code = "declared-dead" if node.name in plan.dead else "left-out"
-    if not node.accessible and code == "left-out":
+    if not node.is_accessible and code == "left-out":
         code = node.problem.kind if node.problem is not None else "unreachable"
     return Excluded(node.name, code, why)
 
 
-def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Plan) -> Excluded:
+def _explain_not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Plan) -> Excluded:
     aside = next((a for a in diagnosis.choice.aside if a.host == node.name), None) if diagnosis.choice else None
     if aside is not None:
         return Excluded(node.name, aside.code, aside.reason)
@@ -276,66 +290,70 @@ def _not_chosen(survey: Survey, node: NodeFacts, diagnosis: Diagnosis, plan: Pla
         return Excluded(node.name, "equal-log", _("{end}, the same as {survivor}'s", end=end, survivor=plan.survivor))
     further = "longer-log" if mine > theirs else "shorter-log"
     there = _("{survivor}'s at term {term}, index {index}", survivor=plan.survivor, term=theirs[0], index=theirs[1])
-    return Excluded(node.name, further, formatted("{}, {}", end, there))
+    return Excluded(node.name, further, format_text("{}, {}", end, there))
 
 
 REFUSED = "refused"
 LEFT_OUT = "left-out"
 
 
-def feasible(survey: Survey, diagnosis: Diagnosis, wish: RecoverOptions) -> Diagnosis:
+def check_remedy_by_planning(survey: Survey, diagnosis: Diagnosis, options: RecoverOptions) -> Diagnosis:
     """Return the diagnosis with remedy BLOCKED if its plan would be refused, and NONE if the plan would be empty."""
-    if diagnosis.remedy in (Remedy.BLOCKED, Remedy.NONE) or diagnosis.refusal is not None or wish.work_dir is not None:
+    if (
+        diagnosis.remedy in (Remedy.BLOCKED, Remedy.NONE)
+        or diagnosis.forbidding_finding is not None
+        or options.work_dir is not None
+    ):
         return diagnosis
     try:
-        plan = make_plan(survey, diagnosis, wish, run="r", started="")
+        plan = make_plan(survey, diagnosis, options, run="r", started="")
     except Refused as error:
-        return refused(diagnosis, error)
-    return left_out(diagnosis, plan)
+        return mark_diagnosis_blocked(diagnosis, error)
+    return update_diagnosis_from_plan(diagnosis, plan)
 
 
 PLAN_REFUSED = FindingType(REFUSED, Severity.ERROR, "{problem}")
 
 
-def refused(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
+def mark_diagnosis_blocked(diagnosis: Diagnosis, error: Refused) -> Diagnosis:
     """Return the diagnosis, blocked by the planner's refusal."""
-    cause = PLAN_REFUSED.on(None, problem=error.problem, advice=error.hint or "")
-    findings = ranked([*diagnosis.findings, cause])
+    cause = PLAN_REFUSED.build_finding(None, problem=error.problem, advice=error.hint or "")
+    findings = sort_by_severity([*diagnosis.findings, cause])
     return replace(diagnosis, remedy=Remedy.BLOCKED, findings=findings, cause=cause)
 
 
 HOST_LEFT_OUT = FindingType(LEFT_OUT, Severity.INFO, N_("{node} is left out: {reason}"))
 
 
-def left_out(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
+def update_diagnosis_from_plan(diagnosis: Diagnosis, plan: Plan) -> Diagnosis:
     """Return the diagnosis with the plan's method. If the plan is empty, drop the remedy and say why hosts are left out."""
-    if not plan.empty:
+    if not plan.is_empty:
         return replace(diagnosis, method=plan.method.name) if plan.method is not None else diagnosis
     reported_hosts = {found.node for found in diagnosis.findings if found.waits}
     found = [
-        HOST_LEFT_OUT.on(name, reason=why, advice="" if name in reported_hosts else why)
+        HOST_LEFT_OUT.build_finding(name, reason=why, advice="" if name in reported_hosts else why)
         for name, why in plan.left_out.items()
         if all(why != each.message for each in diagnosis.findings)
     ]
     return replace(diagnosis, remedy=Remedy.NONE, findings=(*diagnosis.findings, *found))
 
 
-def without_promises(diagnosis: Diagnosis) -> Diagnosis:
+def drop_recover_promises(diagnosis: Diagnosis) -> Diagnosis:
     """Return the diagnosis without advice that promises a fix by `recover`, if that is blocked or would do nothing."""
-    blocked = diagnosis.remedy is Remedy.BLOCKED or diagnosis.refusal is not None
+    blocked = diagnosis.remedy is Remedy.BLOCKED or diagnosis.forbidding_finding is not None
     if not blocked and diagnosis.remedy is not Remedy.NONE:
         return diagnosis
-    return replace(diagnosis, findings=tuple(_without_promise(diagnosis, each) for each in diagnosis.findings))
+    return replace(diagnosis, findings=tuple(_drop_recover_promise(diagnosis, each) for each in diagnosis.findings))
 
 
-def _without_promise(diagnosis: Diagnosis, found: Finding) -> Finding:
-    if not type_of(found.code).fixed_in_passing or not suggests_recover(found.advice):
-        return found
+def _drop_recover_promise(diagnosis: Diagnosis, finding: Finding) -> Finding:
+    if not finding_type_of(finding.code).fixed_in_passing or not suggests_recover(finding.advice):
+        return finding
     run = diagnosis.open_run
-    if found.code == RUN_OPEN.code and run is not None:
+    if finding.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
         back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
         return replace(
-            found, advice=_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back)
+            finding, advice=_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back)
         )
-    return replace(found, advice=_("`recover` fixes this too, once nothing blocks the recovery"))
+    return replace(finding, advice=_("`recover` fixes this too, once nothing blocks the recovery"))

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.obstacles import is_bystander
+from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
@@ -42,12 +42,12 @@ class PlanContext:
     revision: RevisionChange | None = None
     names_only: bool = False  # the plan only gives instances their names back
     notes: list[str] = field(default_factory=list)
-    handed_over: set[str] = field(default_factory=set)  # hosts whose own instance takes over before promotion
+    switched_over: set[str] = field(default_factory=set)  # hosts whose own instance takes over before promotion
     left_out: dict[str, str] = field(default_factory=dict)
     left_out_reasons: dict[str, LeftOutReason] = field(default_factory=dict)
 
     @classmethod
-    def of(
+    def from_diagnosis(
         cls,
         survey: Survey,
         diagnosis: Diagnosis,
@@ -67,7 +67,7 @@ class PlanContext:
             started=started,
             tool=tool,
             options=options,
-            members=diagnosis.seats,
+            members=diagnosis.members,
             remedy=diagnosis.remedy,
             open_run=active if active is not None and active.run == run else None,
             work_dir=work_dir,
@@ -76,22 +76,26 @@ class PlanContext:
         )
 
     @property
-    def reachable(self) -> list[NodeFacts]:
+    def reachable_nodes(self) -> list[NodeFacts]:
         """The nodes on which steps can run."""
-        return [node for node in self.survey.nodes if node.accessible and not is_bystander(node, self.run)]
+        return [
+            node
+            for node in self.survey.nodes
+            if node.is_accessible and not must_skip_idle_unwritable_host(node, self.run)
+        ]
 
     @property
-    def resets(self) -> bool:
+    def rebuilds_cluster(self) -> bool:
         """Whether the cluster is rebuilt from one member's data, by any method."""
         return self.remedy is Remedy.RESET
 
     @property
-    def keeps_serving(self) -> bool:
+    def stays_available(self) -> bool:
         """Whether the cluster stays available during the run."""
         return self.remedy in (Remedy.REPAIR, Remedy.FINISH)
 
     @property
-    def bump(self) -> int:
+    def revision_bump(self) -> int:
         """By how much the survivor's revision is raised; 0 if it is not."""
         return self.revision.bump if self.revision is not None else 0
 
@@ -103,19 +107,19 @@ class PlanContext:
 
     def instance_name(self, node: NodeFacts) -> str:
         """Return the name of the node's own etcd container or unit."""
-        return own_name(self.survey, node)
+        return own_instance_name(self.survey, node)
 
     def data_dir(self, node: NodeFacts) -> str:
         """Return the node's data directory, with links resolved."""
         return node.data.real if node.data else DEFAULT_DATA
 
-    def paths(self, node: NodeFacts) -> RunPaths:
+    def run_paths(self, node: NodeFacts) -> RunPaths:
         """Return this run's paths on the node."""
-        return RunPaths.of(node.data, self.run)
+        return RunPaths.from_data_dir(node.data, self.run)
 
-    def where(self, node: NodeFacts) -> tuple[str, RunPaths, str]:
+    def step_location(self, node: NodeFacts) -> tuple[str, RunPaths, str]:
         """Return the first three arguments of every step: host, run paths and data directory."""
-        return node.name, self.paths(node), self.data_dir(node)
+        return node.name, self.run_paths(node), self.data_dir(node)
 
     def runtime(self, node: NodeFacts) -> Runtime:
         """Return the runtime that runs etcd on the node."""
@@ -123,15 +127,15 @@ class PlanContext:
 
     def run_dir(self, node: NodeFacts) -> RunDir | None:
         """Return this run's directory on the node, if it exists."""
-        return node.keep(self.run)
+        return node.run_dir(self.run)
 
     def is_dead(self, node: NodeFacts) -> bool:
         """Return whether the operator declared the host dead."""
         return node.name in self.options.dead
 
-    def is_adopted(self, node: NodeFacts) -> bool:
+    def has_installed_data(self, node: NodeFacts) -> bool:
         """Return whether this run has already put the verified data in place on the survivor."""
-        return adopted(node, self.run)
+        return is_reset_copy_installed(node, self.run)
 
     def leave_out(self, node: NodeFacts, reason: LeftOutReason, message: str) -> None:
         """Record that the plan does not make the host a member."""
@@ -142,7 +146,7 @@ class PlanContext:
         """Leave the host out if it is declared dead or unreachable, and return whether it was."""
         if self.is_dead(node):
             self.leave_out(node, LeftOutReason.DECLARED_DEAD, _("declared dead"))
-        elif not node.accessible:
+        elif not node.is_accessible:
             self.leave_out(
                 node, LeftOutReason.UNREACHABLE, node.problem.message if node.problem else _("not reachable")
             )

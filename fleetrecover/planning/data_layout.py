@@ -5,11 +5,11 @@ from __future__ import annotations
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
 
 
-def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
+def why_data_is_unmovable(ctx: PlanContext, node: NodeFacts) -> str | None:
     """Return why a rename would not move all of the node's data (links, mount points), or None."""
     inner = node.data.inner if node.data else ()
     run_dir = ctx.run_dir(node)
@@ -28,10 +28,10 @@ def spans_filesystems(ctx: PlanContext, node: NodeFacts) -> str | None:
 
 def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
     """Raise Refused unless a rename moves all of the node's data."""
-    why = spans_filesystems(ctx, node)
+    why = why_data_is_unmovable(ctx, node)
     if why is not None and node.data is not None and node.data.wal_mount:
         raise Refused(
-            formatted("{}: {}", node.name, why),
+            format_text("{}: {}", node.name, why),
             hint=_(
                 "stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it (etcd cannot "
                 "create a WAL in a mount point). Or choose another survivor: --survivor NAME"
@@ -39,7 +39,7 @@ def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
         )
     if why is not None:
         raise Refused(
-            formatted("{}: {}", node.name, why),
+            format_text("{}: {}", node.name, why),
             hint=_(
                 "stop etcd, copy the data into one directory without links, and use that as the data directory. Or "
                 "choose another survivor: --survivor NAME"
@@ -47,18 +47,18 @@ def require_movable_data(ctx: PlanContext, node: NodeFacts) -> None:
         )
 
 
-def wal_is_mount_point(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
+def why_wal_cannot_be_created(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
     """Return why a new member could not create its WAL, or None.
 
     etcd recreates that directory, which fails on a mount point.
     """
     own = own_container(ctx.survey, node) or own_container(ctx.survey, contact)
-    if own is None or own.spec is None or own.config is None or not own.config.wal_apart:
+    if own is None or own.spec is None or own.config is None or not own.config.separate_wal_dir:
         return None
-    if not ctx.runtime(node).own_mount(own.spec, own.config.wal_apart):
+    if not ctx.runtime(node).own_mount(own.spec, own.config.separate_wal_dir):
         return None
     return _(
         "etcd cannot create a WAL in {wal_apart}, which is a mount point in its container: set --wal-dir to a "
         "subdirectory",
-        wal_apart=own.config.wal_apart,
+        wal_apart=own.config.separate_wal_dir,
     )

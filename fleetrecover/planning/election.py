@@ -6,8 +6,8 @@ from collections.abc import Collection
 from dataclasses import replace
 from urllib.parse import urlsplit
 
-from fleetrecover.cluster.instances import files_on_host, own_of
-from fleetrecover.cluster.members import members_of, quorum, voting
+from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
+from fleetrecover.cluster.members import members_of_configuration, quorum, voting_members
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.log import Position
@@ -18,16 +18,18 @@ HOST_NETWORKS = ("", "host")
 """Networks in which the host can see its etcd's connections."""
 
 
-def election_candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]) -> ElectionCandidate | None:
+def build_election_candidate(
+    survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]
+) -> ElectionCandidate | None:
     """Return the node's member as a candidate that starts in `term` together with the other `hosts`.
 
     Return None if it has to wait for its own timeout: it has no peers, or its peer port or TLS files are not usable
     from the host.
     """
-    itself, log = sole_candidate(survey, node), node.log
+    itself, log = build_sole_voter_candidate(survey, node), node.log
     if itself is None or log is None:
         return None
-    known = members_of(survey, log.configuration_at_end)
+    known = members_of_configuration(survey, log.configuration_at_end)
     started = {member.host: member for member in known if member.host in hosts}
     mine, others = started.pop(node.name, None), list(started.values())
     if mine is None or mine.learner or not others:
@@ -36,38 +38,38 @@ def election_candidate(survey: Survey, node: NodeFacts, term: int, hosts: Collec
     ports = {_tls_port(each) for each in urls}
     if not _tls_port(url) or 0 in ports:
         return None
-    votes = min(len(others), quorum(len(voting(known))) - 1)  # beside its own; whoever is late follows
+    votes = min(len(others), quorum(len(voting_members(known))) - 1)  # beside its own; whoever is late follows
     sender = min(member.id for member in others)
     return replace(
         itself, url=url, member_id=mine.id, sender=sender, term=term, votes=votes, ports=tuple(sorted(ports))
     )
 
 
-def sole_candidate(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
+def build_sole_voter_candidate(survey: Survey, node: NodeFacts) -> ElectionCandidate | None:
     """Return the node's member as the only voter, in any term; None if an election cannot be triggered."""
-    endpoint, log = peer_endpoint(survey, node), node.log
+    endpoint, log = peer_url_and_tls_files(survey, node), node.log
     if endpoint is None or log is None:
         return None
     (url, files), size = endpoint, node.db.size if node.db is not None else 0
     return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files, size)
 
 
-def peer_endpoint(survey: Survey, node: NodeFacts) -> tuple[str, CertificateFiles] | None:
+def peer_url_and_tls_files(survey: Survey, node: NodeFacts) -> tuple[str, CertificateFiles] | None:
     """Return the node's peer URL and peer TLS files; None unless both can be used from its host.
 
     The URL comes from its definition, because the peer URL in its WAL may be another host's.
     """
-    own = own_of(survey.fleet, node)
+    own = own_container_in_fleet(survey.fleet, node)
     if own is None or own.config is None or own.network not in HOST_NETWORKS:
         return None
     config = own.config
     named = (config.peer_cert_file, config.peer_key_file, config.peer_ca_file)
-    files = files_on_host(survey.fleet, node.host, own, *named)
+    files = certificate_paths_on_host(survey.fleet, node.host, own, *named)
     url = next(iter(config.advertise_peer_urls), "")
     return (url, files) if files.cert and files.key and files.ca and _tls_port(url) else None
 
 
-def most_up_to_date(survey: Survey, hosts: Collection[str]) -> NodeFacts:
+def find_most_up_to_date_node(survey: Survey, hosts: Collection[str]) -> NodeFacts:
     """Return the host with the most up-to-date log. Raft allows every voter to vote for it."""
     return max(map(survey.node, hosts), key=lambda node: node.log.last if node.log is not None else Position(0, 0))
 

@@ -10,29 +10,29 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.cluster._kubeadm import awaits_join, is_stacked
-from fleetrecover.cluster.alarms import alarms_of
-from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster._kubeadm import is_stacked_control_plane, needs_kubeadm_join
+from fleetrecover.cluster.alarms import raised_alarm_kinds
+from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import ssh_responds
-from fleetrecover.cluster.leaders import leading
+from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.diagnosis._installers import (
     REINSTALLED,
     etcd_only_advice,
-    kubeadm_steps,
-    rke_steps,
+    kubeadm_join_advice,
+    rke_rebuild_advice,
     unfinished_restore_advice,
 )
-from fleetrecover.diagnosis.advice import engine_advice, is_rke, rke_advice
+from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules._absent_disks import given_up_disk_findings
-from fleetrecover.diagnosis.rules.hosts import obstacle, reset_host_findings
-from fleetrecover.diagnosis.rules.rancher_container import stand_in_findings
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding, reset_host_findings
+from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE, WRONG_OWNER
-from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggest, with_dead
+from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, add_dead_to_commands, render_advice
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import (
     FleetRecoverError,
@@ -46,19 +46,19 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, formatted, joined, ngettext, term
-from fleetrecover.language.message import Message, numbered, paragraphs
+from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
+from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs
 from fleetrecover.planning._failed_hosts import writable_members
-from fleetrecover.planning._way_back import way_back
+from fleetrecover.planning._way_back import return_hosts_advice
 from fleetrecover.planning.clean import AcceptedLoss
-from fleetrecover.util.run_names import short_id
-from fleetrecover.util.text import by_host
+from fleetrecover.util.run_names import short_run_id
+from fleetrecover.util.text import join_host_messages
 
 # --- a run that has stopped ---
 
 
 @dataclass(frozen=True, kw_only=True)
-class LastLook:
+class FinalState:
     """What a command sees after its run has stopped."""
 
     survey: Survey
@@ -67,21 +67,23 @@ class LastLook:
     if_gone: str = ""  # the clause that offers `--dead` for the silent hosts
 
 
-def ending(error: FleetRecoverError, last: LastLook, run: str) -> tuple[str, str]:
+def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run: str) -> tuple[str, str]:
     """Return the message and the advice for the error that has stopped a run."""
-    message = paragraphs([_("{sentence}.", sentence=error.message), error.guard, _availability(last.survey)])
-    steps = _steps_after(error, last, run)
-    advice = steps[0] if len(steps) == 1 else numbered(_("Left to do:"), steps)
-    is_recorded = any(node.keep(run) is not None for node in last.survey.nodes)
-    if error.undoable and is_recorded and can_undo(last.survey, run):
+    message = join_paragraphs(
+        [_("{sentence}.", sentence=error.message), error.guard, _describe_availability(final_state.survey)]
+    )
+    steps = _advice_after_failure(error, final_state, run)
+    advice = steps[0] if len(steps) == 1 else format_numbered_steps(_("Left to do:"), steps)
+    is_recorded = any(node.run_dir(run) is not None for node in final_state.survey.nodes)
+    if error.undoable and is_recorded and can_undo(final_state.survey, run):
         back = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
-        advice = paragraphs([_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, back])
+        advice = join_paragraphs([_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, back])
     return message, advice
 
 
-def _availability(survey: Survey) -> str:
+def _describe_availability(survey: Survey) -> str:
     """Describe how many members take writes. One that commits nothing, or has an alarm, still passes for healthy."""
-    alarms = alarms_of(survey.healthy)
+    alarms = raised_alarm_kinds(survey.healthy_nodes)
     if alarms:
         return _("No member takes writes, because of the alarm {alarms}.", alarms=", ".join(sorted(alarms)))
     writable = len(writable_members(survey))
@@ -92,39 +94,41 @@ def _availability(survey: Survey) -> str:
             writable,
             writable=writable,
         )
-    if survey.healthy:
+    if survey.healthy_nodes:
         return _("No member is known to take writes: reads succeed, but no request was committed.")
-    unseen = [node.name for node in survey.nodes if not node.accessible]
+    unseen = [node.name for node in survey.nodes if not node.is_accessible]
     if unseen:
         return _("No member is known to take writes ({hosts} could not be checked).", hosts=", ".join(unseen))
     return _("No member takes writes.")
 
 
-def _steps_after(error: FleetRecoverError, last: LastLook, run: str) -> list[str]:
+def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run: str) -> list[str]:
     """Return the advice after a failed run, as at least one step for the operator."""
     # A step can fail because of another host than its own, such as the source of a copy.
     failures = [(each.host if isinstance(each, RemoteError) else name, each) for name, each in error.failures.items()]
-    away = {node.name: node for node in last.survey.nodes if not node.accessible}
+    away = {node.name: node for node in final_state.survey.nodes if not node.is_accessible}
     steps = []
     for host, failure in failures:
         if host in away:
             continue
-        cures = _cures(host, failure, last)
-        steps += cures
-        if last.refusal is not None:
+        hints = _hints_for_failure(host, failure, final_state)
+        steps += hints
+        if final_state.refusal is not None:
             continue
         if isinstance(failure, (*_NO_ACCESS, OutcomeUnknown)):
             steps.append(_("{host} responds again: run the same command again to resume", host=host))
-        elif not cures:
-            steps.append(_look_for_cause(host, run))
+        elif not hints:
+            steps.append(_find_cause_advice(host, run))
     lost = [node for name, node in away.items() if name in dict(failures)]
-    if last.refusal is not None:
-        advice = last.refusal.hint or _SEE_DIAGNOSIS
+    if final_state.refusal is not None:
+        advice = final_state.refusal.hint or _SEE_DIAGNOSIS
         if not isinstance(error.__cause__, Refused | Undetermined):  # otherwise the message has named the problem
-            advice = _("the run is blocked, because {problem} → {advice}", problem=last.refusal.problem, advice=advice)
+            advice = _(
+                "the run is blocked, because {problem} → {advice}", problem=final_state.refusal.problem, advice=advice
+            )
         steps.append(advice)
     elif lost:
-        steps.append(reconnect_advice(last.survey, lost) + last.if_gone)
+        steps.append(reconnect_advice(final_state.survey, lost) + final_state.if_gone)
     return list(dict.fromkeys(steps)) or [error.hint or _SEE_DIAGNOSIS]
 
 
@@ -132,29 +136,31 @@ _NO_ACCESS = (Unreachable, HostKeyProblem, LoginFailed, SudoFailed)
 _SEE_DIAGNOSIS = _("`fleetrecover diagnose` shows the cause and the next step")
 
 
-def _cures(host: str, failure: FleetRecoverError, last: LastLook) -> list[str]:
+def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: FinalState) -> list[str]:
     """Return the advice for the causes that the last survey shows on an accessible host, and the failure's own."""
-    causes = [each for each in last.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)]
-    cures = [formatted("{} → {}", each.message, each.advice) for each in causes]
+    causes = [
+        each for each in final_state.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)
+    ]
+    hints = [format_text("{} → {}", each.message, each.advice) for each in causes]
     # The advice for a lost connection is outdated, because the host has answered the last survey.
     if failure.hint and not isinstance(failure, _NO_ACCESS):
-        cures.append(failure.hint)
-    return cures
+        hints.append(failure.hint)
+    return hints
 
 
-def _look_for_cause(host: str, run: str) -> str:
+def _find_cause_advice(host: str, run: str) -> str:
     return _(
         "look for the cause on {host}: `fleetrecover diagnose` checks the host, and `fleetrecover report {run} --html "
         "report.html` lists the commands that ran there. Once the cause is removed, run the same command again",
         host=host,
-        run=short_id(run),
+        run=short_run_id(run),
     )
 
 
-def advice_of(results: Iterable[object]) -> str:
+def failed_results_advice(results: Iterable[object]) -> str:
     """Return the advice for the failures among the hosts' results, for a command that changes files but not etcd."""
     hints = dict.fromkeys(each.hint for each in results if isinstance(each, FleetRecoverError) and each.hint)
-    steps = joined("; ", hints) or _("see what `fleetrecover check` reports there and follow its advice")
+    steps = join_text("; ", hints) or _("see what `fleetrecover check` reports there and follow its advice")
     return _("{steps}, then run the same command again", steps=steps)
 
 
@@ -163,15 +169,15 @@ def reconnect_advice(survey: Survey, nodes: Sequence[NodeFacts]) -> str:
     ways = []
     for node in nodes:
         if node.reachable:
-            ways.append(engine_advice(survey, node))
+            ways.append(runtime_down_advice(survey, node))
         elif node.problem is not None and node.problem.hint:
             ways.append(node.problem.hint)
-    how = formatted(" ({})", joined("; ", dict.fromkeys(ways))) if ways else ""
+    how = format_text(" ({})", join_text("; ", dict.fromkeys(ways))) if ways else ""
     hosts = ", ".join(node.name for node in nodes)
     return _("make {hosts} reachable{how}, then run the same command again", hosts=hosts, how=how)
 
 
-def offer_dead(survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
+def declare_dead_advice(survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str]) -> str:
     """Return the clause that offers `--dead` for the silent hosts that are not in `dead` yet, or "".
 
     If no member is healthy it suggests `diagnose`, since the remaining hosts may have no usable data.
@@ -179,17 +185,17 @@ def offer_dead(survey: Survey, members: Sequence[ClusterMember], dead: frozenset
     if not any(map(ssh_responds, survey.nodes)):
         return ""  # no host would remain if all were declared dead
     # The leader is never offered for --dead: it can lead from another host, on a copy of its disk.
-    leaders = leading(survey)
+    leaders = reported_leader_ids(survey)
     not_offered = dead | {member.host for member in members if member.id in leaders}
     silent = [node.name for node in survey.nodes if not ssh_responds(node) and node.name not in not_offered]
-    return Again("recover" if survey.healthy else "diagnose", dead).if_gone(silent)
+    return Again("recover" if survey.healthy_nodes else "diagnose", dead).format_if_gone_clause(silent)
 
 
-def describe_failed(checks: Sequence[CheckResult]) -> tuple[str, str]:
+def failed_checks_detail_and_advice(checks: Sequence[CheckResult]) -> tuple[str, str]:
     """Return what the failed ones of these checks found, and the advice for them."""
     failed = [check for check in checks if not check.ok]
-    details = joined("; ", (formatted("{}: {}", term(check.name), check.detail) for check in failed))
-    return details, next((check.cure for check in failed if check.cure), _SEE_DIAGNOSIS)
+    details = join_text("; ", (format_text("{}: {}", code_to_message(check.name), check.detail) for check in failed))
+    return details, next((check.hint for check in failed if check.hint), _SEE_DIAGNOSIS)
 
 
 # --- a run that has finished ---
@@ -197,30 +203,38 @@ def describe_failed(checks: Sequence[CheckResult]) -> tuple[str, str]:
 CLEAN_FINISHED = "`fleetrecover clean --finished`"
 
 
-def installer_steps(first: Survey, last: Survey, saved_state: Path | None = None) -> str:
+def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_state: Path | None = None) -> str:
     """Return what the installer still has to do, or may do, after a recovery or restore; "" if there is nothing."""
-    stand_ins = (formatted("{} → {}.", each.message, each.advice) for each in stand_in_findings(last))
-    return paragraphs([etcd_only_advice(first, last, saved_state), unfinished_restore_advice(last), *stand_ins])
+    stand_ins = (
+        format_text("{} → {}.", each.message, each.advice) for each in temporary_rancher_etcd_findings(last_survey)
+    )
+    return join_paragraphs(
+        [etcd_only_advice(first_survey, last_survey, saved_state), unfinished_restore_advice(last_survey), *stand_ins]
+    )
 
 
-def cleaning_advice(leads: Sequence[BackupLead]) -> str:
+def clean_backups_advice(leads: Sequence[BackupLead]) -> str:
     """Return the command that deletes the backups of the runs with these leads, and what it would lose."""
     most = max(leads, key=lambda lead: lead.count, default=BackupLead())
     loss = AcceptedLoss(most.count, unknown=any(lead.unknown or lead.v2_hosts for lead in leads))
-    if not loss.argument:
+    if not loss.cli_argument:
         return CLEAN_FINISHED
-    command = f"fleetrecover clean --finished --accept-loss {loss.argument}"
+    command = f"fleetrecover clean --finished --accept-loss {loss.cli_argument}"
     if loss.unknown:
         return _("they may hold the last copy of some writes. To lose those: `{command}`", command=command)
-    return _("they hold {lead} that the cluster lacks. To lose those: `{command}`", lead=most.told, command=command)
+    return _(
+        "they hold {lead} that the cluster lacks. To lose those: `{command}`",
+        lead=most.count_with_unit,
+        command=command,
+    )
 
 
 # --- a run that has finished without some hosts ---
 
 
-def remaining_work(
-    first: Survey,
-    last: Survey,
+def missing_hosts_advice(
+    first_survey: Survey,
+    last_survey: Survey,
     *,
     missing: Sequence[str],
     unable: Mapping[str, str],
@@ -232,72 +246,86 @@ def remaining_work(
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
     `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
-    host that has one. It is read from the `first` survey, since the `last` may have read only etcd's state. `recover` is
+    host that has one. It is read from the `first_survey` survey, since the `last_survey` may have read only etcd's state. `recover` is
     the command that adds a host which returns with its old data. `failed` has the error of each host that the run has left out.
     """
-    hosts = [node.name for node in last.nodes]
+    hosts = [node.name for node in last_survey.nodes]
     broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
     absent = [name for name in missing if name in hosts and name not in unable and name not in broken]
-    steps = [each.advice for each in given_up_disk_findings(first)]
-    steps += _remove_obstacles(first, last, unable, absent)
+    steps = [each.advice for each in given_up_disk_findings(first_survey)]
+    steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
     if broken:
-        advice = suggest("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
-        steps.append(with_dead(advice, tuple(absent)))
+        advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
+        steps.append(add_dead_to_commands(advice, tuple(absent)))
     reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
-    left_out = _("Left out: {reasons}.", reasons=by_host(reasons)) if reasons else ""
-    reset = [each for name in unable for each in reset_host_findings(first, first.node(name))]
+    left_out = _("Left out: {reasons}.", reasons=join_host_messages(reasons)) if reasons else ""
+    reset = [each for name in unable for each in reset_host_findings(first_survey, first_survey.node(name))]
     or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
-    installer = _installers_way(first, last, missing, unable, absent)
-    rest = way_back(absent, second_cluster=second_cluster, installer=installer, first=steps, recover=recover)
-    return paragraphs([_availability(last), left_out, rest, *or_not, installer_steps(first, last, saved_state)])
+    installer = _installer_rejoin_advice(first_survey, last_survey, missing, unable, absent)
+    rest = return_hosts_advice(
+        absent, second_cluster=second_cluster, installer=installer, first_steps=steps, recover=recover
+    )
+    return join_paragraphs(
+        [
+            _describe_availability(last_survey),
+            left_out,
+            rest,
+            *or_not,
+            installer_follow_up_advice(first_survey, last_survey, saved_state),
+        ]
+    )
 
 
-def _installers_way(
-    first: Survey, last: Survey, missing: Sequence[str], unable: Collection[str], absent: Sequence[str]
+def _installer_rejoin_advice(
+    first_survey: Survey, last_survey: Survey, missing: Sequence[str], unable: Collection[str], absent: Sequence[str]
 ) -> str:
     """Return how the installer brings hosts back: in one line if `recover` can do it too, otherwise with its steps."""
-    if is_stacked(first):
+    if is_stacked_control_plane(first_survey):
         return REINSTALLED if absent else ""
-    needs_rke = {name for name in unable if _only_rke_can_add(last, first.node(name))}
+    needs_rke = {name for name in unable if _only_rke_can_add(last_survey, first_survey.node(name))}
     # Beside a majority, such a host may be new to RKE, and its own step says how to add it.
-    has_own_way = set() if _is_minority(last) else needs_rke
+    has_own_way = set() if _is_healthy_minority(last_survey) else needs_rke
     through_rke = [name for name in missing if name not in has_own_way]
-    if not is_rke(last) or not through_rke:
+    if not is_rke(last_survey) or not through_rke:
         return ""
-    recover_can_add = {node.name for node in last.nodes} - needs_rke
+    recover_can_add = {node.name for node in last_survey.nodes} - needs_rke
     if recover_can_add.issuperset(through_rke):
-        return rke_advice(through_rke)
-    return rke_steps(last, through_rke)
+        return rke_alternative_advice(through_rke)
+    return rke_rebuild_advice(last_survey, through_rke)
 
 
-def _is_minority(survey: Survey) -> bool:
-    return len(survey.healthy) < quorum(len(survey.nodes))
+def _is_healthy_minority(survey: Survey) -> bool:
+    return len(survey.healthy_nodes) < quorum(len(survey.nodes))
 
 
 def _only_rke_can_add(survey: Survey, node: NodeFacts) -> bool:
     """Return whether a host lacks certificates that RKE has to issue."""
-    return is_rke(survey) and bool(files_missing(node)) and not node.containers
+    return is_rke(survey) and bool(list_tls_file_faults(node)) and not node.containers
 
 
-def _remove_obstacles(first: Survey, last: Survey, unable: Collection[str], absent: Sequence[str]) -> list[str]:
-    peer = first.node(last.healthy[0].name) if last.healthy else None
+def _obstacle_removal_advice(
+    first_survey: Survey, last_survey: Survey, unable: Collection[str], absent: Sequence[str]
+) -> list[str]:
+    peer = first_survey.node(last_survey.healthy_nodes[0].name) if last_survey.healthy_nodes else None
     hosts_by_advice: dict[str, list[str]] = {}
-    for node in map(first.node, unable):
-        if _is_minority(last) and _only_rke_can_add(last, node):
+    for node in map(first_survey.node, unable):
+        if _is_healthy_minority(last_survey) and _only_rke_can_add(last_survey, node):
             continue
-        found = obstacle(last, node, peer)
-        if awaits_join(first, node):
-            advice = kubeadm_steps(first, node, last)
+        found = first_host_obstacle_finding(last_survey, node, peer)
+        if needs_kubeadm_join(first_survey, node):
+            advice = kubeadm_join_advice(first_survey, node, last_survey)
         elif found is not None and found.advice:
-            advice = _with_recover(found.advice)
+            advice = _suggest_recover_as_retry(found.advice)
         else:
-            advice = suggest("change the host until `fleetrecover plan` no longer leaves it out, then run `{recover}`")
-        hosts_by_advice.setdefault(with_dead(advice, tuple(absent)), []).append(node.name)
-    return [formatted("{}: {}", ", ".join(hosts), advice) for advice, hosts in hosts_by_advice.items()]
+            advice = render_advice(
+                "change the host until `fleetrecover plan` no longer leaves it out, then run `{recover}`"
+            )
+        hosts_by_advice.setdefault(add_dead_to_commands(advice, tuple(absent)), []).append(node.name)
+    return [format_text("{}: {}", ", ".join(hosts), advice) for advice, hosts in hosts_by_advice.items()]
 
 
-def _with_recover(advice: str) -> str:
+def _suggest_recover_as_retry(advice: str) -> str:
     """Put `recover` in the field `{again}`. After a finished restore, the same command would discard all writes since."""
     if not isinstance(advice, Message) or "again" not in advice.fields:
         return advice
-    return Message(advice.template, **{**advice.fields, "again": formatted("`{}`", RECOVER)})
+    return Message(advice.template, **{**advice.fields, "again": format_text("`{}`", RECOVER)})

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster.histories import is_given_up
-from fleetrecover.cluster.instances import leftovers
-from fleetrecover.cluster.supervisors import recreated_by_unit
+from fleetrecover.cluster.histories import is_data_given_up
+from fleetrecover.cluster.instances import find_leftover_containers
+from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.facts import NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.units import aside_targets
+from fleetrecover.planning.units import build_fence_targets
 from fleetrecover.steps import (
     ROLLING,
     Fence,
@@ -19,30 +19,33 @@ from fleetrecover.steps import (
 )
 
 
-def stop_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def plan_stop_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Stop RKE's rolling snapshots: without quorum they save nothing, but keep deleting old snapshots."""
     states = dict(node.helpers)
     if states.get(ROLLING) not in ("running", "restarting"):
         return []
-    return [StopNeighbours(*ctx.where(node), (ROLLING,))]
+    return [StopNeighbours(*ctx.step_location(node), (ROLLING,))]
 
 
-def resume_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def plan_resume_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Start RKE's rolling snapshots again if this run stopped them."""
     if ROLLING not in dict(node.helpers):
         return []
-    return [StartNeighbours(*ctx.where(node), (ROLLING,))]
+    return [StartNeighbours(*ctx.step_location(node), (ROLLING,))]
 
 
-def fencing_order(ctx: PlanContext) -> list[NodeFacts]:
+def nodes_in_fencing_order(ctx: PlanContext) -> list[NodeFacts]:
     """Return the reachable nodes, those that run without data first: they could elect any member that is still running.
 
     A side that is given up comes last, so that no kept member is elected there.
     """
-    return sorted(ctx.reachable, key=lambda node: (is_given_up(node), node.log is not None or not node.living))
+    return sorted(
+        ctx.reachable_nodes,
+        key=lambda node: (is_data_given_up(node), node.log is not None or not node.active_containers),
+    )
 
 
-def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def plan_fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Stop and rename every etcd on the node that is running, could start by itself, or holds the instance name.
 
     Instances that fleetrecover created are not fenced.
@@ -50,36 +53,43 @@ def fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     stopping = [
         container
         for container in node.containers
-        if container.role is None and (container.armed or container.name == ctx.instance_name(node))
+        if container.role is None and (container.runs_or_autostarts or container.name == ctx.instance_name(node))
     ]
     # Stopping destroys a container started with --rm. Unless a unit recreates it, the guards refuse the plan.
-    lasting = [container for container in stopping if not container.vanishes]
-    paths, data = ctx.paths(node), ctx.data_dir(node)
+    lasting = [container for container in stopping if not container.is_removed_on_stop]
+    paths, data = ctx.run_paths(node), ctx.data_dir(node)
     steps: list[Step] = [
-        Preserve(node.name, paths, data, container.spec, container.name, paths.kept_name(container.name))
+        Preserve(node.name, paths, data, container.spec, container.name, paths.backup_container_name(container.name))
         for container in stopping
-        if container.spec is not None and container.vanishes and recreated_by_unit(node, container)
+        if container.spec is not None
+        and container.is_removed_on_stop
+        and is_recreated_by_blockable_unit(node, container)
     ]
-    targets = aside_targets(paths, node, lasting, keeps_serving=ctx.keeps_serving)
+    targets = build_fence_targets(paths, node, lasting, stays_available=ctx.stays_available)
     return [*steps, *([Fence(node.name, paths, data, targets)] if targets else [])]
 
 
-def remove_leftovers(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def plan_leftover_removal(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Remove the containers of earlier runs that are in the way."""
-    paths, data = ctx.paths(node), ctx.data_dir(node)
+    paths, data = ctx.run_paths(node), ctx.data_dir(node)
     return [
-        RemoveLeftover(node.name, paths, data, found.name, found.made_by or "")
-        for found in leftovers(node, ctx.run, resets=ctx.resets)
+        RemoveLeftover(node.name, paths, data, found.name, found.created_by_run or "")
+        for found in find_leftover_containers(node, ctx.run, resets=ctx.rebuilds_cluster)
     ]
 
 
-def quarantine_names(ctx: PlanContext, node: NodeFacts) -> tuple[str, ...]:
+def isolated_container_names(ctx: PlanContext, node: NodeFacts) -> tuple[str, ...]:
     """Return every name that this run's isolated container may have, including names used by older versions."""
     return tuple(
-        dict.fromkeys([ctx.paths(node).quarantine_name(ctx.instance_name(node)), *existing_quarantines(ctx, node)])
+        dict.fromkeys(
+            [
+                ctx.run_paths(node).isolated_container_name(ctx.instance_name(node)),
+                *existing_isolated_containers(ctx, node),
+            ]
+        )
     )
 
 
-def existing_quarantines(ctx: PlanContext, node: NodeFacts) -> tuple[str, ...]:
+def existing_isolated_containers(ctx: PlanContext, node: NodeFacts) -> tuple[str, ...]:
     """Return the names of this run's isolated containers that exist on the node."""
-    return tuple(c.name for c in node.containers if c.role is Role.QUARANTINE and c.made_by == ctx.run)
+    return tuple(c.name for c in node.containers if c.role is Role.QUARANTINE and c.created_by_run == ctx.run)

@@ -13,12 +13,12 @@ import hashlib
 from collections.abc import Mapping
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.bumps import bump_for
-from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.bumps import calculate_revision_bump
+from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import made_by_unit, recreating_units
+from fleetrecover.cluster.supervisors import is_recreated_by_unit, units_recreating_container
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.planning.plan import Plan
 
 Basis = Mapping[tuple[str, str], object]
@@ -27,26 +27,26 @@ Basis = Mapping[tuple[str, str], object]
 
 def fingerprint(survey: Survey, plan: Plan) -> str:
     """Return a short hash of the basis."""
-    return hashlib.sha256(repr(sorted(basis(survey, plan).items())).encode()).hexdigest()[:16]
+    return hashlib.sha256(repr(sorted(build_fingerprint_basis(survey, plan).items())).encode()).hexdigest()[:16]
 
 
-def first_fingerprint(survey: Survey, plan: Plan) -> str:
+def first_format_fingerprint(survey: Survey, plan: Plan) -> str:
     """Return the fingerprint of a plan saved in the first format. Saved files depend on every detail of this calculation."""
     found: list[object] = [plan.cluster, plan.remedy.value, plan.survivor]
     for node in survey.nodes:
-        found.append((node.name, node.accessible, [(c.id, c.name) for c in node.containers]))
-        if node.log is not None and not node.healthy:
+        found.append((node.name, node.is_accessible, [(c.id, c.name) for c in node.containers]))
+        if node.log is not None and not node.is_healthy:
             end = (node.log.last.term, node.log.last.index) if plan.remedy in (Remedy.RESET, Remedy.START) else ()
             found.append((node.log.node_id, *end))
-        found.append([(k.run, k.original, k.work, k.booted, k.reset) for k in node.open_keeps()])
+        found.append([(k.run, k.original, k.work, k.booted, k.reset) for k in node.open_run_dirs()])
     found += [
         (type(step).__name__, step.member_id if isinstance(step, s.RemoveMember) else step.node)
-        for step in _first_order(plan)
+        for step in _steps_in_first_format_order(plan)
     ]
     return hashlib.sha256(repr(found).encode()).hexdigest()[:16]
 
 
-def _first_order(plan: Plan) -> list[s.Step]:
+def _steps_in_first_format_order(plan: Plan) -> list[s.Step]:
     """Return the steps as the first format listed them.
 
     A learner got its own container back after all members had joined, not before its promotion. Reopen did not exist; it only
@@ -55,15 +55,15 @@ def _first_order(plan: Plan) -> list[s.Step]:
     steps = [step for step in plan.steps if not isinstance(step, s.OpenRun | s.Reopen)]
     learners = [step.node for step in steps if isinstance(step, s.Promote)]
 
-    def position(step: s.Step) -> int:
+    def sort_key(step: s.Step) -> int:
         if isinstance(step, s.StartOriginal | s.RestorePolicy) and step.node in learners:
             return learners.index(step.node)
         return len(learners) if isinstance(step, s.FinishRun) else -1
 
-    return sorted(steps, key=position) if learners else steps
+    return sorted(steps, key=sort_key) if learners else steps
 
 
-def basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
+def build_fingerprint_basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
     """Return the facts and steps that a confirmation of this plan covers.
 
     The English keys are hashed into saved plans, so they must never be reworded. `by_host` leaves out what depends on
@@ -79,12 +79,14 @@ def basis(survey: Survey, plan: Plan, *, by_host: bool = False) -> Basis:
     if plan.revision is not None and plan.revision.requested:
         found["", "--bump-revision"] = plan.revision.bump
     for node in survey.nodes:
-        found |= {(node.name, what): value for what, value in _node(node, plan).items()}
+        found |= {(node.name, what): value for what, value in _node_basis(node, plan).items()}
     steps = [step for step in plan.steps if not _needs_no_confirmation(survey, step)]
     if by_host:
-        steps = sorted((step for step in steps if not _comes_and_goes(survey, plan, step)), key=lambda step: step.node)
+        steps = sorted(
+            (step for step in steps if not _is_transient_joiner_step(survey, plan, step)), key=lambda step: step.node
+        )
     for position, step in enumerate(steps):
-        found["", f"step {position + 1:3}"] = _step(survey, step)
+        found["", f"step {position + 1:3}"] = _describe_step_for_basis(survey, step)
     return found
 
 
@@ -93,22 +95,22 @@ def _remedy_key(remedy: Remedy) -> str:
     return Remedy.REPAIR.value if remedy is Remedy.FINISH else remedy.value
 
 
-def _node(node: NodeFacts, plan: Plan) -> dict[str, str]:
+def _node_basis(node: NodeFacts, plan: Plan) -> dict[str, str]:
     # A container that a unit keeps recreating has a different id, or none, in every survey.
-    lasting = (c for c in node.containers if not made_by_unit(node, c))
+    lasting = (c for c in node.containers if not is_recreated_by_unit(node, c))
     containers = ", ".join(f"{c.name} ({c.id[:12]})" for c in sorted(lasting, key=lambda c: c.name))
     kept = [
         " ".join((k.run, *(part for part in ("original", "work", "booted", "reset") if getattr(k, part))))
-        for k in node.open_keeps()
+        for k in node.open_run_dirs()
     ]
     found = {
-        "access": "given" if node.accessible else _("not given"),
+        "access": "given" if node.is_accessible else _("not given"),
         "containers": containers or "none",
         "runs under way": ", ".join(kept) or "none",
     }
     if node.name in plan.given_up:
         found["its log"] = _("given up")  # clients may still write to it, so the end of its log keeps moving
-    elif node.log is not None and not node.healthy and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
+    elif node.log is not None and not node.is_healthy and plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
         end = node.log.last
         found["its log"] = _(
             "of member {node_id:x}, to term {term}, index {index}",
@@ -132,19 +134,19 @@ def _needs_no_confirmation(survey: Survey, step: s.Step) -> bool:
         return survey.node(step.node).log is None
     if not isinstance(step, s.StartOriginal):
         return False
-    there = survey.node(step.node).named(step.name)
+    there = survey.node(step.node).find_container(step.name)
     return there is not None and (there.id, there.restart_policy) == (step.container_id, step.restart_policy)
 
 
-def _comes_and_goes(survey: Survey, plan: Plan, step: s.Step) -> bool:
+def _is_transient_joiner_step(survey: Survey, plan: Plan, step: s.Step) -> bool:
     """Return whether a step depends on a joiner's container, which its unit removes and creates at every start."""
     if step.node not in plan.joins or not isinstance(step, s.Fence | s.StartOriginal | s.Reopen | s.RestorePolicy):
         return False
     node = survey.node(step.node)
-    return any(recreating_units(node, own_name(survey, node)))
+    return any(units_recreating_container(node, own_instance_name(survey, node)))
 
 
-def _step(survey: Survey, step: s.Step) -> str:
+def _describe_step_for_basis(survey: Survey, step: s.Step) -> str:
     """Describe a step without the member that it contacts and without measured values."""
     name = type(step).__name__
     match step:
@@ -172,17 +174,19 @@ def _step(survey: Survey, step: s.Step) -> str:
         case s.BumpSeed() | s.BumpBooted() | s.Quarantine() if step.bump:
             # The real amount follows from the run's id. Without it, a plan from a saved survey matches the operator's.
             db = survey.node(step.node).db
-            return f"{name} on {step.node}, revision raised by {bump_for(survey, db.revision if db else 0)}"
+            return (
+                f"{name} on {step.node}, revision raised by {calculate_revision_bump(survey, db.revision if db else 0)}"
+            )
         case s.AssemblePair():
             return f"{name} on {step.node} from {step.pair.base.label}"
         case s.AdoptSeed():
             return f"{name} on {step.node} as {step.member_id:x}"
-        case s.RaiseCommit() if not survey.node(step.node).healthy:
+        case s.RaiseCommit() if not survey.node(step.node).is_healthy:
             return f"{name} on {step.node} to term {step.term}, index {step.last}"
     return f"{name} on {step.node}"
 
 
-def differences(before: Basis, after: Basis) -> tuple[str, ...]:
+def describe_basis_changes(before: Basis, after: Basis) -> tuple[str, ...]:
     """Describe each difference between two bases, including the steps that were added or dropped."""
     found = []
     for key in dict.fromkeys([*before, *after]):
@@ -194,19 +198,19 @@ def differences(before: Basis, after: Basis) -> tuple[str, ...]:
                     "{whose}{subject}: was {before}, is {now}",
                     whose=whose + ": " if whose else "",
                     subject=what,
-                    before=_display(was),
-                    now=_display(now),
+                    before=_format_basis_value(was),
+                    now=_format_basis_value(now),
                 )
             )
     steps = [[value for (__, what), value in side.items() if what.startswith("step ")] for side in (before, after)]
     gone = [str(step) for step in steps[0] if step not in steps[1]]
     come = [str(step) for step in steps[1] if step not in steps[0]]
-    found += [_("steps no longer needed: {gone}", gone=joined(", ", gone))] if gone else []
-    found += [_("additional steps: {sources}", sources=joined(", ", come))] if come else []
+    found += [_("steps no longer needed: {gone}", gone=join_text(", ", gone))] if gone else []
+    found += [_("additional steps: {sources}", sources=join_text(", ", come))] if come else []
     if not found and steps[0] != steps[1]:
         found.append(_("the steps are in another order"))
     return tuple(found)
 
 
-def _display(value: object) -> str:
+def _format_basis_value(value: object) -> str:
     return "nothing" if value is None else str(value)

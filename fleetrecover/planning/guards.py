@@ -6,28 +6,28 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.obstacles import cannot_write
+from fleetrecover.cluster.obstacles import cannot_write_run_files
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import supervised_elsewhere
-from fleetrecover.diagnosis.advice import permission_advice_for, to_stop
+from fleetrecover.cluster.supervisors import find_supervised_instances
+from fleetrecover.diagnosis.advice import format_stop_etcd_line, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
-from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules._mounts import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
     ambiguous_instance_findings,
-    forbidden,
-    in_container,
-    other_runtime,
-    wrapped,
+    data_inside_container_findings,
+    data_permission_findings,
+    wrapper_script_findings,
+    wrong_runtime_findings,
 )
-from fleetrecover.diagnosis.rules.supervisors import manager_finding, unit_findings
+from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings, stop_supervisor_finding
 from fleetrecover.facts import RESET, NodeFacts, Survey
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.units import TOUCHING, unheld
+from fleetrecover.planning.units import TOUCHING, find_unblocked_units
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
     Join,
@@ -36,7 +36,7 @@ from fleetrecover.steps import (
 )
 
 
-def check_plan(fleet: Fleet, plan: Plan) -> None:
+def check_plan_invariants(fleet: Fleet, plan: Plan) -> None:
     """Check the invariants of a plan and of its method. Raises FleetRecoverError, which means a bug in a planner."""
     if plan.remedy is Remedy.RESET:
         REGISTRY[plan.method.name if plan.method is not None else RESET].check(plan, fleet)
@@ -46,44 +46,48 @@ def check_plan(fleet: Fleet, plan: Plan) -> None:
             runtime_of(fleet, step.node).check_no_force(step.spec)
 
 
-def blocking_finding(survey: Survey, touched: Sequence[s.Step]) -> Finding | None:
+def blocking_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
     """Return the first finding, in inventory order, that forbids these steps; None if there is none."""
     for node in survey.nodes:
-        mine = [step for step in touched if step.node == node.name]
+        mine = [step for step in steps if step.node == node.name]
         if any(isinstance(step, (*TOUCHING, s.GiveNameBack)) for step in mine):
-            for each in _reasons(survey, node, unheld(survey, node, mine)):
+            for each in _forbidding_findings(survey, node, find_unblocked_units(survey, node, mine)):
                 return each
         if mine:
-            for each in _unwritable(survey, node):
+            for each in _unwritable_data_findings(survey, node):
                 return each
     return None
 
 
-def _reasons(survey: Survey, node: NodeFacts, free: frozenset[str]) -> Iterator[Finding]:
-    """Yield the findings that forbid touching the node's etcd. `free` are the units that could start it during the run."""
-    yield from other_runtime(survey, node)
-    for container, manager in supervised_elsewhere(node):
-        if manager.starter is None or manager.starter.name in free:
-            yield manager_finding(survey, node, container, manager)
-    yield from (each for each in unit_findings(survey, node) if each.severity is Severity.ERROR)
+def _forbidding_findings(survey: Survey, node: NodeFacts, unblocked_units: frozenset[str]) -> Iterator[Finding]:
+    """Yield the findings that forbid touching the node's etcd. `unblocked_units` are the units that could start it during the run."""
+    yield from wrong_runtime_findings(survey, node)
+    for container, manager in find_supervised_instances(node):
+        if manager.starter is None or manager.starter.name in unblocked_units:
+            yield stop_supervisor_finding(survey, node, container, manager)
+    yield from (each for each in other_etcd_unit_findings(survey, node) if each.severity is Severity.ERROR)
     yield from ambiguous_instance_findings(survey, node)
-    yield from forbidden(survey, node)
-    yield from in_container(survey, node)
-    yield from hidden_data_findings(survey, node)
-    yield from wrapped(survey, node)
+    yield from data_permission_findings(survey, node)
+    yield from data_inside_container_findings(survey, node)
+    yield from data_hidden_by_mount_findings(survey, node)
+    yield from wrapper_script_findings(survey, node)
 
 
-def _unwritable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _unwritable_data_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     data = node.data
-    if cannot_write(node) and (found := obstacle(survey, node)) is not None:
-        if any(each.armed for each in node.containers) and not node.healthy and len(survey.nodes) > 1:
-            stop = to_stop(survey, node, for_good=True)
+    if cannot_write_run_files(node) and (found := first_host_obstacle_finding(survey, node)) is not None:
+        if any(each.runs_or_autostarts for each in node.containers) and not node.is_healthy and len(survey.nodes) > 1:
+            stop = format_stop_etcd_line(survey, node, for_good=True)
             without = _("To go on without {node}, run `{stop}` first", node=node.name, stop=stop)
-            found = replace(found, advice=formatted("{}. {}", found.advice, without))
+            found = replace(found, advice=format_text("{}. {}", found.advice, without))
         yield found
     elif data is not None and data.unwritable:
-        yield DATA_UNWRITABLE.on(node.name, who=data.who, directory=data.unwritable, advice=_as_root(node))
+        yield DATA_UNWRITABLE.build_finding(
+            node.name, who=data.who, directory=data.unwritable, advice=_root_access_advice(node)
+        )
 
 
-def _as_root(node: NodeFacts) -> str:
-    return _("{advice}. If root is denied too, the filesystem is mounted read-only", advice=permission_advice_for(node))
+def _root_access_advice(node: NodeFacts) -> str:
+    return _(
+        "{advice}. If root is denied too, the filesystem is mounted read-only", advice=node_permission_advice(node)
+    )

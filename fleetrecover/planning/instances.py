@@ -6,12 +6,12 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.instances import (
-    called,
-    derived_instance,
-    future_instance,
-    model_for,
-    named_container,
-    noun_for,
+    build_planned_instance,
+    choose_template_node,
+    container_with_proper_name,
+    derive_instance_from_peer,
+    describe_instance,
+    instance_noun_for,
     original_restart_policy,
     own_container,
     replacement_restart_policy,
@@ -19,14 +19,14 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.diagnosis.advice import can_build_instance, no_container
+from fleetrecover.diagnosis.advice import can_build_instance, missing_instance_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Definition, NodeFacts, Role, Survey
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.fencing import remove_leftovers
+from fleetrecover.planning.fencing import plan_leftover_removal
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
     EnsureImage,
@@ -39,7 +39,7 @@ from fleetrecover.steps import (
     StartOriginal,
     StartRebuilt,
     Step,
-    stage,
+    build_stage,
 )
 
 
@@ -52,12 +52,12 @@ def fleet_restart_policy(ctx: PlanContext) -> str:
     return "always"
 
 
-def temporary_instance(ctx: PlanContext, node: NodeFacts) -> str | None:
+def temporary_instance_name(ctx: PlanContext, node: NodeFacts) -> str | None:
     """Return the instance name if a container created by this run currently holds it."""
-    current = named_container(ctx.survey, node)
+    current = container_with_proper_name(ctx.survey, node)
     return (
         ctx.instance_name(node)
-        if current is not None and current.role is not None and current.made_by == ctx.run
+        if current is not None and current.role is not None and current.created_by_run == ctx.run
         else None
     )
 
@@ -70,9 +70,9 @@ def require_instance(ctx: PlanContext, node: NodeFacts) -> Container:
             _(
                 "{node} has no etcd {noun}, so its command is not known",
                 node=node.name,
-                noun=noun_for(ctx.survey, node),
+                noun=instance_noun_for(ctx.survey, node),
             ),
-            hint=no_container(ctx.survey, node),
+            hint=missing_instance_advice(ctx.survey, node),
         )
     return own
 
@@ -86,45 +86,49 @@ def survivor_without_instance(survey: Survey, diagnosis: Diagnosis) -> NodeFacts
 
 
 def with_survivor_instance(survey: Survey, diagnosis: Diagnosis, run: str) -> Survey:
-    """Return the survey with the instance that `creating_instance` gives a survivor without one, as if it were fenced."""
+    """Return the survey with the instance that `with_create_instance_steps` gives a survivor without one, as if it were fenced."""
     node = survivor_without_instance(survey, diagnosis)
     if node is None:
         return survey
     given = diagnosis.definition
-    future = future_instance(survey, node, given) if given is not None else derived_instance(survey, node)
+    future = (
+        build_planned_instance(survey, node, given) if given is not None else derive_instance_from_peer(survey, node)
+    )
     if future is None or future.spec is None:
         return survey
     # With the state `existing`, it can never bootstrap a cluster if its disk is wiped later.
-    mine = {member.id: member.name for member in diagnosis.seats if member.host == node.name}
+    mine = {member.id: member.name for member in diagnosis.members if member.host == node.name}
     names = {
         member.id: future.etcd_name if member.id in mine else member.name or hex_id(member.id)
-        for member in diagnosis.seats
+        for member in diagnosis.members
     }
-    cluster = {names[member.id]: ",".join(member.peer_urls) for member in diagnosis.seats}
+    cluster = {names[member.id]: ",".join(member.peer_urls) for member in diagnosis.members}
     spec = runtime_of(survey.fleet, node.host).joiner(future.spec, name=future.name, initial_cluster=cluster)
-    fenced = replace(future, spec=spec, name=RunPaths.of(node.data, run).kept_name(future.name))
+    fenced = replace(future, spec=spec, name=RunPaths.from_data_dir(node.data, run).backup_container_name(future.name))
     nodes = (replace(node, containers=(*node.containers, fenced)) if each is node else each for each in survey.nodes)
     return replace(survey, nodes=tuple(nodes))
 
 
-def creating_instance(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+def with_create_instance_steps(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
     """Create the survivor's instance in the fence stage. The rest is planned again afterwards, with its real id."""
-    own = own_container(ctx.survey, ctx.survivor_node) if ctx.resets else None
+    own = own_container(ctx.survey, ctx.survivor_node) if ctx.rebuilds_cluster else None
     if own is None or own.id or own.spec is None:
         return stages
-    node, where = ctx.survivor_node, ctx.where(ctx.survivor_node)
-    model = model_for(ctx.survey, node)
+    node, where = ctx.survivor_node, ctx.step_location(ctx.survivor_node)
+    model = choose_template_node(ctx.survey, node)
     create: list[Step] = [EnsureImage(*where, own.image, own.image_id, model.name)] if model is not None else []
-    create.append(Preserve(*where, own.spec, own.given_name, own.name, new=True))
+    create.append(Preserve(*where, own.spec, own.original_name, own.name, new=True))
 
-    def existing(step: Step) -> Step:
+    def drop_empty_container_ids(step: Step) -> Step:
         return replace(step, containers=tuple(filter(None, step.containers))) if isinstance(step, OpenRun) else step
 
     fence = next((part for part in stages if part is not None and part.name == "fence"), None)
-    steps = [existing(step) for step in (fence.steps if fence is not None else ()) if step.node == node.name]
+    steps = [
+        drop_empty_container_ids(step) for step in (fence.steps if fence is not None else ()) if step.node == node.name
+    ]
     others = [lane for lane in (fence.lanes if fence is not None else ()) if lane[0].node != node.name]
-    first = stage(
-        "fence", _("Stop and fence etcd"), [*others, [*steps, *create]], [each.name for each in ctx.reachable]
+    first = build_stage(
+        "fence", _("Stop and fence etcd"), [*others, [*steps, *create]], [each.name for each in ctx.reachable_nodes]
     )
     ctx.notes.append(_("{node} has no etcd container; one is created from {image}", node=node.name, image=own.image))
     return [first, *(part for part in stages if part is not fence)]
@@ -142,19 +146,19 @@ def note_incomplete_copies(ctx: PlanContext, stages: Sequence[Stage | None]) -> 
             )
 
 
-def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
+def require_rewritable_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
     """Return a definition that a recovery can rewrite and start. Raises Unsupported or Refused otherwise."""
-    named = called(ctx.survey, node, own)
+    named = describe_instance(ctx.survey, node, own)
     if own.spec is not None and (own.config is None or own.config.opaque):
         raise Unsupported(
-            formatted("{}: {}: {}", node.name, named, own.spec_problem),
+            format_text("{}: {}: {}", node.name, named, own.spec_problem),
             hint=_(
                 "only a {noun} whose command is etcd and its flags can be rewritten: create one by hand",
-                noun=noun_for(ctx.survey, node),
+                noun=instance_noun_for(ctx.survey, node),
             ),
         )
-    definition = reproducible_definition(ctx, node, own)
-    if node.data is not None and node.data.wal and own.config is not None and not own.config.wal_apart:
+    definition = require_reproducible_definition(ctx, node, own)
+    if node.data is not None and node.data.wal and own.config is not None and not own.config.separate_wal_dir:
         # The survey takes the WAL directory from the open run if the definition has none. etcd would start without its
         # WAL.
         raise Refused(
@@ -168,9 +172,9 @@ def require_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Def
     return definition
 
 
-def reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
+def require_reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -> Definition:
     """Return an instance's definition. Raises Unsupported if it cannot be reproduced."""
-    named = called(ctx.survey, node, own)
+    named = describe_instance(ctx.survey, node, own)
     # Only an instance with --force-new-cluster is re-created. A temporary one can do without a setting that we do not know.
     if own.spec is None or own.config is None or (own.forced and own.spec.unknown):
         raise Unsupported(
@@ -185,33 +189,33 @@ def reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Container) -
             else None,
         )
     if own.config.opaque:
-        raise Unsupported(formatted("{}: {}: {}", node.name, named, own.spec_problem))
+        raise Unsupported(format_text("{}: {}: {}", node.name, named, own.spec_problem))
     return own.spec
 
 
-def start_own_instance(
+def plan_start_own_instance(
     ctx: PlanContext,
     node: NodeFacts,
     *,
     waits_for: str = "health",
-    afresh: bool = False,
-    called: ElectionCandidate | None = None,
+    restart: bool = False,
+    candidate: ElectionCandidate | None = None,
 ) -> list[Step]:
     """Start the node's own instance unless it already runs as it should. One with --force-new-cluster is rebuilt
     without the flag.
 
-    `afresh` restarts a running instance as well. `called` triggers an election as soon as the member has started.
+    `restart` restarts a running instance as well. `candidate` triggers an election as soon as the member has started.
     """
     own = require_instance(ctx, node)
     policy = replacement_restart_policy(node, own)
-    paths, data = ctx.paths(node), ctx.data_dir(node)
-    current = named_container(ctx.survey, node)
-    left = remove_leftovers(ctx, node)
+    paths, data = ctx.run_paths(node), ctx.data_dir(node)
+    current = container_with_proper_name(ctx.survey, node)
+    left = plan_leftover_removal(ctx, node)
     if own.forced:
-        definition = require_definition(ctx, node, own)
+        definition = require_rewritable_definition(ctx, node, own)
         plain = ctx.runtime(node).plain(definition, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
-        runs = current is not None and current.role is Role.MEMBER and current.running
-        if runs and (node.healthy or waits_for == "nothing"):
+        runs = current is not None and current.role is Role.MEMBER and current.is_running
+        if runs and (node.is_healthy or waits_for == "nothing"):
             return []
         reason = _(
             "{instance} has --force-new-cluster, so its next start would remove every other member", instance=own.name
@@ -223,10 +227,10 @@ def start_own_instance(
     # A crash-looping instance may wait a minute for its next attempt, so it is restarted. A paused one is resumed.
     steady = own.state == "running"
     standing = own.name == ctx.instance_name(node) and own.restart_policy == policy and steady
-    if standing and not afresh and (node.healthy or waits_for == "nothing"):
+    if standing and not restart and (node.is_healthy or waits_for == "nothing"):
         return left
-    replaces = temporary_instance(ctx, node)
+    replaces = temporary_instance_name(ctx, node)
     return [
         *left,
-        StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces, waits_for, called),
+        StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces, waits_for, candidate),
     ]

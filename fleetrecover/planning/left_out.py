@@ -8,40 +8,40 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.members import quorum, voting
+from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.data_layout import spans_filesystems
-from fleetrecover.planning.run_record import discard_name
+from fleetrecover.planning.data_layout import why_data_is_unmovable
+from fleetrecover.planning.run_record import unused_discard_dir_name
 from fleetrecover.steps import KeepData, Step
 
 
-def back_up_left_out(ctx: PlanContext) -> dict[str, list[Step]]:
+def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
     """Return the lane that backs up the data of each host that is left out, where it can be moved. It follows the fence."""
     lanes: dict[str, list[Step]] = {}
-    for node in ctx.reachable:
-        if node.name not in ctx.left_out or not node.has_member:
+    for node in ctx.reachable_nodes:
+        if node.name not in ctx.left_out or not node.has_member_data:
             continue
-        if node.data is None or node.data.absent is not None or spans_filesystems(ctx, node):
+        if node.data is None or node.data.absent is not None or why_data_is_unmovable(ctx, node):
             continue
         run_dir = ctx.run_dir(node)
         # `undo` returns the original, so data that has appeared since the run began must not take that name.
         is_later = run_dir is not None and (run_dir.original or run_dir.no_data)
-        part = discard_name(ctx, node) if is_later else "original"
-        lanes[node.name] = [KeepData(*ctx.where(node), part=part)]
+        part = unused_discard_dir_name(ctx, node) if is_later else "original"
+        lanes[node.name] = [KeepData(*ctx.step_location(node), part=part)]
     return lanes
 
 
-def note_second_cluster(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
+def note_second_cluster_risk(ctx: PlanContext, *, rebuilds: bool) -> tuple[str, ...]:
     """Return the hosts and members that stay outside the cluster if they could form a quorum, and add the plan's warning.
 
     A plan that `rebuilds` the cluster drops every member that takes no part. Any other drops only the dead.
     """
-    voters = voting(ctx.members)
+    voters = voting_members(ctx.members)
     if rebuilds:
         dropped = [member for member in voters if member.host is None or member.host in ctx.left_out]
     else:
-        dropped = [member for member in voters if member.among(ctx.options.dead)]
+        dropped = [member for member in voters if member.is_named_in(ctx.options.dead)]
     remaining = {member.host for member in voters if member not in dropped}
     hosts = [node.name for node in ctx.survey.nodes if node.name in ctx.left_out and node.name not in remaining]
     # With their data they need a quorum of the old members. Without it, they need one of the hosts that the installer lists.

@@ -81,14 +81,14 @@ class Plan:
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum
 
     @property
-    def postponed(self) -> dict[str, str]:
+    def postponed_hosts(self) -> dict[str, str]:
         """The part of `left_out` that should still become members: every host that is neither declared dead nor bare."""
         final = (LeftOutReason.DECLARED_DEAD, LeftOutReason.NOT_INSTALLED)
         dead = {name for name, reason in self.left_out_reasons.items() if reason in final}
         return {name: message for name, message in self.left_out.items() if name not in dead}
 
     @property
-    def unable(self) -> tuple[str, ...]:
+    def hosts_unable_to_join(self) -> tuple[str, ...]:
         """The hosts that are left out until the operator has removed an obstacle there."""
         reasons = (LeftOutReason.CANNOT_JOIN, LeftOutReason.NOT_INSTALLED)
         return tuple(name for name, reason in self.left_out_reasons.items() if reason in reasons)
@@ -99,10 +99,10 @@ class Plan:
         return tuple(step for part in self.stages for step in part.steps)
 
     @property
-    def empty(self) -> bool:
+    def is_empty(self) -> bool:
         """Whether there is nothing to do."""
         return not self.steps and self.closing is None
 
-    def stage(self, name: str) -> Stage | None:
+    def find_stage(self, name: str) -> Stage | None:
         """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)

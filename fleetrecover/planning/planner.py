@@ -8,48 +8,48 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.certificates import files_missing
-from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import without_data_of
+from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.histories import hide_data_of_hosts
 from fleetrecover.cluster.instances import original_restart_policy
-from fleetrecover.cluster.interrupted import superseded
+from fleetrecover.cluster.interrupted import mark_run_superseded
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.diagnosis.rules.distributions import require_binaries
-from fleetrecover.diagnosis.rules.hosts import survivor_obstacle
-from fleetrecover.diagnosis.rules.instances import WRAPPED, wrapped
+from fleetrecover.diagnosis.rules.distributions import require_etcd_binaries
+from fleetrecover.diagnosis.rules.hosts import survivor_obstacle_finding
+from fleetrecover.diagnosis.rules.instances import WRAPPED, wrapper_script_findings
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.facts import RESEED, Definition, NodeFacts, Survey, WorkDir
-from fleetrecover.language import _, formatted
-from fleetrecover.planning.alarms import stale_clients_warning, with_space_freed
-from fleetrecover.planning.certificates import with_certificates
+from fleetrecover.language import _, format_text
+from fleetrecover.planning.alarms import stale_clients_warning, with_free_space_stage
+from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.fencing import resume_rolling_snapshots
+from fleetrecover.planning.fencing import plan_resume_rolling_snapshots
 from fleetrecover.planning.fingerprint import fingerprint
-from fleetrecover.planning.guards import blocking_finding, check_plan
-from fleetrecover.planning.instances import creating_instance, note_incomplete_copies, with_survivor_instance
+from fleetrecover.planning.guards import blocking_finding, check_plan_invariants
+from fleetrecover.planning.instances import note_incomplete_copies, with_create_instance_steps, with_survivor_instance
 from fleetrecover.planning.join import joiner_definition
-from fleetrecover.planning.left_out import note_second_cluster
+from fleetrecover.planning.left_out import note_second_cluster_risk
 from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.methods.selection import choose_method
 from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.repair import repair_stages
-from fleetrecover.planning.revision import decide_revision, note_unused_amount, restart_clients
-from fleetrecover.planning.run_record import needs_closing, recovery_manifest
-from fleetrecover.planning.start import start_stages, with_dependents_restarted
-from fleetrecover.planning.units import units_of_plan
+from fleetrecover.planning.revision import decide_revision_change, note_unused_bump_option, plan_client_restarts
+from fleetrecover.planning.run_record import build_recovery_manifest, needs_run_closed
+from fleetrecover.planning.start import start_intact_members_stages, with_dependent_restart_stages
+from fleetrecover.planning.units import unit_planner_for
 from fleetrecover.runtime import FENCES_FROM, runtime_of
-from fleetrecover.steps import FinishRun, Stage, stage
+from fleetrecover.steps import FinishRun, Stage, build_stage
 from fleetrecover.survivor.choice import ProofKind
 
 
 def make_plan(
     survey: Survey,
     diagnosis: Diagnosis,
-    wish: RecoverOptions,
+    options: RecoverOptions,
     *,
     run: str,
     started: str,
@@ -64,95 +64,101 @@ def make_plan(
     """
     if diagnosis.remedy is Remedy.BLOCKED:
         raise Refused(diagnosis.why)
-    seen, survey = survey, without_data_of(survey, diagnosis.given_up)
-    if diagnosis.remedy is Remedy.RESET and survey.healthy:
-        require_binaries(survey)  # beside a quorum, the diagnosis only warns of their lack
-        survey = replace(survey, nodes=tuple(map(_as_if_fenced, survey.nodes)))
-    wish = resolved(survey, wish)
+    full_survey, survey = survey, hide_data_of_hosts(survey, diagnosis.given_up)
+    if diagnosis.remedy is Remedy.RESET and survey.healthy_nodes:
+        require_etcd_binaries(survey)  # beside a quorum, the diagnosis only warns of their lack
+        survey = replace(survey, nodes=tuple(map(_simulate_fenced_node, survey.nodes)))
+    options = resolve_dead_arguments(survey, options)
     for node in survey.nodes:
         rt = runtime_of(survey.fleet, node.host)
         # An etcd that cannot be fenced could restart on the data while it is being moved.
         why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
         if why:
-            raise Unsupported.unchanged(
+            raise Unsupported.with_nothing_changed(
                 _("{node}: {reason}", node=node.name, reason=why),
                 hint=_("use one of these: {fences_from}", fences_from=FENCES_FROM),
             )
     known = diagnosis.open_run
     if known is not None and diagnosis.remedy is Remedy.RESET and known.kind == Remedy.REPAIR and known.run != run:
         # A repair and a reset are undone differently, so they must not share a run id.
-        survey, diagnosis, known = superseded(survey, known.run), replace(diagnosis, open_run=None), None
+        survey, diagnosis, known = mark_run_superseded(survey, known.run), replace(diagnosis, open_run=None), None
     if known is not None:
         run, started = known.run, known.started
     survey = with_survivor_instance(survey, diagnosis, run)
-    ctx = PlanContext.of(survey, diagnosis, wish, run=run, started=started, tool=tool, work_dir=work, link=link)
+    ctx = PlanContext.from_diagnosis(
+        survey, diagnosis, options, run=run, started=started, tool=tool, work_dir=work, link=link
+    )
     if diagnosis.remedy is Remedy.RESET:  # it stops every member
-        for node in ctx.reachable:
-            for script in wrapped(survey, node):
-                raise _refusal(survey, diagnosis, script)
-    plan = build_plan(ctx, diagnosis, seen if diagnosis.given_up else None)
-    check_plan(survey.fleet, plan)
+        for node in ctx.reachable_nodes:
+            for script in wrapper_script_findings(survey, node):
+                raise _blocked_plan_error(survey, diagnosis, script)
+    plan = build_plan(ctx, diagnosis, full_survey if diagnosis.given_up else None)
+    check_plan_invariants(survey.fleet, plan)
     blocker = blocking_finding(survey, plan.steps)
     if blocker is not None:
-        raise _refusal(survey, diagnosis, blocker)
+        raise _blocked_plan_error(survey, diagnosis, blocker)
     return plan
 
 
-def _as_if_fenced(node: NodeFacts) -> NodeFacts:
+def _simulate_fenced_node(node: NodeFacts) -> NodeFacts:
     """Return a serving member as the stages after the fence will find it. They are planned again from its final files."""
-    if node.serves is None:
+    if node.status_if_healthy is None:
         return node
     db = node.db
     if db is not None and node.log is not None:  # it has applied more entries since its WAL was read
         db = replace(db, consistent_index=min(db.consistent_index, node.log.last.index))
-    return replace(node, status=replace(node.serves, healthy=False), db=db)
+    return replace(node, status=replace(node.status_if_healthy, healthy=False), db=db)
 
 
-def _refusal(survey: Survey, diagnosis: Diagnosis, blocker: Finding) -> Refused:
+def _blocked_plan_error(survey: Survey, diagnosis: Diagnosis, blocker: Finding) -> Refused:
     """Return the error for a finding that forbids the plan. A start script is no fault, so the cluster's comes first."""
     problem = blocker.message
     if blocker.code == WRAPPED and blocker.node is not None:
         node, fault = survey.node(blocker.node), diagnosis.why
         if node.damage:
             fault = _("{node}'s {damage}", node=node.name, damage=node.damage)
-        elif diagnosis.remedy is Remedy.START and not node.living and not node.last_error:
+        elif diagnosis.remedy is Remedy.START and not node.active_containers and not node.last_error:
             fault = _("etcd is stopped on {serving}", serving=node.name)
-        problem = formatted("{}. {}", fault, problem)
-    return Refused.unchanged(problem, hint=blocker.advice or None)
+        problem = format_text("{}. {}", fault, problem)
+    return Refused.with_nothing_changed(problem, hint=blocker.advice or None)
 
 
-def definition_like(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
+def derive_definition_from_node(survey: Survey, node: NodeFacts, model: NodeFacts) -> Definition:
     """Return a definition for a host without etcd, adapted from `model`'s. Raises Unsupported if that cannot be
     reproduced.
     """
     options = RecoverOptions()
-    ctx = PlanContext.of(survey, diagnose(survey, options), options, run="", started="", tool="")
+    ctx = PlanContext.from_diagnosis(survey, diagnose(survey, options), options, run="", started="", tool="")
     return joiner_definition(ctx, node, model)[0]
 
 
-def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = None) -> Plan:
+def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | None = None) -> Plan:
     """Assemble the plan for the diagnosed remedy. `make_plan` also checks it.
 
-    `seen` still has the sides that are given up, because the new revision has to be above theirs too.
+    `full_survey` still has the sides that are given up, because the new revision has to be above theirs too.
     """
-    stages, joins = _remedy_stages(ctx, diagnosis, seen)
-    note_unused_amount(ctx, ctx.bump)
-    second_cluster = note_second_cluster(ctx, rebuilds=ctx.resets)
+    stages, joins = _remedy_stages(ctx, diagnosis, full_survey)
+    note_unused_bump_option(ctx, ctx.revision_bump)
+    second_cluster = note_second_cluster_risk(ctx, rebuilds=ctx.rebuilds_cluster)
     closing = None
     if ctx.remedy is not Remedy.NONE:
-        stages = with_certificates(ctx, creating_instance(ctx, stages))
-        stages = with_space_freed(ctx, _with_units(ctx, stages), joins)
+        stages = with_certificates_stage(ctx, with_create_instance_steps(ctx, stages))
+        stages = with_free_space_stage(ctx, _with_systemd_unit_stages(ctx, stages), joins)
         # An API server needs its member, so it is left to the repair that follows a start or a reseed with joins.
         if ctx.remedy is not Remedy.START and not (ctx.method is not None and ctx.method.name == RESEED and joins):
-            stages = with_dependents_restarted(ctx, stages)
+            stages = with_dependent_restart_stages(ctx, stages)
         note_incomplete_copies(ctx, stages)
         ctx.notes.extend(filter(None, [stale_clients_warning(ctx.survey)]))
-        opened = [node for node in ctx.reachable if needs_closing(ctx, node, stages)]
+        opened = [node for node in ctx.reachable_nodes if needs_run_closed(ctx, node, stages)]
         lanes = [
-            [*restart_clients(ctx, node), *resume_rolling_snapshots(ctx, node), FinishRun(*ctx.where(node))]
+            [
+                *plan_client_restarts(ctx, node),
+                *plan_resume_rolling_snapshots(ctx, node),
+                FinishRun(*ctx.step_location(node)),
+            ]
             for node in opened
         ]
-        closing = stage("finish", _("Mark the run as finished"), lanes)
+        closing = build_stage("finish", _("Mark the run as finished"), lanes)
     return Plan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,
@@ -166,42 +172,46 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None = Non
         resumed=ctx.open_run is not None,
         dead=tuple(sorted(ctx.options.dead)),
         method=ctx.method,
-        undoable=recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
-        left_out_reasons={name: _reason(ctx, name) for name in ctx.left_out_reasons},
+        undoable=build_recovery_manifest(ctx, ctx.survivor).kind == Remedy.RESET or ctx.names_only,
+        left_out_reasons={name: _left_out_reason(ctx, name) for name in ctx.left_out_reasons},
         revision=ctx.revision,
         given_up=diagnosis.given_up,
         second_cluster=second_cluster,
     )
 
 
-def _reason(ctx: PlanContext, host: str) -> LeftOutReason:
+def _left_out_reason(ctx: PlanContext, host: str) -> LeftOutReason:
     """Return why a host is left out. The run does not stay open for one on which etcd is not installed."""
     node, reason = ctx.survey.node(host), ctx.left_out_reasons[host]
-    bare = reason is LeftOutReason.CANNOT_JOIN and not node.containers and files_missing(node)
+    bare = reason is LeftOutReason.CANNOT_JOIN and not node.containers and list_tls_file_faults(node)
     return LeftOutReason.NOT_INSTALLED if bare else reason
 
 
-def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None) -> tuple[list[Stage | None], list[str]]:
+def _remedy_stages(
+    ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | None
+) -> tuple[list[Stage | None], list[str]]:
     """Return the stages of the remedy and the hosts that join. Sets `ctx.survivor`, `ctx.revision` and `ctx.method`."""
     run = ctx.open_run
     if ctx.remedy is Remedy.RESET and diagnosis.choice is not None:
         # Once a run has moved data its survivor is fixed: the logs in place are no longer those that were compared.
-        fixed = run is not None and run.pinned and run.kind == Remedy.RESET
+        fixed = run is not None and run.has_moved_data and run.kind == Remedy.RESET
         ctx.survivor = run.survivor if run is not None and fixed else diagnosis.choice.survivor
-        if not ctx.is_adopted(ctx.survivor_node) and (found := survivor_obstacle(ctx.survey, ctx.survivor_node)):
-            raise Refused.unchanged(found.message, hint=found.advice or None)
+        if not ctx.has_installed_data(ctx.survivor_node) and (
+            found := survivor_obstacle_finding(ctx.survey, ctx.survivor_node)
+        ):
+            raise Refused.with_nothing_changed(found.message, hint=found.advice or None)
         choice = replace(diagnosis.choice, proof=ProofKind.COMPLETE) if ctx.options.is_lossless else diagnosis.choice
-        ctx.revision = decide_revision(replace(ctx, survey=seen or ctx.survey), choice)
+        ctx.revision = decide_revision_change(replace(ctx, survey=full_survey or ctx.survey), choice)
         ctx.method = choose_method(ctx, survivor_is_fixed=fixed)
         method = REGISTRY[ctx.method.name]
         if refusals := method.refusals(ctx):
             raise refusals[0]
         return method.stages(ctx)
-    ctx.revision = decide_revision(ctx, None)
+    ctx.revision = decide_revision_change(ctx, None)
     if ctx.revision is None and diagnosis.given_up and ctx.options.keep_revision:
         ctx.revision = RevisionChange(RevisionAction.KEEP)
     if ctx.remedy is Remedy.START:
-        return start_stages(ctx, diagnosis.startable), []
+        return start_intact_members_stages(ctx, diagnosis.startable), []
     if ctx.remedy in (Remedy.REPAIR, Remedy.FINISH):
         # A repair has no survivor, and a run made with another inventory may name a host that is not in this one.
         if run is not None and any(node.name == run.survivor for node in ctx.survey.nodes):
@@ -210,14 +220,16 @@ def _remedy_stages(ctx: PlanContext, diagnosis: Diagnosis, seen: Survey | None) 
     return [], []
 
 
-def _with_units(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+def _with_systemd_unit_stages(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
     """Add the stages for systemd units. After a start they stay held, because a repair may follow."""
-    spared = frozenset(node.name for node in ctx.survey.healthy) | ctx.options.dead
+    spared = frozenset(node.name for node in ctx.survey.healthy_nodes) | ctx.options.dead
     release = ctx.remedy is not Remedy.START
     # The unit of a host that was fenced and left out would start its etcd again, outside the cluster.
-    fenced = [node for node in ctx.reachable if ctx.resets or not node.living]
+    fenced = [node for node in ctx.reachable_nodes if ctx.rebuilds_cluster or not node.active_containers]
     kept = frozenset(node.name for node in fenced if ctx.left_out_reasons.get(node.name) is LeftOutReason.CANNOT_JOIN)
-    return units_of_plan(ctx).around(stages, spared=spared, alone=frozenset(ctx.left_out), release=release, kept=kept)
+    return unit_planner_for(ctx).add_unit_steps(
+        stages, spared=spared, alone=frozenset(ctx.left_out), release=release, kept=kept
+    )
 
 
-__all__ = ["Plan", "check_plan", "fingerprint", "make_plan", "original_restart_policy"]
+__all__ = ["Plan", "check_plan_invariants", "fingerprint", "make_plan", "original_restart_policy"]

@@ -19,7 +19,7 @@ from shlex import quote
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun, can_undo
-from fleetrecover.cluster.supervisors import made_by_unit
+from fleetrecover.cluster.supervisors import is_recreated_by_unit
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
@@ -32,10 +32,14 @@ from fleetrecover.planning.restore_inputs import (
     RestoreInputs,
     RestoreJob,
     RestorePlan,
+    has_restore_moved_data,
     is_from_other_cluster,
-    under_way,
 )
-from fleetrecover.planning.restore_preflight import check_accounted, check_encryption, check_matches
+from fleetrecover.planning.restore_preflight import (
+    check_encryption_keys,
+    require_compatible_snapshot,
+    require_old_cluster_down,
+)
 from fleetrecover.planning.restore_stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
@@ -46,27 +50,27 @@ __all__ = [
     "ChosenSnapshot",
     "RestoreInputs",
     "RestorePlan",
-    "check_restore",
-    "fingerprint",
+    "check_restore_invariants",
+    "fingerprint_restore_plan",
+    "has_restore_moved_data",
     "is_from_other_cluster",
     "make_restore_plan",
-    "under_way",
 ]
 
 
 def make_restore_plan(
-    survey: Survey, situation: RestoreInputs, *, run: str, token: str, started: str, tool: str
+    survey: Survey, inputs: RestoreInputs, *, run: str, token: str, started: str, tool: str
 ) -> RestorePlan:
     """Return the checked plan. `run` and `token` are used unless a restore is resumed. Raises Refused or Unsupported."""
-    known = situation.open_run
-    _refuse_other_run(survey, known)
-    check_accounted(survey, situation)
+    known = inputs.open_run
+    _refuse_other_open_run(survey, known)
+    require_old_cluster_down(survey, inputs)
     ours = known if known is not None and known.kind == KIND else None
-    note = next((s.note for s in situation.states.values() if s.note is not None), None) if ours is not None else None
+    note = next((s.note for s in inputs.states.values() if s.note is not None), None) if ours is not None else None
     # Some nodes may already have the first snapshot's data, and all members must get the same.
-    if note is not None and note.get("identity") != situation.chosen.identity:
+    if note is not None and note.get("identity") != inputs.chosen.identity:
         run_open = ours.run if ours else ""
-        same = note.get("snapshot") == situation.chosen.name  # same name, but the content has changed
+        same = note.get("snapshot") == inputs.chosen.name  # same name, but the content has changed
         finish = (
             ""
             if same
@@ -83,48 +87,50 @@ def make_restore_plan(
             ),
             hint=_("{finish}roll it back: `fleetrecover undo {run_open}`", finish=finish, run_open=run_open),
         )
-    check_matches(survey, situation)
+    require_compatible_snapshot(survey, inputs)
     ctx = PlanContext(
         survey=survey,
         run=ours.run if ours is not None else run,
         started=ours.started if ours is not None else started,
         tool=tool,
         options=RecoverOptions(
-            situation.dead,
-            bump=situation.bump,
-            journaled_revision=situation.journaled_revision,
-            like=situation.like_file,
+            inputs.dead,
+            bump=inputs.bump,
+            journaled_revision=inputs.journaled_revision,
+            like=inputs.like_file,
         ),
-        members=situation.seats,
+        members=inputs.seats,
     )
-    ctx.notes.extend(check_encryption(situation))
-    job = RestoreJob(situation, str(note["token"]) if note else token, note)
+    ctx.notes.extend(check_encryption_keys(inputs))
+    job = RestoreJob(inputs, str(note["token"]) if note else token, note)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
-    check_restore(survey.fleet, plan)
+    check_restore_invariants(survey.fleet, plan)
     blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
     if blocker is not None:
         raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
     return plan
 
 
-def _refuse_other_run(survey: Survey, known: ActiveRun | None) -> None:
+def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:
     # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
-    if known is not None and known.kind != KIND and known.pinned:
+    if open_run is not None and open_run.kind != KIND and open_run.has_moved_data:
         back = (
-            _(", or roll it back with `fleetrecover undo {run}`", run=known.run) if can_undo(survey, known.run) else ""
+            _(", or roll it back with `fleetrecover undo {run}`", run=open_run.run)
+            if can_undo(survey, open_run.run)
+            else ""
         )
         raise Refused(
             _(
                 "run {run} ({kind}) is unfinished on {nodes} and has moved data; nothing was changed",
-                run=known.run,
-                kind=known.kind,
-                nodes=", ".join(known.nodes),
+                run=open_run.run,
+                kind=open_run.kind,
+                nodes=", ".join(open_run.nodes),
             ),
             hint=_("finish it with `fleetrecover recover`{rollback}", rollback=back),
         )
 
 
-def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
+def check_restore_invariants(fleet: Fleet, plan: RestorePlan) -> None:
     """Check the order of the steps. Raises FleetRecoverError, which means a bug in the planner."""
     seen: dict[str, set[type[Step]]] = {}
     identities = {
@@ -153,12 +159,12 @@ def check_restore(fleet: Fleet, plan: RestorePlan) -> None:
         done.add(type(step))
 
 
-def fingerprint(survey: Survey, plan: RestorePlan) -> str:
+def fingerprint_restore_plan(survey: Survey, plan: RestorePlan) -> str:
     """Return a short hash of what a confirmation of this plan covers."""
     basis: list[object] = [plan.cluster, plan.chosen.sha256, plan.targets, plan.bump]
     for node in survey.nodes:
-        lasting = [(c.id, c.name) for c in node.containers if not made_by_unit(node, c)]
-        basis.append((node.name, node.accessible, node.healthy, lasting))
-        basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_keeps()])
+        lasting = [(c.id, c.name) for c in node.containers if not is_recreated_by_unit(node, c)]
+        basis.append((node.name, node.is_accessible, node.is_healthy, lasting))
+        basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_run_dirs()])
     basis += sorted((type(step).__name__, step.node) for step in plan.steps)  # a new leader changes only their order
     return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

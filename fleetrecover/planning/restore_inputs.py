@@ -47,7 +47,7 @@ class ChosenSnapshot:
     file: str = field(default="", kw_only=True, compare=False)  # the file that `name` has led to, if it says more
 
     @property
-    def called(self) -> str:
+    def display_name(self) -> str:
         """The snapshot's name for a reader. `name` may be "latest" or a hash, which a resumed restore repeats."""
         return self.file or self.name
 
@@ -119,26 +119,28 @@ class RestorePlan:
         """All steps except the closing ones."""
         return tuple(step for part in self.stages for step in part.steps)
 
-    def stage(self, name: str) -> Stage | None:
+    def find_stage(self, name: str) -> Stage | None:
         """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)
 
     @property
-    def needs_snapshot(self) -> bool:
+    def needs_snapshot_upload(self) -> bool:
         """Whether the snapshot still has to be uploaded to a node."""
         return any(isinstance(step, SendSnapshot) for step in self.steps)
 
 
-def is_from_other_cluster(survey: Survey, situation: RestoreInputs) -> bool:
+def is_from_other_cluster(survey: Survey, inputs: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
-    if situation.definitions and not any(node.has_member for node in survey.nodes):
+    if inputs.definitions and not any(node.has_member_data for node in survey.nodes):
         return False  # Empty hosts belong to no cluster, and a restore replaces nothing on them.
-    return are_strangers(survey, situation.chosen.members, situation.seats)
+    return are_members_unknown(survey, inputs.chosen.members, inputs.seats)
 
 
-def are_strangers(survey: Survey, members: Sequence[Member], seats: Sequence[ClusterMember] = ()) -> bool:
+def are_members_unknown(
+    survey: Survey, members: Sequence[Member], cluster_members: Sequence[ClusterMember] = ()
+) -> bool:
     """Return whether a snapshot has members, and the hosts know none of their ids and peer URLs."""
-    known: list[Member | ClusterMember | LiveMember] = list(seats)
+    known: list[Member | ClusterMember | LiveMember] = list(cluster_members)
     addresses, urls = set(), []
     for node in survey.nodes:
         known += [*(node.members or ()), *(node.db.members if node.db is not None else ())]
@@ -149,23 +151,25 @@ def are_strangers(survey: Survey, members: Sequence[Member], seats: Sequence[Clu
     # A host that has lost its etcd shows no port, so those of the other hosts count for it.
     ports = {port for __, port in map(peer_endpoint, urls)}
 
-    def is_ours(url: str) -> bool:
+    def is_known_peer_url(url: str) -> bool:
         address, port = peer_endpoint(url)
         return bool(address) and address in addresses and (not ports or port in ports)
 
     ids = {member.id for member in known}
-    return bool(members) and not any(member.id in ids or any(map(is_ours, member.peer_urls)) for member in members)
+    return bool(members) and not any(
+        member.id in ids or any(map(is_known_peer_url, member.peer_urls)) for member in members
+    )
 
 
-def under_way(situation: RestoreInputs) -> bool:
+def has_restore_moved_data(inputs: RestoreInputs) -> bool:
     """Return whether a restore has begun to move data. From then on it can only be finished or undone."""
-    run = situation.open_run
+    run = inputs.open_run
     return (
         run is not None
         and run.kind == KIND
         and any(
-            state.note is not None and ("original" in state.parts or state.adopted)
-            for state in situation.states.values()
+            state.note is not None and ("original" in state.parts or state.is_installed)
+            for state in inputs.states.values()
         )
     )
 
@@ -178,6 +182,6 @@ class RestoreJob:
     token: str
     note: Mapping[str, Any] | None
 
-    def state(self, node: NodeFacts) -> RestoreState:
+    def restore_state_of(self, node: NodeFacts) -> RestoreState:
         """Return how far the restore has come on a node."""
         return self.inputs.states.get(node.name, RestoreState())

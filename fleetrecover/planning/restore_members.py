@@ -6,26 +6,26 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA
-from fleetrecover.cluster.instances import derived, noun_for, own_container
+from fleetrecover.cluster.instances import derive_member_definition, instance_noun_for, own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import trusts_other_ca
-from fleetrecover.cluster.placement import ports_between
-from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.cluster.placement import closed_ports_between
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import Refused, Unsupported
-from fleetrecover.etcd.membership import cluster_id, member_id
+from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
 from fleetrecover.facts import Definition, NodeFacts, Restored
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.instances import reproducible_definition
+from fleetrecover.planning.instances import require_reproducible_definition
 from fleetrecover.planning.new_hosts import Made
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.restore_inputs import RestoreJob, is_from_other_cluster
-from fleetrecover.planning.revision import choose_bump, note_unused_amount
+from fleetrecover.planning.revision import choose_bump_with_notes, note_unused_bump_option
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime import runtime_of, with_flags
 
 
-def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
+def select_restore_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
     """Return the hosts to restore on, and record why the others are left out. Raises Refused if none remains."""
     found, begun = [], {str(host) for host in (job.note or {}).get("hosts", [])}
     for node in ctx.survey.nodes:
@@ -37,7 +37,7 @@ def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
             )
         elif not ctx.leave_out_if_absent(node):
             found.append(node)
-    found = _able_hosts(ctx, job, found)
+    found = _leave_out_unready_hosts(ctx, job, found)
     if not found and begun:
         raise Refused(
             _(
@@ -52,18 +52,18 @@ def select_targets(ctx: PlanContext, job: RestoreJob) -> list[NodeFacts]:
     return found
 
 
-def _able_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[NodeFacts]) -> list[NodeFacts]:
+def _leave_out_unready_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[NodeFacts]) -> list[NodeFacts]:
     """Leave out the hosts that have an obstacle. Raises Refused if that would cost every host, or one that serves now."""
     # Hosts with different CAs, or with closed ports between them, cannot form one cluster.
-    sound = [node for node in nodes if obstacle(ctx.survey, node) is None]
-    peer = max(sound, key=lambda node: _claim_to_stay(ctx, node, sound), default=None)
+    sound = [node for node in nodes if first_host_obstacle_finding(ctx.survey, node) is None]
+    peer = max(sound, key=lambda node: _host_preference_key(ctx, node, sound), default=None)
     refusals = {}
     for node in nodes:
         try:
-            _require_ready(ctx, job, node, peer)
+            _require_ready_for_restore(ctx, job, node, peer)
         except Refused as error:
             # The staged data of a resumed restore already lists this member.
-            if node.healthy or job.note is not None:
+            if node.is_healthy or job.note is not None:
                 raise
             refusals[node.name] = error
     if refusals and len(refusals) == len(nodes):
@@ -73,25 +73,27 @@ def _able_hosts(ctx: PlanContext, job: RestoreJob, nodes: Sequence[NodeFacts]) -
     return [node for node in nodes if node.name not in refusals]
 
 
-def _claim_to_stay(ctx: PlanContext, node: NodeFacts, nodes: Sequence[NodeFacts]) -> tuple[bool, bool, int]:
+def _host_preference_key(ctx: PlanContext, node: NodeFacts, nodes: Sequence[NodeFacts]) -> tuple[bool, bool, int]:
     """Rank a host that serves first, then one with the old data, then the one that fits the most others."""
-    fitting = [each for each in nodes if not trusts_other_ca(node, each) and not ports_between(ctx.survey, each, node)]
-    return node.healthy, node.has_member, len(fitting)
+    fitting = [
+        each for each in nodes if not trusts_other_ca(node, each) and not closed_ports_between(ctx.survey, each, node)
+    ]
+    return node.is_healthy, node.has_member_data, len(fitting)
 
 
-def _require_ready(ctx: PlanContext, job: RestoreJob, node: NodeFacts, peer: NodeFacts | None) -> None:
+def _require_ready_for_restore(ctx: PlanContext, job: RestoreJob, node: NodeFacts, peer: NodeFacts | None) -> None:
     """Raise Refused or Unsupported unless the snapshot can be restored and started on the node."""
-    state = job.state(node)
-    if state.adopted or state.restored:
+    state = job.restore_state_of(node)
+    if state.is_installed or state.is_staged:
         return
-    if (found := obstacle(ctx.survey, node, peer)) is not None:
-        raise Refused.unchanged(found.message, hint=found.advice or None)
+    if (found := first_host_obstacle_finding(ctx.survey, node, peer)) is not None:
+        raise Refused.with_nothing_changed(found.message, hint=found.advice or None)
     if why := job.inputs.without_tool.get(node.name):
-        raise Refused.unchanged(why)
+        raise Refused.with_nothing_changed(why)
     definition, __ = member_definition(ctx, job, node)
     if own_container(ctx.survey, node) is None and (within := ctx.runtime(node).within(definition)):
         why = _("{program} has to be installed there first", program=within)
-        raise Refused.unchanged(formatted("{}: {}", node.name, why))
+        raise Refused.with_nothing_changed(format_text("{}: {}", node.name, why))
     _require_space(ctx, job, node)
 
 
@@ -99,7 +101,7 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
     """Raise Refused if the restored data does not fit, or the old data cannot be moved."""
     need = 2 * job.inputs.chosen.size + 2 * SPACE_MARGIN
     data = node.data
-    if data is not None and data.wal_mount and data.has_member and not job.state(node).adopted:
+    if data is not None and data.wal_mount and data.has_member and not job.restore_state_of(node).is_installed:
         raise Refused(
             _("{node}: its WAL directory {wal} is a mount point, so it cannot be moved", node=node.name, wal=data.wal),
             hint=_("stop etcd, move the WAL into a subdirectory of the mount point and set --wal-dir to it"),
@@ -140,48 +142,51 @@ def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tup
     """Return the node's own definition, or another's adapted to it, and the values that were replaced."""
     own = own_container(ctx.survey, node)
     if own is not None:
-        return reproducible_definition(ctx, node, own), ()
+        return require_reproducible_definition(ctx, node, own), ()
     if node.name in job.inputs.definitions:
-        return _with_room(ctx, node, job.inputs.definitions[node.name], job.inputs.chosen.size)
-    return derived(ctx.survey, ctx.members, node, *_model_definition(ctx, job))
+        return _raise_quota_to_fit(ctx, node, job.inputs.definitions[node.name], job.inputs.chosen.size)
+    return derive_member_definition(ctx.survey, ctx.members, node, *_find_definition_to_copy(ctx, job))
 
 
-def _quota(ctx: PlanContext, node: NodeFacts, definition: Definition) -> int:
+def _definition_quota_bytes(ctx: PlanContext, node: NodeFacts, definition: Definition) -> int:
     """Return the quota in bytes. A negative one is switched off."""
     return ctx.runtime(node).config(definition).quota_backend_bytes or DEFAULT_QUOTA
 
 
-def _with_room(ctx: PlanContext, node: NodeFacts, made: Made, size: int) -> Made:
+def _raise_quota_to_fit(ctx: PlanContext, node: NodeFacts, definition: Made, size: int) -> Made:
     """Raise the quota of a new definition that the snapshot would exceed, as the standard container's default can be."""
-    if not 0 < _quota(ctx, node, made[0]) <= size:
-        return made
+    if not 0 < _definition_quota_bytes(ctx, node, definition[0]) <= size:
+        return definition
     quota = str((2 * size >> 30) + 1 << 30)
     note = _("--quota-backend-bytes is set to {quota}, so that the snapshot fits", quota=quota)
-    return with_flags(made[0], {"quota-backend-bytes": quota}), (*made[1], note)
+    return with_flags(definition[0], {"quota-backend-bytes": quota}), (*definition[1], note)
 
 
-def _model_definition(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, str]:
+def _find_definition_to_copy(ctx: PlanContext, job: RestoreJob) -> tuple[Definition, str]:
     """Return the definition to copy for nodes without one, and its host's name. Raises Refused if none is known."""
     for node in ctx.survey.nodes:
         own = own_container(ctx.survey, node)
         if own is not None and own.spec is not None:
-            return reproducible_definition(ctx, node, own), node.hostname
+            return require_reproducible_definition(ctx, node, own), node.hostname
     if job.inputs.like is not None:
         return job.inputs.like, job.inputs.like_hostname
     typed = runtime_of(ctx.survey.fleet).hand.definition()
     raise Refused(
-        _("no node has an etcd {noun}, so its command is not known; nothing was changed", noun=noun_for(ctx.survey)),
+        _(
+            "no node has an etcd {noun}, so its command is not known; nothing was changed",
+            noun=instance_noun_for(ctx.survey),
+        ),
         hint=_("pass {commands} as --like FILE (every run saves it as containers.json)", commands=typed),
     )
 
 
-def stopped_only(ctx: PlanContext, targets: Sequence[NodeFacts]) -> list[NodeFacts]:
+def nodes_stopped_not_restored(ctx: PlanContext, targets: Sequence[NodeFacts]) -> list[NodeFacts]:
     """Return the reachable nodes that are not restored. They are stopped, so `undo` has to know about them."""
     names = {node.name for node in targets}
-    return [node for node in ctx.reachable if node.name not in names]
+    return [node for node in ctx.reachable_nodes if node.name not in names]
 
 
-def initial_cluster(
+def restored_initial_cluster(
     ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]
 ) -> tuple[tuple[str, tuple[str, ...]], ...]:
     """Return the name and peer URLs of every member. A resumed restore keeps the list that it began with."""
@@ -217,7 +222,7 @@ def initial_cluster(
     return tuple(found.items())
 
 
-def new_note(
+def build_restore_record(
     ctx: PlanContext,
     job: RestoreJob,
     cluster: tuple[tuple[str, tuple[str, ...]], ...],
@@ -234,35 +239,35 @@ def new_note(
         "revision": chosen.revision,
         "token": job.token,
         "bump": bump,
-        "available": bool(ctx.survey.healthy),
-        **({"patched": True} if _needs_patch(job, targets) else {}),
+        "available": bool(ctx.survey.healthy_nodes),
+        **({"patched": True} if _needs_bump_by_patch(job, targets) else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
     }
 
 
-def restored_cluster(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any]) -> Restored:
+def build_restored_cluster_record(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any]) -> Restored:
     """Describe the restored cluster for the run manifest, so that a returning host's old data can be recognised."""
     chosen = job.inputs.chosen
-    members = [member_id(urls, str(note["token"])) for _, urls in note["cluster"]]
+    members = [compute_member_id(urls, str(note["token"])) for _, urls in note["cluster"]]
     return Restored(
         revision=chosen.revision,
         index=chosen.index,
         voters=tuple(sorted(member.id for member in chosen.members if not member.learner)),
         raised=int(note["bump"]),
-        cluster=cluster_id(members),
+        cluster=compute_cluster_id(members),
         members=tuple(sorted(members)),
     )
 
 
-def revision_bump(ctx: PlanContext, job: RestoreJob) -> int:
+def choose_restore_bump(ctx: PlanContext, job: RestoreJob) -> int:
     """Return how far the revision is raised. A resumed restore keeps what it has recorded."""
     if job.note is not None:
         return int(job.note.get("bump") or 0)
-    return choose_bump(ctx, job.inputs.chosen.revision)
+    return choose_bump_with_notes(ctx, job.inputs.chosen.revision)
 
 
-def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
+def _needs_bump_by_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
     """Return whether the bump has to be a patch of the database, because etcd's `--bump-revision` cannot do it.
 
     That option exists from 3.4.27 and 3.5.10. It counts from the last stored key, which is too low in a snapshot that is
@@ -272,9 +277,11 @@ def _needs_patch(job: RestoreJob, targets: Sequence[NodeFacts]) -> bool:
     return chosen.compact_revision >= chosen.revision or not all(job.inputs.tools[n.name].bumps for n in targets)
 
 
-def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]) -> None:
+def add_operator_notes(
+    ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], bump: int, members: set[str]
+) -> None:
     """Add the notes that the operator should read before confirming the restore."""
-    note_unused_amount(ctx, bump)
+    note_unused_bump_option(ctx, bump)
     if bump:
         ctx.notes.append(_("the revision is raised by {bump:,}, so that clients reload their data", bump=bump))
     else:
@@ -295,7 +302,7 @@ def add_notes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts], b
         )
     if is_from_other_cluster(ctx.survey, job.inputs):
         ctx.notes.append(_("the snapshot is from ANOTHER CLUSTER, and replaces this cluster's data"))
-    quotas = {node.name: _quota(ctx, node, member_definition(ctx, job, node)[0]) for node in targets}
+    quotas = {node.name: _definition_quota_bytes(ctx, node, member_definition(ctx, job, node)[0]) for node in targets}
     if full := [name for name, quota in quotas.items() if 0 < quota <= job.inputs.chosen.size]:
         ctx.notes.append(
             _(

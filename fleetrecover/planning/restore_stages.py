@@ -6,36 +6,41 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster.instances import named_container, noun_for, original_restart_policy, own_container
-from fleetrecover.cluster.obstacles import not_supplied
+from fleetrecover.cluster.instances import (
+    container_with_proper_name,
+    instance_noun_for,
+    original_restart_policy,
+    own_container,
+)
+from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.facts import Definition, NodeFacts, Role
 from fleetrecover.language import _
-from fleetrecover.planning._stop_order import leader_last
-from fleetrecover.planning.certificates import with_certificates
+from fleetrecover.planning._stop_order import stop_leader_last_stages
+from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
-from fleetrecover.planning.left_out import back_up_left_out, note_second_cluster
-from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
+from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.restore_inputs import (
     KIND,
     RestoreJob,
     RestorePlan,
-    under_way,
+    has_restore_moved_data,
 )
 from fleetrecover.planning.restore_members import (
-    add_notes,
-    initial_cluster,
+    add_operator_notes,
+    build_restore_record,
+    build_restored_cluster_record,
+    choose_restore_bump,
     member_definition,
-    new_note,
-    restored_cluster,
-    revision_bump,
-    select_targets,
-    stopped_only,
+    nodes_stopped_not_restored,
+    restored_initial_cluster,
+    select_restore_targets,
 )
-from fleetrecover.planning.run_record import base_manifest
-from fleetrecover.planning.units import aside_targets, units_of_plan
+from fleetrecover.planning.run_record import build_base_manifest
+from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
 from fleetrecover.steps import (
     AdoptRestored,
@@ -57,29 +62,29 @@ from fleetrecover.steps import (
     Step,
     StopNeighbours,
     TrialBoot,
-    stage,
+    build_stage,
 )
 
 
 def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
     """Assemble the plan of a restore."""
-    targets = select_targets(ctx, job)
-    cluster = initial_cluster(ctx, job, targets)
+    targets = select_restore_targets(ctx, job)
+    cluster = restored_initial_cluster(ctx, job, targets)
     members = {name for name, __ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
-    bump = revision_bump(ctx, job)
+    bump = choose_restore_bump(ctx, job)
     trial_node = min(
         targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None)
     )
-    stages = _stages(ctx, job, targets, specs, cluster, bump, trial_node)
-    closing = stage(
+    stages = _build_restore_stages(ctx, job, targets, specs, cluster, bump, trial_node)
+    closing = build_stage(
         "finish",
         _("Mark the run as finished"),
-        [[FinishRun(*ctx.where(n))] for n in [*targets, *stopped_only(ctx, targets)]],
+        [[FinishRun(*ctx.step_location(n))] for n in [*targets, *nodes_stopped_not_restored(ctx, targets)]],
     )
-    add_notes(ctx, job, targets, bump, members)
+    add_operator_notes(ctx, job, targets, bump, members)
     note_incomplete_copies(ctx, stages)
-    second_cluster = note_second_cluster(ctx, rebuilds=True)
+    second_cluster = note_second_cluster_risk(ctx, rebuilds=True)
     return RestorePlan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,
@@ -100,7 +105,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     )
 
 
-def _stages(
+def _build_restore_stages(
     ctx: PlanContext,
     job: RestoreJob,
     targets: Sequence[NodeFacts],
@@ -113,53 +118,63 @@ def _stages(
 
     `specs` has each host's `member_definition`.
     """
-    note = job.note or new_note(ctx, job, cluster, bump, targets)
+    note = job.note or build_restore_record(ctx, job, cluster, bump, targets)
     patched = bool(note.get("patched"))
-    ready = all(job.state(n).adopted or job.state(n).restored for n in targets)
+    ready = all(job.restore_state_of(n).is_installed or job.restore_state_of(n).is_staged for n in targets)
     hosts = [node.name for node in targets]
-    moved = under_way(job.inputs)
-    switching = [_switch_data(ctx, job, node) for node in targets]
-    switching += back_up_left_out(ctx).values()
+    moved = has_restore_moved_data(job.inputs)
+    switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
+    switching += plan_left_out_backups(ctx).values()
     stages: list[Stage | None] = [
-        stage(
+        build_stage(
             "open",
             _("Record run state"),
             [
-                *(_open_target(ctx, job, node, note) for node in targets),
-                *(_open_stopped(ctx, job, node, note) for node in stopped_only(ctx, targets)),
+                *(_open_run_on_target_steps(ctx, job, node, note) for node in targets),
+                *(
+                    _open_run_on_non_target_steps(ctx, job, node, note)
+                    for node in nodes_stopped_not_restored(ctx, targets)
+                ),
             ],
             hosts,
         ),
         None
         if moved or ready
-        else _trial_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
-        stage(
+        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
+        build_stage(
             "prepare",
             _("Restore the snapshot next to the old data"),
-            [_stage_data(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched) for node in targets],
+            [
+                _stage_restored_data_steps(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched)
+                for node in targets
+            ],
             hosts,
         ),
-        *leader_last(
-            ctx.survey, stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
+        *stop_leader_last_stages(
+            ctx.survey, build_stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
         ),
-        stage("switch", _("Back up old data and install new data"), switching, hosts),
-        stage("start", _("Start etcd"), [_start(ctx, job, n, *specs[n.name]) for n in targets]),
+        build_stage("switch", _("Back up old data and install new data"), switching, hosts),
+        build_stage(
+            "start", _("Start etcd"), [_start_restored_etcd_steps(ctx, job, n, *specs[n.name]) for n in targets]
+        ),
     ]
-    if any(part is not None for part in stages[2:]) or not any(node.healthy for node in targets):
-        wait = AwaitQuorum(*ctx.where(trial_node), tuple(hosts), else_reset=False)
-        stages.append(stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
-    stages = _with_units(ctx, with_certificates(ctx, stages, specs[trial_node.name][0]), targets)
-    again = [_start_dependents(ctx, job, node) for node in ctx.reachable]
-    return [*stages, stage("kubernetes", _("Start etcd's dependents"), again)]
+    if any(part is not None for part in stages[2:]) or not any(node.is_healthy for node in targets):
+        wait = AwaitQuorum(*ctx.step_location(trial_node), tuple(hosts), else_reset=False)
+        stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
+    stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
+    again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]
+    return [*stages, build_stage("kubernetes", _("Start etcd's dependents"), again)]
 
 
-def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]) -> list[Stage | None]:
+def _with_systemd_unit_stages(
+    ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]
+) -> list[Stage | None]:
     """Add the stages for systemd units. Units on a node that is only stopped stay held."""
-    units = units_of_plan(ctx)
-    spared = frozenset(node.name for node in targets if node.healthy)
-    kept = frozenset(node.name for node in stopped_only(ctx, targets))
-    for node in stopped_only(ctx, targets):
-        for step in units.hold(node) if ctx.is_dead(node) else ():
+    units = unit_planner_for(ctx)
+    spared = frozenset(node.name for node in targets if node.is_healthy)
+    kept = frozenset(node.name for node in nodes_stopped_not_restored(ctx, targets))
+    for node in nodes_stopped_not_restored(ctx, targets):
+        for step in units.plan_block(node) if ctx.is_dead(node) else ():
             ctx.notes.append(
                 _(
                     "the unit {unit} on {node}, which is declared dead, stays blocked: run `{disable}` "
@@ -169,48 +184,59 @@ def _with_units(ctx: PlanContext, stages: Sequence[Stage | None], targets: Seque
                     node=node.name,
                 )
             )
-    return units.around(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
+    return units.add_unit_steps(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
 
 
-def _open_target(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
+def _open_run_on_target_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
+) -> list[Step]:
     """Record the run and the restore note on a target, unless both are there."""
-    run_dir = node.keep(ctx.run)
-    if run_dir is not None and run_dir.pin is not None and run_dir.containers and job.state(node).note is not None:
+    run_dir = node.run_dir(ctx.run)
+    if (
+        run_dir is not None
+        and run_dir.manifest is not None
+        and run_dir.containers
+        and job.restore_state_of(node).note is not None
+    ):
         return []
-    return [_open_step(ctx, job, node, note), NoteRestore(*ctx.where(node), note)]
+    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note)]
 
 
-def _open_stopped(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
+def _open_run_on_non_target_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
+) -> list[Step]:
     """Record the run on a node that is only stopped."""
-    run_dir = node.keep(ctx.run)
+    run_dir = node.run_dir(ctx.run)
     return (
         []
-        if run_dir is not None and run_dir.pin is not None and run_dir.containers
-        else [_open_step(ctx, job, node, note)]
+        if run_dir is not None and run_dir.manifest is not None and run_dir.containers
+        else [_open_run_step(ctx, job, node, note)]
     )
 
 
-def _open_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
+def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
     """Return the step that writes the run manifest."""
-    manifest = replace(base_manifest(ctx, KIND, str(note["hosts"][0])), restored=restored_cluster(ctx, job, note))
-    theirs = tuple(c.id for c in node.theirs)
-    return OpenRun(*ctx.where(node), manifest, theirs)
+    manifest = replace(
+        build_base_manifest(ctx, KIND, str(note["hosts"][0])), restored=build_restored_cluster_record(ctx, job, note)
+    )
+    theirs = tuple(c.id for c in node.own_containers)
+    return OpenRun(*ctx.step_location(node), manifest, theirs)
 
 
-def _send(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
+def _upload_snapshot_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
     """Return the step that uploads the snapshot."""
     chosen = job.inputs.chosen
-    return SendSnapshot(*ctx.where(node), chosen.name, chosen.size, chosen.sha256)
+    return SendSnapshot(*ctx.step_location(node), chosen.name, chosen.size, chosen.sha256)
 
 
-def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
+def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
     """Restore the snapshot on one node and boot it in isolation. `patch` is the bump to try on it, if it needs a patch."""
     chosen = job.inputs.chosen
     arch = ctx.runtime(node).config(spec).given.get("unsupported-arch")
     environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
-    container = ctx.paths(node).quarantine_name(ctx.instance_name(node))
+    container = ctx.run_paths(node).isolated_container_name(ctx.instance_name(node))
     trial = TrialBoot(
-        *ctx.where(node),
+        *ctx.step_location(node),
         spec.image,
         job.inputs.tools[node.name],
         container,
@@ -220,10 +246,10 @@ def _trial_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Defin
         patch,
     )
     title = _("Test the snapshot on {node}", node=node.name)
-    return stage("prove", title, [[_send(ctx, job, node), trial]], [node.name])
+    return build_stage("prove", title, [[_upload_snapshot_step(ctx, job, node), trial]], [node.name])
 
 
-def _stage_data(
+def _stage_restored_data_steps(
     ctx: PlanContext,
     job: RestoreJob,
     node: NodeFacts,
@@ -234,24 +260,26 @@ def _stage_data(
     patched: bool,
 ) -> list[Step]:
     """Restore the snapshot beside the node's data, unless that is done."""
-    state = job.state(node)
-    if state.adopted or state.restored:
+    state = job.restore_state_of(node)
+    if state.is_installed or state.is_staged:
         return []
     config = ctx.runtime(node).config(spec)
     identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, job.token)
     steps: list[Step] = []
     if own_container(ctx.survey, node) is None:
-        named = sorted(set(ctx.runtime(node).files(spec)) - {ctx.data_dir(node), ctx.paths(node).wal})
-        if files := not_supplied(named, node.supplied_files):
-            steps.append(CheckFiles(*ctx.where(node), files))
-    owner = data_owner(spec, node, ctx.survey.nodes)
+        named = sorted(set(ctx.runtime(node).files(spec)) - {ctx.data_dir(node), ctx.run_paths(node).wal})
+        if files := exclude_supplied_paths(named, node.supplied_files):
+            steps.append(CheckFiles(*ctx.step_location(node), files))
+    owner = choose_data_owner(spec, node, ctx.survey.nodes)
     image_source = job.inputs.givers.get(node.name)
     if image_source is not None:
-        steps.append(EnsureImage(*ctx.where(node), spec.image, image_source[1], image_source[0]))
+        steps.append(EnsureImage(*ctx.step_location(node), spec.image, image_source[1], image_source[0]))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
     steps += [
-        _send(ctx, job, node),
-        (RestoreAndBump if patched else RestoreData)(*ctx.where(node), spec.image, tool, identity, size, bump, owner),
+        _upload_snapshot_step(ctx, job, node),
+        (RestoreAndBump if patched else RestoreData)(
+            *ctx.step_location(node), spec.image, tool, identity, size, bump, owner
+        ),
     ]
     return steps
 
@@ -259,38 +287,44 @@ def _stage_data(
 def _fence_lanes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> list[list[Step]]:
     """Fence every reachable node, even one declared dead: its etcd must not keep serving the old data."""
     names = {node.name for node in targets}
-    return [_fence(ctx, job, node, target=node.name in names) for node in ctx.reachable]
+    return [_fence_for_restore_steps(ctx, job, node, target=node.name in names) for node in ctx.reachable_nodes]
 
 
-def _fence(ctx: PlanContext, job: RestoreJob, node: NodeFacts, *, target: bool) -> list[Step]:
+def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts, *, target: bool) -> list[Step]:
     """Stop the node's etcd and the containers that depend on it.
 
     Unlike a recovery, this includes instances that an earlier run created.
     """
-    if target and job.state(node).adopted:
+    if target and job.restore_state_of(node).is_installed:
         return []
     steps: list[Step] = []
     names = job.inputs.neighbours.get(node.name, ())
     if names:
-        steps.append(StopNeighbours(*ctx.where(node), names))
+        steps.append(StopNeighbours(*ctx.step_location(node), names))
     stopping = [
         container
         for container in node.containers
-        if container.role is not Role.QUARANTINE and (container.armed or container.name == ctx.instance_name(node))
+        if container.role is not Role.QUARANTINE
+        and (container.runs_or_autostarts or container.name == ctx.instance_name(node))
     ]
     if stopping:
-        steps.append(Fence(*ctx.where(node), aside_targets(ctx.paths(node), node, stopping, keeps_serving=False)))
+        steps.append(
+            Fence(
+                *ctx.step_location(node),
+                build_fence_targets(ctx.run_paths(node), node, stopping, stays_available=False),
+            )
+        )
     return steps
 
 
-def _switch_data(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
     """Back up the old data and put the restored data in place."""
-    state = job.state(node)
-    if state.adopted:
+    state = job.restore_state_of(node)
+    if state.is_installed:
         return []
     steps: list[Step] = []
-    if node.has_member:
-        run_dir = node.keep(ctx.run)
+    if node.has_member_data:
+        run_dir = node.run_dir(ctx.run)
         taken = set(run_dir.discarded) if run_dir else set()
         part = "original"
         # On a node that had no data, this is restored data from an interrupted attempt. It must not become the backup.
@@ -299,38 +333,40 @@ def _switch_data(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Ste
             while f"discarded-{number}" in taken:
                 number += 1
             part = f"discarded-{number}"
-        steps.append(KeepData(*ctx.where(node), part))
-    label = next((each.data.label for each in ctx.survey.nodes if each.has_member and each.data is not None), "")
-    return [*steps, AdoptRestored(*ctx.where(node), label=label)]
+        steps.append(KeepData(*ctx.step_location(node), part))
+    label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
+    return [*steps, AdoptRestored(*ctx.step_location(node), label=label)]
 
 
-def _start(
+def _start_restored_etcd_steps(
     ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, replaced: tuple[str, ...]
 ) -> list[Step]:
     """Start the node's own instance, or a new one if it has none or its own has --force-new-cluster."""
     own = own_container(ctx.survey, node)
-    current = named_container(ctx.survey, node)
-    adopted = job.state(node).adopted
+    current = container_with_proper_name(ctx.survey, node)
+    adopted = job.restore_state_of(node).is_installed
     if own is not None and not own.forced:
         policy = original_restart_policy(node, own)
-        if adopted and own.name == ctx.instance_name(node) and own.running and own.restart_policy == policy:
+        if adopted and own.name == ctx.instance_name(node) and own.is_running and own.restart_policy == policy:
             return []
         replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None
-        return [StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, "nothing")]
-    if adopted and current is not None and current.role is Role.MEMBER and current.running:
+        return [StartOriginal(*ctx.step_location(node), own.id, ctx.instance_name(node), policy, replaces, "nothing")]
+    if adopted and current is not None and current.role is Role.MEMBER and current.is_running:
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
     reason = (
         _("{instance} has --force-new-cluster", instance=own.name)
         if own
-        else _("the node has no etcd {noun} of its own", noun=noun_for(ctx.survey, node))
+        else _("the node has no etcd {noun} of its own", noun=instance_noun_for(ctx.survey, node))
     )
-    return [StartNew(*ctx.where(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)]
+    return [
+        StartNew(*ctx.step_location(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)
+    ]
 
 
-def _start_dependents(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+def _start_dependents_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
     """Start the containers that depend on etcd again."""
     if node.name in ctx.options.dead:
         return []
     names = job.inputs.neighbours.get(node.name, ())
-    return [StartNeighbours(*ctx.where(node), names)] if names else []
+    return [StartNeighbours(*ctx.step_location(node), names)] if names else []

@@ -6,7 +6,7 @@ revision and sends neither events nor an error. So the revision is raised whenev
 
 from __future__ import annotations
 
-from fleetrecover.cluster.bumps import MAX_LUA_REVISION, bump_for, highest_served
+from fleetrecover.cluster.bumps import MAX_LUA_REVISION, calculate_revision_bump, highest_served_revision
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import clients_to_restart
 from fleetrecover.commands.schedule import BUMP_STEP
@@ -18,20 +18,20 @@ from fleetrecover.steps import StartNeighbours, Step, StopNeighbours
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
-def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange | None:
+def decide_revision_change(ctx: PlanContext, choice: Choice | None) -> RevisionChange | None:
     """Return what the run does about the revision of `ctx.survivor`'s data; None if it rebuilds no cluster from that."""
-    run_dir = _pinned_run(ctx)
-    if run_dir is None and not ctx.resets:
+    run_dir = _run_dir_with_moved_data(ctx)
+    if run_dir is None and not ctx.rebuilds_cluster:
         return None
-    recorded = run_dir.pin.bump if run_dir is not None and run_dir.pin is not None else None
-    proof = run_dir.reset_at if run_dir is not None else None
+    recorded = run_dir.manifest.bump if run_dir is not None and run_dir.manifest is not None else None
+    proof = run_dir.reset_proof if run_dir is not None else None
     # From here on the data is not made again, so the bump is whatever it has.
-    final = not ctx.resets or ctx.is_adopted(ctx.survivor_node) or _is_reset_and_proven(run_dir)
+    final = not ctx.rebuilds_cluster or ctx.has_installed_data(ctx.survivor_node) or _is_reset_and_proven(run_dir)
     made = proof.bump if proof is not None else recorded
     if final and made:
         return RevisionChange(RevisionAction.RAISE, made)
     # Once data has been moved, the logs in place no longer show what was proven when the run began.
-    complete = recorded == 0 if recorded is not None else _is_complete(choice)
+    complete = recorded == 0 if recorded is not None else _is_provably_complete(choice)
     requested = bool(ctx.options.bump) and recorded is None and not final
     if complete and not requested and not ctx.options.confirmed_bump:
         return RevisionChange(RevisionAction.NONE)
@@ -42,25 +42,25 @@ def decide_revision(ctx: PlanContext, choice: Choice | None) -> RevisionChange |
     if recorded:
         return RevisionChange(RevisionAction.RAISE, recorded)
     db = ctx.survivor_node.db
-    bump = choose_bump(ctx, db.revision if db is not None else 0)
+    bump = choose_bump_with_notes(ctx, db.revision if db is not None else 0)
     if choice is not None and choice.outdated and not ctx.options.bump:
         # Another workstation's recovery may have removed these members within the same step of the clock.
         bump += BUMP_STEP
     return RevisionChange(RevisionAction.RAISE, max(bump, ctx.options.confirmed_bump), requested=requested)
 
 
-def choose_bump(ctx: PlanContext, revision: int) -> int:
+def choose_bump_with_notes(ctx: PlanContext, revision: int) -> int:
     """Return by how much a new run raises data at `revision`. Adds a note if clients will have trouble with the result."""
     options = ctx.options
     # A plan that an earlier release saved has a bump without the clock. It keeps that, unless a later run has used it.
-    without_clock = bump_for(ctx.survey, revision, journaled=options.journaled_revision)
+    without_clock = calculate_revision_bump(ctx.survey, revision, journaled=options.journaled_revision)
     if options.bump:
         bump = options.bump
     elif options.saved_bump == without_clock:
         bump = without_clock
     else:
-        bump = bump_for(ctx.survey, revision, ctx.run, journaled=options.journaled_revision)
-    served = highest_served(ctx.survey, options.journaled_revision)
+        bump = calculate_revision_bump(ctx.survey, revision, ctx.run, journaled=options.journaled_revision)
+    served = highest_served_revision(ctx.survey, options.journaled_revision)
     if options.bump and revision + bump <= served:
         ctx.notes.append(
             _(
@@ -76,24 +76,24 @@ def choose_bump(ctx: PlanContext, revision: int) -> int:
     return bump
 
 
-def note_unused_amount(ctx: PlanContext, bump: int) -> None:
+def note_unused_bump_option(ctx: PlanContext, bump: int) -> None:
     """Add a note if `bump`, the plan's, differs from the amount of --bump-revision."""
     if ctx.options.bump not in (0, bump):
         ctx.notes.append(_("--bump-revision has no effect: it applies only to a new run that rebuilds the cluster"))
 
 
-def restart_clients(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def plan_client_restarts(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Return the steps that restart `[kubernetes] restart` on a node, if it is too late for a bump that was needed."""
     names = clients_to_restart(ctx.survey.fleet, node)
     if ctx.revision is None or ctx.revision.action is not RevisionAction.RESTART or not names:
         return []
-    return [StopNeighbours(*ctx.where(node), names), StartNeighbours(*ctx.where(node), names)]
+    return [StopNeighbours(*ctx.step_location(node), names), StartNeighbours(*ctx.step_location(node), names)]
 
 
-def _pinned_run(ctx: PlanContext) -> RunDir | None:
+def _run_dir_with_moved_data(ctx: PlanContext) -> RunDir | None:
     """Return the directory of the resumed run, if that has moved data: the survivor's, or else any other."""
     run = ctx.open_run
-    if run is None or not run.pinned or run.kind != Remedy.RESET:
+    if run is None or not run.has_moved_data or run.kind != Remedy.RESET:
         return None
     nodes = sorted(ctx.survey.nodes, key=lambda node: node.name != run.survivor)
     return next((run_dir for run_dir in map(ctx.run_dir, nodes) if run_dir is not None and not run_dir.undone), None)
@@ -103,5 +103,5 @@ def _is_reset_and_proven(run_dir: RunDir | None) -> bool:
     return run_dir is not None and run_dir.reset and run_dir.proof is not None
 
 
-def _is_complete(choice: Choice | None) -> bool:
+def _is_provably_complete(choice: Choice | None) -> bool:
     return choice is not None and choice.proof is ProofKind.COMPLETE and not choice.loses

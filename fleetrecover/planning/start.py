@@ -4,24 +4,33 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.distributions import server_of
-from fleetrecover.cluster.placement import can_elect
-from fleetrecover.diagnosis.rules.hosts import obstacle
-from fleetrecover.diagnosis.suggestions import OnHost, recover_from
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
+from fleetrecover.cluster.placement import can_elect_leader
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
+from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts
 from fleetrecover.language import _, ngettext
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.election import election_candidate, most_up_to_date
-from fleetrecover.planning.fencing import fence
-from fleetrecover.planning.instances import start_own_instance
+from fleetrecover.planning.election import build_election_candidate, find_most_up_to_date_node
+from fleetrecover.planning.fencing import plan_fence
+from fleetrecover.planning.instances import plan_start_own_instance
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.run_record import open_run
-from fleetrecover.runtime import hand_of
-from fleetrecover.steps import AwaitApiServer, AwaitQuorum, OpenRun, Stage, StartNeighbours, Step, StopNeighbours, stage
+from fleetrecover.planning.run_record import plan_open_run
+from fleetrecover.runtime import manual_commands_of
+from fleetrecover.steps import (
+    AwaitApiServer,
+    AwaitQuorum,
+    OpenRun,
+    Stage,
+    StartNeighbours,
+    Step,
+    StopNeighbours,
+    build_stage,
+)
 
 
-def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
+def start_intact_members_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
     """Start the members in `names`, which have all their data and form a quorum, and let Raft elect a leader.
 
     Raises Refused if they all run already, and the plan would only wait.
@@ -29,28 +38,37 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
     lanes: list[list[Step]] = []
     for name in names:
         node = ctx.survey.node(name)
-        lane = open_run(ctx, node, None)
+        lane = plan_open_run(ctx, node, None)
         if node.runs_with_old_ca:
-            lane += fence(ctx, node)
-        lane += start_own_instance(ctx, node, waits_for="nothing", afresh=node.runs_with_old_ca)
+            lane += plan_fence(ctx, node)
+        lane += plan_start_own_instance(ctx, node, waits_for="nothing", restart=node.runs_with_old_ca)
         lanes.append(lane)
     starting = [lane for lane in lanes if not all(isinstance(step, OpenRun) for step in lane)]
-    first = most_up_to_date(ctx.survey, names)
+    first = find_most_up_to_date_node(ctx.survey, names)
     term = first.log.hard_state.term if first.log is not None else 0
-    votes = election_candidate(ctx.survey, first, term, names)
+    votes = build_election_candidate(ctx.survey, first, term, names)
     # A reset does not help members that already ran without electing a leader: the cause is between them.
-    ran = can_elect(ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).up])
-    wait = AwaitQuorum(*ctx.where(first), names, else_reset=not ran and ctx.options.survivor is None, candidate=votes)
-    others = [n for n in ctx.survey.nodes if n.name not in names and n.accessible and not ctx.is_dead(n)]
+    ran = can_elect_leader(
+        ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).running_containers]
+    )
+    wait = AwaitQuorum(
+        *ctx.step_location(first), names, else_reset=not ran and ctx.options.survivor is None, candidate=votes
+    )
+    others = [n for n in ctx.survey.nodes if n.name not in names and n.is_accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
-    running = [node for node in others if node.living]
+    running = [node for node in others if node.active_containers]
     if not (starting or running or any(ctx.survey.node(name).supplied_files for name in names)):
-        raise _nothing_to_start(ctx, names, first)
+        raise _nothing_to_start_error(ctx, names, first)
     for node in others:
-        if (found := obstacle(ctx.survey, node, first)) is not None and server_of(ctx.survey, node) is None:
+        if (found := first_host_obstacle_finding(ctx.survey, node, first)) is not None and k3s_or_rke2_server_of(
+            ctx.survey, node
+        ) is None:
             ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, found.message)
     rest = [node.name for node in others if node.name not in ctx.left_out]
-    stopping, called = [[*open_run(ctx, node, None), *fence(ctx, node)] for node in running], [n.name for n in running]
+    stopping, called = (
+        [[*plan_open_run(ctx, node, None), *plan_fence(ctx, node)] for node in running],
+        [n.name for n in running],
+    )
     if rest:
         ctx.notes.append(
             ngettext(
@@ -61,7 +79,7 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
             )
         )
     return [
-        stage(
+        build_stage(
             "still",
             ngettext(
                 "Stop {instances} (it could vote without data)",
@@ -72,37 +90,37 @@ def start_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]
             stopping,
             called,
         ),
-        stage("start", _("Start the members that have data"), lanes, essential=names),
-        stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
+        build_stage("start", _("Start the members that have data"), lanes, essential=names),
+        build_stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
     ]
 
 
-def _nothing_to_start(ctx: PlanContext, names: tuple[str, ...], best: NodeFacts) -> Refused:
+def _nothing_to_start_error(ctx: PlanContext, names: tuple[str, ...], best: NodeFacts) -> Refused:
     """Return the refusal of a start that would change nothing. `best` has the longest log."""
-    logs = OnHost(ctx.survey.fleet, best.host, hand_of(ctx.survey.fleet, best).logs(ctx.instance_name(best)))
-    return Refused.unchanged(
+    logs = OnHost(ctx.survey.fleet, best.host, manual_commands_of(ctx.survey.fleet, best).logs(ctx.instance_name(best)))
+    return Refused.with_nothing_changed(
         _("etcd already runs on {hosts} with intact data, but has elected no leader", hosts=", ".join(names)),
         hint=_(
             "if etcd has only just started, run the same command again in a minute. Otherwise look for the cause with "
             "`{logs}`, or rebuild the cluster from {survivor}: `{rebuild}`",
             logs=logs,
             survivor=best.name,
-            rebuild=replace(recover_from(best.name), dead=tuple(sorted(ctx.options.dead))),
+            rebuild=replace(recover_command_with_survivor(best.name), dead=tuple(sorted(ctx.options.dead))),
         ),
     )
 
 
-def with_dependents_restarted(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
     """Append the restart of the dependents that hold old certificates: one host at a time, so that the others serve."""
     opened = {step.node for part in stages if part for step in part.steps if isinstance(step, OpenRun)}
     restarts = []
-    for node in ctx.reachable:
+    for node in ctx.reachable_nodes:
         names = node.outdated_dependents
         if not names or node.name in ctx.left_out:
             continue
-        where = ctx.where(node)
-        lane = [] if node.name in opened else open_run(ctx, node, ctx.survivor)
+        where = ctx.step_location(node)
+        lane = [] if node.name in opened else plan_open_run(ctx, node, ctx.survivor)
         lane += [StopNeighbours(*where, names), StartNeighbours(*where, names), AwaitApiServer(*where)]
         title = _("Restart the control plane on {node}", node=node.name)
-        restarts.append(stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
+        restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
     return [*stages, *restarts]

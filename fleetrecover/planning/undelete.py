@@ -8,39 +8,53 @@ from functools import partial
 
 from fleetrecover import bounds
 from fleetrecover.cluster import _content, helm, objects
-from fleetrecover.cluster._erased import erased_volume
-from fleetrecover.cluster._kept import keep_live
-from fleetrecover.cluster._routine import is_heartbeat
-from fleetrecover.cluster.deletions import deletion_began
-from fleetrecover.cluster.dependencies import Dependency, dependencies, last_version, owner_keys, surviving_volume
-from fleetrecover.cluster.losses import Effect, Losses, summarize
+from fleetrecover.cluster._erased import find_erased_volume_key
+from fleetrecover.cluster._kept import preserve_live_values
+from fleetrecover.cluster._routine import is_heartbeat_key
+from fleetrecover.cluster.deletions import deletion_start_revision
+from fleetrecover.cluster.dependencies import (
+    Dependency,
+    find_object_dependencies,
+    find_owner_keys,
+    last_non_terminating_version,
+    last_volume_version_if_retained,
+)
+from fleetrecover.cluster.losses import Effect, Losses, summarize_losses
 from fleetrecover.cluster.objects import (
     CLAIMS,
     NAMESPACES,
     VOLUMES,
     ObjectMetadata,
     ObjectName,
-    name_of,
+    object_name_of,
 )
-from fleetrecover.cluster.removals import has_expired
-from fleetrecover.commands.history import batches
+from fleetrecover.cluster.removals import was_obsolete_when_deleted
+from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.diagnosis.terminating import retain_advice, retain_command, volume_names
+from fleetrecover.diagnosis.terminating import format_retain_volumes_command, retain_volumes_advice, volume_names
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.language import _, joined, ngettext
-from fleetrecover.planning._cautions import definition_cautions
-from fleetrecover.planning._conflicts import Conflict as Conflict, conflict_of, fingerprint as fingerprint
-from fleetrecover.planning._helm_records import split_releases
+from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.planning._cautions import missing_resources_warnings
+from fleetrecover.planning._conflicts import (
+    Conflict as Conflict,
+    find_conflict,
+    fingerprint_object as fingerprint_object,
+)
+from fleetrecover.planning._helm_records import find_inconsistent_helm_records
 from fleetrecover.planning._undelete_conflicts import ClusterAfter, Protections, Rehearsal
-from fleetrecover.planning.undelete_cautions import replacement_cautions, service_cautions, volume_cautions
-from fleetrecover.planning.undelete_order import concerns_controllers, ordered, owner_chain
+from fleetrecover.planning.undelete_cautions import (
+    lost_volume_data_warnings,
+    replacement_warnings,
+    service_address_warnings,
+)
+from fleetrecover.planning.undelete_order import may_trigger_controllers, order_writes_safely, owner_chain
 from fleetrecover.planning.undelete_rules import (
     Obstacle,
     RunningCluster,
-    grants,
-    harmful,
-    unreadable_resources,
+    describe_access_grants,
+    find_harmful_writes,
+    find_unreadable_custom_resources,
     volumes_awaiting_erasure,
     volumes_to_retain,
 )
@@ -56,7 +70,7 @@ class Wanted:
     keys: frozenset[bytes] | None = None
 
     @property
-    def options(self) -> tuple[str, str]:
+    def cli_option(self) -> tuple[str, str]:
         """The option that asks for it, and its value."""
         if self.prefix is not None:
             return "--prefix", self.prefix.decode("utf-8", "backslashreplace")
@@ -69,14 +83,14 @@ class Wanted:
         if self.prefix is not None and (not key.startswith(self.prefix) or key == b"compact_rev_key"):
             return False
         if self.object is not None:
-            name = name_of(key)
-            return name is not None and name.is_meant_by(self.object)
+            name = object_name_of(key)
+            return name is not None and name.matches_kubectl_name(self.object)
         if not self.namespace:
             return self.keys is not None or self.prefix is not None
         own = NAMESPACES + self.namespace.encode()
         if self.namespace.encode() not in key:  # much faster than parsing it
             return False
-        return key == own or own in objects.containers_of(key)
+        return key == own or own in objects.namespace_and_crd_keys(key)
 
 
 @dataclass(frozen=True)
@@ -113,35 +127,35 @@ class UndeletePlan:
     companions: frozenset[bytes] = field(default=frozenset(), kw_only=True)
     next_commands: tuple[Rerun, ...] = field(default=(), kw_only=True)
 
-    def value(self, history: KeyHistory, write: KeyWrite, now: bytes = b"") -> bytes:
-        """Return what one of the writes puts into the cluster. `now` is the value that it replaces."""
-        value, kind = history.value(write), objects.kind_of(write.key)
-        if now:
-            value = _content.as_update(kind, value, now)
+    def value_to_write(self, history: KeyHistory, write: KeyWrite, live_value: bytes = b"") -> bytes:
+        """Return what one of the writes puts into the cluster. `live_value` is the value that it replaces."""
+        value, kind = history.read_value(write), objects.object_kind_of(write.key)
+        if live_value:
+            value = _content.build_rollback_update(kind, value, live_value)
         if kind and self.uids:
-            value = _content.with_uids(value, self.uids)
+            value = _content.replace_uids(value, self.uids)
         # Its Deployment would trust the old status, and stop the running pods at once instead of rolling them.
         if kind == "replicasets" and write.key in self.adopted:
-            value = _content.scaled_to_zero(value)
-        return objects.with_retain(value) if write.key in self.retained else value
+            value = _content.with_zero_replicas(value)
+        return objects.with_retain_policy(value) if write.key in self.retained else value
 
     @property
-    def objects(self) -> Losses:
+    def restored_objects(self) -> Losses:
         """The objects that come back, by kind and namespace."""
-        return summarize("", "", ((write.key, Effect.RESTORED) for write in self.writes))
+        return summarize_losses("", "", ((write.key, Effect.RESTORED) for write in self.writes))
 
     @property
     def is_partial(self) -> bool:
         """Whether something stays missing that its owner will not create again."""
-        return bool(self.conflicts or self.lacks_data or self.missing)
+        return bool(self.conflicts or self.lacks_data or self.unrecovered_keys)
 
     @property
-    def missing(self) -> dict[Obstacle, tuple[bytes, ...]]:
+    def unrecovered_keys(self) -> dict[Obstacle, tuple[bytes, ...]]:
         """The part of `left_out` that is a loss."""
         return {obstacle: keys for obstacle, keys in self.left_out.items() if obstacle not in _HARMLESS}
 
     @property
-    def accounted_for(self) -> set[bytes]:
+    def keys_accounted_for(self) -> set[bytes]:
         """The keys that come back, are back, or stay away for a reason other than the chosen moment."""
         keys = {write.key for write in (*self.writes, *self.back, *self.equal)}
         keys.update(each.earlier.key for each in self.conflicts)
@@ -150,7 +164,7 @@ class UndeletePlan:
                 keys.update(left_out)
         return keys
 
-    def leaving_out(self, keys: set[bytes], obstacle: Obstacle) -> UndeletePlan:
+    def with_keys_left_out(self, keys: set[bytes], obstacle: Obstacle) -> UndeletePlan:
         """Return the plan with these keys listed under this obstacle, and under no other."""
         left_out = {}
         for other, listed in self.left_out.items():
@@ -176,25 +190,25 @@ _STILL_TERMINATING = Obstacle(
 )
 
 
-def last_deletion(history: KeyHistory, wanted: Wanted) -> int | None:
+def find_last_deletion_revision(history: KeyHistory, wanted: Wanted) -> int | None:
     """Return the revision at which the last deletion of the namespace or object began; None if the history has none.
 
     Raises Refused if a namespace's value is encrypted, because its contents are deleted long before its key is.
     """
-    for end in history.deletions():
+    for end in history.iter_deletions():
         if wanted.object and wanted.matches(end.key):
-            return deletion_began(history, end)
+            return deletion_start_revision(history, end)
         if end.key != NAMESPACES + wanted.namespace.encode():
             continue
-        if objects.metadata(history.value_at(end.key, end.revision - 1)) is None:
+        if objects.parse_object_metadata(history.value_at(end.key, end.revision - 1)) is None:
             raise Refused(
                 _(
                     "namespace {name} is stored encrypted, so the start of its deletion is unknown",
                     name=wanted.namespace,
                 ),
-                hint=_("`{history}` prints the --at to use", history=Rerun(("history", *wanted.options))),
+                hint=_("`{history}` prints the --at to use", history=Rerun(("history", *wanted.cli_option))),
             )
-        return deletion_began(history, end)
+        return deletion_start_revision(history, end)
     return None
 
 
@@ -204,14 +218,14 @@ def refuse_terminating(cluster: RunningCluster, keys: Iterable[bytes]) -> None:
         if not objects.is_terminating(value):
             continue
         # Once the deletion has finished, a volume with the policy Delete is destroyed.
-        retain = retain_advice(key, cluster.keys_under, cluster.values)
+        retain = retain_volumes_advice(key, cluster.keys_under, cluster.values)
         then = _(
             "`fleetrecover history` shows what holds the deletion up, and whether the object can come back. If it can, run "
             "the same command again once it is gone"
         )
         raise Refused(
-            _("{name} is still terminating; nothing was changed", name=name_of(key)),
-            hint=joined("\n", filter(None, (retain, then))),
+            _("{name} is still terminating; nothing was changed", name=object_name_of(key)),
+            hint=join_text("\n", filter(None, (retain, then))),
         )
 
 
@@ -239,14 +253,14 @@ def plan_undelete(
     parts = ((wanted, revision), *more)
     protections = Protections(history, cluster, snapshot)
     request = _Request(history, missing_key, protections, parts, include, replace, without_dependencies)
-    planner, lacking, missing = request.decide(cluster)
-    planner.refuse_erasure()
+    planner, lacking, missing = request.decide_keys(cluster)
+    planner.refuse_volume_erasure()
     if not without_dependencies and (lacking or missing):
-        command = command or Rerun(("undelete", *wanted.options, "--at", str(revision)))
+        command = command or Rerun(("undelete", *wanted.cli_option, "--at", str(revision)))
         impossible = {each.needed.key: planner.left_out.get(each.needed.key, _ORPHANED) for each in missing}
-        raise _lacks_dependencies([*lacking, *missing], impossible, command)
-    planner.try_replace()
-    return planner.with_steps(planner.finish(revision, missing, paused=paused))
+        raise _missing_dependencies_error([*lacking, *missing], impossible, command)
+    planner.simulate_replace()
+    return planner.with_conflict_advice(planner.build_plan(revision, missing, paused=paused))
 
 
 @dataclass(frozen=True)
@@ -261,18 +275,18 @@ class _Request:
     replaces: bool = False
     without_dependencies: bool = False
 
-    def decide(self, cluster: RunningCluster) -> tuple[_Planner, list[Dependency], list[Dependency]]:
+    def decide_keys(self, cluster: RunningCluster) -> tuple[_Planner, list[Dependency], list[Dependency]]:
         """Return the decisions, the dependencies that had to be added for them, and those that stay missing."""
-        added = {key: write for key in self.include if (write := last_version(self.history, key))}
+        added = {key: write for key in self.include if (write := last_non_terminating_version(self.history, key))}
         tried = set(added.values())
         lacking: list[Dependency] = []
         # Each round adds what the last one lacked, so that one refusal can name the dependencies of dependencies.
         while True:
             planner = _Planner(self, cluster)
             for wanted, revision in self.parts:
-                planner.select(wanted, revision)
-            planner.add(added.values())
-            planner.read_containers()
+                planner.select_wanted_keys(wanted, revision)
+            planner.add_included_writes(added.values())
+            planner.find_absent_namespaces_and_crds()
             planner.compare_with_cluster(replace=self.replaces)
             planner.leave_out_impossible()
             planner.leave_out_orphans()
@@ -287,43 +301,45 @@ class _Request:
             added |= {each.needed.key: each.needed for each in untried}
             tried.update(each.needed for each in untried)
 
-    def rehearse(self, key: bytes, moment: int, cluster: RunningCluster) -> Rehearsal:
+    def simulate_undelete(self, key: bytes, moment: int, cluster: RunningCluster) -> Rehearsal:
         """Return what `undelete --object` would do for a key in a cluster that lacks it."""
-        wanted = Wanted(object=name_of(key), prefix=key)  # the prefix only spares reading every key
+        wanted = Wanted(object=object_name_of(key), prefix=key)  # the prefix only spares reading every key
         request = _Request(self.history, self.missing_key, self.protections, [(wanted, moment)])
         try:
-            planner, lacking, missing = request.decide(cluster)
+            planner, lacking, missing = request.decide_keys(cluster)
         except Refused as error:
             return Rehearsal(error.problem)
         if missing:
-            return Rehearsal(joined("; ", _needs(missing)))
+            return Rehearsal(join_text("; ", _describe_missing_dependencies(missing)))
         if key not in planner.coming:
             return Rehearsal(planner.left_out[key].reason)
         return Rehearsal(include=tuple(sorted({each.needed.key for each in lacking})))
 
 
-def _needs(missing: Sequence[Dependency]) -> list[str]:
+def _describe_missing_dependencies(missing: Sequence[Dependency]) -> list[str]:
     """Return a sentence for each missing object, which names the first object that needs it."""
     dependents = {each.needed.key: each.dependent for each in reversed(missing)}
     return [
-        _("{name} needs {other}, which is missing", name=key_name(dependent), other=key_name(key))
+        _("{name} needs {other}, which is missing", name=format_key_name(dependent), other=format_key_name(key))
         for key, dependent in sorted(dependents.items())
     ]
 
 
-def _lacks_dependencies(missing: Sequence[Dependency], impossible: Mapping[bytes, Obstacle], command: Rerun) -> Refused:
+def _missing_dependencies_error(
+    missing: Sequence[Dependency], impossible: Mapping[bytes, Obstacle], command: Rerun
+) -> Refused:
     hints = []
     for key, obstacle in impossible.items():
-        hints.append(_("{name} cannot come back: {reason}", name=key_name(key), reason=obstacle.reason))
+        hints.append(_("{name} cannot come back: {reason}", name=format_key_name(key), reason=obstacle.reason))
     keys = sorted({each.needed.key for each in missing} - impossible.keys())
     if not impossible:
-        words = [word for key in keys for word in ("--include", key_name(key))]
+        words = [word for key in keys for word in ("--include", format_key_name(key))]
         hints.append(_("`{undelete}` brings back what is missing too", undelete=Rerun((*command.arguments, *words))))
     hints.append(_("To go on without it, add --without-dependencies. A StatefulSet then gets new, empty claims."))
-    needs = _needs(missing)
+    needs = _describe_missing_dependencies(missing)
     if len(needs) > _NAMED_NEEDS:
         needs[_NAMED_NEEDS:] = [_("{count:,} more are missing", count=len(needs) - _NAMED_NEEDS)]
-    return Refused.unchanged(joined("; ", needs), hint=joined("\n", hints))
+    return Refused.with_nothing_changed(join_text("; ", needs), hint=join_text("\n", hints))
 
 
 class _Planner:
@@ -352,12 +368,12 @@ class _Planner:
         self.kept: dict[bytes, tuple[str, ...]] = {}
         self.companions: set[bytes] = set()
 
-    def value(self, key: bytes) -> bytes:
-        return self.history.value(self.wanted[key])
+    def wanted_value(self, key: bytes) -> bytes:
+        return self.history.read_value(self.wanted[key])
 
-    def select(self, wanted: Wanted, revision: int) -> None:
+    def select_wanted_keys(self, wanted: Wanted, revision: int) -> None:
         keys = []
-        for write in self.history.under(wanted.prefix or b"", revision):
+        for write in self.history.keys_with_prefix(wanted.prefix or b"", revision):
             if not wanted.matches(write.key):
                 continue
             keys.append(write.key)
@@ -370,24 +386,24 @@ class _Planner:
                 )
         if wanted.object is not None:
             if len(keys) > 1:
-                names = ", ".join(map(key_name, keys))
+                names = ", ".join(map(format_key_name, keys))
                 raise Refused(_("{name} can mean several objects: {names}", name=wanted.object, names=names))
             self.named.update(keys)
 
-    def add(self, writes: Iterable[KeyWrite]) -> None:
+    def add_included_writes(self, writes: Iterable[KeyWrite]) -> None:
         for write in writes:
             self.wanted[write.key] = write
             self.moments[write.key] = max(write.revision, self.history.first)
             self.named.add(write.key)
             self.added.add(write.key)
 
-    def read_containers(self) -> None:
+    def find_absent_namespaces_and_crds(self) -> None:
         """Find out which of the namespaces and definitions that the objects need are absent."""
         needed = set()
         for key, revision in self.moments.items():
             if key.startswith(NAMESPACES):
                 needed.add(key)
-            for container in objects.containers_of(key):
+            for container in objects.namespace_and_crd_keys(key):
                 if container not in needed and self.history.get(
                     container, revision
                 ):  # a built-in kind has no definition
@@ -396,81 +412,92 @@ class _Planner:
         self.absent_containers = needed - self.cluster.existing(needed)
 
     def compare_with_cluster(self, *, replace: bool) -> None:
-        for batch in batches((key, write.size) for key, write in self.wanted.items()):
+        for batch in split_into_txn_batches((key, write.size) for key, write in self.wanted.items()):
             current = self.cluster.values(batch)
             for key in batch:
                 if key in current:
-                    self.compare(key, current[key])
+                    self.compare_with_live_value(key, current[key])
                 conflict = self.conflicts.get(key)
                 if key not in current or (replace and conflict and not conflict.protected):
-                    self.coming[key] = objects.metadata_or_empty(self.value(key))
+                    self.coming[key] = objects.parse_metadata_or_empty(self.wanted_value(key))
 
-    def compare(self, key: bytes, now: bytes) -> None:
-        write, then = self.wanted[key], self.value(key)
+    def compare_with_live_value(self, key: bytes, live_value: bytes) -> None:
+        write, then = self.wanted[key], self.wanted_value(key)
         self.existing += 1
-        if write.lease or is_heartbeat(key) or objects.is_terminating(then) or helm.is_pending(self.history, write):
+        if (
+            write.lease
+            or is_heartbeat_key(key)
+            or objects.is_terminating(then)
+            or helm.is_pending_record(self.history, write)
+        ):
             return
-        old, live = objects.metadata_or_empty(then), objects.metadata_or_empty(now)
+        old, live = objects.parse_metadata_or_empty(then), objects.parse_metadata_or_empty(live_value)
         if old.uid and live.uid and old.uid != live.uid:
             self.uids[old.uid] = live.uid
-        if not objects.is_derived(key, then) and (kept := keep_live(objects.kind_of(key), then, now).details):
+        if not objects.is_derived_by_controller(key, then) and (
+            kept := preserve_live_values(objects.object_kind_of(key), then, live_value).details
+        ):
             self.kept[key] = kept
-        if objects.is_terminating(now) and not objects.is_replaceable(key, then):
+        if objects.is_terminating(live_value) and not objects.is_replaced_by_controller(key, then):
             self.left_out[key] = _STILL_TERMINATING
-        elif conflict := conflict_of(self.history, write, then, now):
-            reason = self.protections.reason(write, now, is_named=key in self.named and key not in self.added)
+        elif conflict := find_conflict(self.history, write, then, live_value):
+            reason = self.protections.reason_against_replace(
+                write, live_value, is_named=key in self.named and key not in self.added
+            )
             self.conflicts[key] = replace(conflict, protected=reason)
-        elif conflict := self.tolerated_conflict(key, now):
+        elif conflict := self.find_named_object_conflict(key, live_value):
             self.conflicts[key] = conflict
-        elif objects.is_derived(key, then):
+        elif objects.is_derived_by_controller(key, then):
             return
         elif old.uid == live.uid and self.history.next_deletion(write):
             self.back.append(write)
         else:
             self.equal.append(write)
 
-    def tolerated_conflict(self, key: bytes, now: bytes) -> Conflict | None:
+    def find_named_object_conflict(self, key: bytes, live_value: bytes) -> Conflict | None:
         """Return a difference that counts only because `--object` names the object. `--replace` does not undo it."""
-        write, then = self.wanted[key], self.value(key)
+        write, then = self.wanted[key], self.wanted_value(key)
         if key not in self.named or key in self.added:
             return None
-        parts = _content.changed_parts(objects.kind_of(key), then, now)
-        if parts and objects.is_derived(key, then):
+        parts = _content.list_changed_parts(objects.object_kind_of(key), then, live_value)
+        if parts and objects.is_derived_by_controller(key, then):
             reason = _("its controller sets its content. Put back the object that owns it")
         elif parts and key.startswith(VOLUMES) and not self.history.next_deletion(write):
             reason = _("--replace never sets the reclaim policy Delete. Edit it by hand")
         else:
             return None
-        state = "made-again" if objects.metadata_or_empty(then).uid in self.uids else "overwritten"
+        state = "made-again" if objects.parse_metadata_or_empty(then).uid in self.uids else "overwritten"
         return Conflict(write, state, protected=reason, parts=parts)
 
     def leave_out_impossible(self) -> None:
         # Containers first: whether they come back decides about their contents.
         for key in sorted(self.coming, key=lambda key: key not in self.absent_containers):
-            if obstacle := self.obstacle(key):
+            if obstacle := self.find_obstacle(key):
                 self.left_out[key] = obstacle
                 del self.coming[key]
 
-    def obstacle(self, key: bytes) -> Obstacle | None:
+    def find_obstacle(self, key: bytes) -> Obstacle | None:
         write = self.wanted[key]
         if write.lease:  # without its lease it would never expire
             return _LEASED
         if self.coming[key].terminating:  # Kubernetes would finish that deletion
             return _TERMINATING
-        if objects.is_automanaged(key, self.value(key)) and not objects.is_made_only_at_start(self.value(key)):
+        if objects.is_managed_by_api_server(key, self.wanted_value(key)) and not objects.is_built_in_api_service(
+            self.wanted_value(key)
+        ):
             return _REPLACED  # the API server is not paused, and would delete it again
-        if helm.is_pending(self.history, write):
+        if helm.is_pending_record(self.history, write):
             return _PENDING
-        if key not in self.named and has_expired(self.history, write):
+        if key not in self.named and was_obsolete_when_deleted(self.history, write):
             return _EXPIRED
-        if name := self.missing_key(self.value(key)):  # one such value makes every list of its kind fail
+        if name := self.missing_key(self.wanted_value(key)):  # one such value makes every list of its kind fail
             reason = _("an API server lacks their encryption key {name}; add it, then run this again", name=name)
             return Obstacle("encryption-key", reason)
-        for container in objects.containers_of(key):
+        for container in objects.namespace_and_crd_keys(key):
             if container in self.absent_containers and container not in self.coming:
-                return _gone(container)
-        if key not in self.named and erased_volume(self.history, write) == key:
-            claim = self.conflicts.get(objects.claim_key(self.value(key)))
+                return _missing_parent_obstacle(container)
+        if key not in self.named and find_erased_volume_key(self.history, write) == key:
+            claim = self.conflicts.get(objects.bound_claim_key(self.wanted_value(key)))
             if claim is not None and claim.state == "made-again":
                 return _ERASED
         return None
@@ -478,8 +505,8 @@ class _Planner:
     def leave_out_orphans(self) -> None:
         """Leave out what the garbage collector would delete again, and the pods that a controller has replaced."""
         by_uid = {meta.uid: key for key, meta in self.coming.items()}
-        owners = owner_keys(self.history, self.coming.values()) | by_uid
-        alive = self.follow_owners(
+        owners = find_owner_keys(self.history, self.coming.values()) | by_uid
+        alive = self.update_owner_uids(
             {uid: owners[uid] for meta in self.coming.values() for uid in meta.owners if uid in owners}
         )
         # Owners first, so that what they own is left out with them.
@@ -494,18 +521,19 @@ class _Planner:
                 self.left_out[key] = self.left_out.get(places[0], _ORPHANED)
                 if self.left_out[key] in (_ORPHANED, _TERMINATING):
                     self.orphans.add(key)
-            elif key not in self.named and key not in self.conflicts and self.is_up_to_its_controller(key):
+            elif key not in self.named and key not in self.conflicts and self.is_left_to_controller(key):
                 self.left_out[key] = _REPLACED
             else:
-                if any(running) and objects.is_derived(key, self.value(key)):
+                if any(running) and objects.is_derived_by_controller(key, self.wanted_value(key)):
                     self.adopted.add(key)
                 continue
             del self.coming[key]
 
-    def follow_owners(self, owners: Mapping[str, bytes]) -> set[bytes]:
+    def update_owner_uids(self, owners: Mapping[str, bytes]) -> set[bytes]:
         """Note the uid that each of these owners has after the writes. Return the keys of those that exist now."""
         now = {
-            key: objects.metadata_or_empty(value) for key, value in self.cluster.values(set(owners.values())).items()
+            key: objects.parse_metadata_or_empty(value)
+            for key, value in self.cluster.values(set(owners.values())).items()
         }
         for uid, key in owners.items():
             final = now.get(key) or self.coming.get(key)
@@ -513,47 +541,53 @@ class _Planner:
                 self.uids[uid] = final.uid
         return {key for key, meta in now.items() if meta.uid and not meta.terminating}
 
-    def is_up_to_its_controller(self, key: bytes) -> bool:
-        value = self.value(key)
-        return objects.is_replaceable(key, value) or objects.has_finished(key, value)
+    def is_left_to_controller(self, key: bytes) -> bool:
+        value = self.wanted_value(key)
+        return objects.is_replaced_by_controller(key, value) or objects.has_pod_or_job_finished(key, value)
 
     def leave_out_harmful(self) -> None:
-        found = harmful(self.history, [self.wanted[key] for key in self.coming], self.cluster)
-        found |= split_releases(self.history, self.versions(self.coming), self.cluster)
-        found |= unreadable_resources(self.history, self.versions(self.coming), self.cluster)
+        found = find_harmful_writes(self.history, [self.wanted[key] for key in self.coming], self.cluster)
+        found |= find_inconsistent_helm_records(self.history, self.wanted_versions(self.coming), self.cluster)
+        found |= find_unreadable_custom_resources(self.history, self.wanted_versions(self.coming), self.cluster)
         for key, obstacle in found.items():
             self.left_out[key] = obstacle
             del self.coming[key]
         if found:
             self.leave_out_orphans()
 
-    def versions(self, keys: Iterable[bytes]) -> list[tuple[KeyWrite, int]]:
+    def wanted_versions(self, keys: Iterable[bytes]) -> list[tuple[KeyWrite, int]]:
         return [(self.wanted[key], self.moments[key]) for key in keys]
 
     def add_erased_volumes(self) -> None:
         """Add the volumes that went with these claims. A claim is Lost without its volume, and no namespace has that."""
         volumes = {}
         for key in (*self.coming, *(write.key for write in self.back)):
-            volume = VOLUMES + objects.volume_of(self.value(key)).encode() if key.startswith(CLAIMS) else b""
+            volume = (
+                VOLUMES + objects.bound_volume_name(self.wanted_value(key)).encode() if key.startswith(CLAIMS) else b""
+            )
             write = self.history.get(volume, self.moments[key]) if volume and volume not in self.wanted else None
             # One that has kept its data is a dependency, and the operator decides about it.
-            if write is not None and not surviving_volume(self.history, volume):
-                value = self.history.value(write)
-                if objects.is_readable(value) and not objects.is_terminating(value):
+            if write is not None and not last_volume_version_if_retained(self.history, volume):
+                value = self.history.read_value(write)
+                if objects.has_readable_spec(value) and not objects.is_terminating(value):
                     volumes[volume] = (write, self.moments[key])
         for key in sorted(volumes.keys() - self.cluster.existing(volumes)):
             self.wanted[key], self.moments[key] = volumes[key]
-            self.coming[key] = objects.metadata_or_empty(self.value(key))
+            self.coming[key] = objects.parse_metadata_or_empty(self.wanted_value(key))
 
     def missing_dependencies(self, *, await_terminating: bool) -> list[Dependency]:
         """Return what the objects need, and the history has, but neither the cluster nor the plan does."""
-        versions = self.versions((*self.coming, *sorted(self.orphans)))
-        found = [each for each in dependencies(self.history, versions) if each.needed.key not in self.coming]
+        versions = self.wanted_versions((*self.coming, *sorted(self.orphans)))
+        found = [
+            each for each in find_object_dependencies(self.history, versions) if each.needed.key not in self.coming
+        ]
         # An orphan stays away, so only its topmost owner is asked for. The next round finds the rest.
         found = [each for each in found if each.dependent in self.coming or self.awaits_owner(each)]
         for key in sorted(self.added):
-            for container in self.absent_containers.intersection(objects.containers_of(key)) - self.coming.keys():
-                if needed := last_version(self.history, container):
+            for container in (
+                self.absent_containers.intersection(objects.namespace_and_crd_keys(key)) - self.coming.keys()
+            ):
+                if needed := last_non_terminating_version(self.history, container):
                     found.append(Dependency(key, needed))
         keys = sorted({each.needed.key for each in found})
         if await_terminating:
@@ -564,9 +598,9 @@ class _Planner:
     def awaits_owner(self, dependency: Dependency) -> bool:
         return dependency.is_owner and dependency.needed.key not in self.orphans
 
-    def refuse_erasure(self) -> None:
+    def refuse_volume_erasure(self) -> None:
         """Raise Refused if the writes could have a volume erased. Leaving its claim out would not save it."""
-        coming = self.versions(self.coming)
+        coming = self.wanted_versions(self.coming)
         keys = volumes_awaiting_erasure(self.history, self.wanted.values(), coming, self.cluster)
         if not keys:
             return
@@ -579,20 +613,22 @@ class _Planner:
             len(names),
             names=", ".join(names),
         )
-        hint = _("keep the data, then run the same command again: `{retain}`", retain=retain_command(names))
-        raise Refused.unchanged(problem, hint=hint)
+        hint = _(
+            "keep the data, then run the same command again: `{retain}`", retain=format_retain_volumes_command(names)
+        )
+        raise Refused.with_nothing_changed(problem, hint=hint)
 
-    def try_replace(self) -> None:
+    def simulate_replace(self) -> None:
         """Without `--replace`, find out what it would do, so that it is advised only where it works."""
         if self.request.replaces or all(each.protected for each in self.conflicts.values()):
             return
-        trial, __, __ = replace(self.request, replaces=True, without_dependencies=True).decide(self.cluster)
+        trial, __, __ = replace(self.request, replaces=True, without_dependencies=True).decide_keys(self.cluster)
         for key in self.conflicts.keys() & trial.left_out.keys():
             self.left_out[key] = trial.left_out[key]
         self.companions = trial.coming.keys() - self.coming.keys() - self.conflicts.keys()
 
-    def finish(self, revision: int, missing: Sequence[Dependency], *, paused: bool) -> UndeletePlan:
-        writes = ordered(self.history, self.wanted, self.coming, paused=paused)
+    def build_plan(self, revision: int, missing: Sequence[Dependency], *, paused: bool) -> UndeletePlan:
+        writes = order_writes_safely(self.history, self.wanted, self.coming, paused=paused)
         left_out: dict[Obstacle, list[bytes]] = {}
         for key, obstacle in self.left_out.items():
             if key not in self.conflicts:
@@ -600,24 +636,26 @@ class _Planner:
         replaces = {key: each for key, each in self.conflicts.items() if key in self.coming}
         created = [write for write in writes if write.key not in replaces]
         others = [*self.back, *self.equal, *(each.earlier for each in self.conflicts.values())]
-        volumes = list(volume_cautions(self.history, created, self.cluster.values, others=others))
-        services = service_cautions(self.history, created, self.cluster.keys_under, self.cluster.values)
-        definitions = definition_cautions(self.history, self.versions(write.key for write in created), self.wanted)
-        replacements = replacement_cautions(replaces, [key for key, each in replaces.items() if each.is_encrypted])
+        volumes = list(lost_volume_data_warnings(self.history, created, self.cluster.values, others=others))
+        services = service_address_warnings(self.history, created, self.cluster.keys_under, self.cluster.values)
+        definitions = missing_resources_warnings(
+            self.history, self.wanted_versions(write.key for write in created), self.wanted
+        )
+        replacements = replacement_warnings(replaces, [key for key, each in replaces.items() if each.is_encrypted])
         settled = {write.key for write in (*writes, *self.back, *self.equal)}
         return UndeletePlan(
             revision,
             writes,
             self.existing,
             {obstacle: tuple(keys) for obstacle, keys in left_out.items()},
-            cautions=(*_needs(missing), *volumes, *services, *definitions, *replacements),
-            conflicts=tuple(self.unresolved(key) for key in self.conflicts if key not in replaces),
+            cautions=(*_describe_missing_dependencies(missing), *volumes, *services, *definitions, *replacements),
+            conflicts=tuple(self.unresolved_conflict(key) for key in self.conflicts if key not in replaces),
             replaces=replaces,
             back=tuple(self.back),
-            races=any(map(self.may_race, self.coming)),
+            races=any(map(self.may_race_with_controllers, self.coming)),
             lacks_data=bool(volumes),
-            retained=self.retained(writes),
-            grants=grants(self.history, writes),
+            retained=self.volumes_needing_retain(writes),
+            grants=describe_access_grants(self.history, writes),
             equal=tuple(self.equal),
             uids=self.uids,
             adopted=frozenset(self.adopted),
@@ -626,19 +664,19 @@ class _Planner:
             companions=frozenset(self.companions),
         )
 
-    def retained(self, writes: Sequence[KeyWrite]) -> frozenset[bytes]:
+    def volumes_needing_retain(self, writes: Sequence[KeyWrite]) -> frozenset[bytes]:
         """Return the volumes to write with Retain. A live one that already has the policy Delete keeps it."""
         volumes = volumes_to_retain(self.history, writes)
         live = self.cluster.values(volumes.intersection(self.conflicts))
-        return frozenset(key for key in volumes if not objects.loses_its_data(live.get(key, b"")))
+        return frozenset(key for key in volumes if not objects.is_erased_with_claim(live.get(key, b"")))
 
-    def unresolved(self, key: bytes) -> Conflict:
+    def unresolved_conflict(self, key: bytes) -> Conflict:
         """Return a conflict that stays, with its reason."""
         if key in self.left_out:
             return replace(self.conflicts[key], protected=self.left_out[key].reason)
         return self.conflicts[key]
 
-    def with_steps(self, plan: UndeletePlan) -> UndeletePlan:
+    def with_conflict_advice(self, plan: UndeletePlan) -> UndeletePlan:
         """Add to each protected conflict the steps that get its earlier version back after this plan's writes."""
         writes = {write.key: write for write in plan.writes}
         conflicts = []
@@ -648,20 +686,22 @@ class _Planner:
             if conflict.protected and conflict.fingerprint and key not in self.left_out:
                 gone = [key]
                 if key.startswith(VOLUMES):  # a volume can be deleted only after its claim
-                    gone.append(objects.claim_key(self.cluster.values([key]).get(key, b"")))
-                after = ClusterAfter(self.cluster, writes, partial(plan.value, self.history), gone)
-                rehearse = partial(self.request.rehearse, key, self.moments[key], after)
-                steps = self.protections.steps(conflict.earlier, self.moments[key], after, rehearse)
+                    gone.append(objects.bound_claim_key(self.cluster.values([key]).get(key, b"")))
+                after = ClusterAfter(self.cluster, writes, partial(plan.value_to_write, self.history), gone)
+                rehearse = partial(self.request.simulate_undelete, key, self.moments[key], after)
+                steps = self.protections.manual_restore_advice(conflict.earlier, self.moments[key], after, rehearse)
             conflicts.append(replace(conflict, steps=steps))
         return replace(plan, conflicts=tuple(conflicts))
 
-    def may_race(self, key: bytes) -> bool:
+    def may_race_with_controllers(self, key: bytes) -> bool:
         """Return whether the controllers may act on a write, so that they pause and the final check waits for them."""
         meta = self.coming[key]
-        return concerns_controllers(key, meta) or (not meta.uid and bool(self.protections.lost_owner(self.wanted[key])))
+        return may_trigger_controllers(key, meta) or (
+            not meta.uid and bool(self.protections.find_recreated_owner(self.wanted[key]))
+        )
 
 
-def _gone(key: bytes) -> Obstacle:
+def _missing_parent_obstacle(key: bytes) -> Obstacle:
     name = key.rpartition(b"/")[2].decode("utf-8", "backslashreplace")
     if key.startswith(NAMESPACES):
         command = Rerun(("undelete", "--namespace", name))
@@ -671,6 +711,6 @@ def _gone(key: bytes) -> Obstacle:
     return Obstacle("definition", reason)
 
 
-def key_name(key: bytes) -> str:
+def format_key_name(key: bytes) -> str:
     """Return a key as kubectl would name its object, or else as it is."""
-    return str(name_of(key) or key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace"))
+    return str(object_name_of(key) or key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace"))

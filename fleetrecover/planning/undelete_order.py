@@ -7,7 +7,7 @@ from enum import IntEnum, auto
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster.objects import CLAIMS, DEFINITIONS, NAMESPACES, VOLUMES, ObjectMetadata
-from fleetrecover.commands.history import batches
+from fleetrecover.commands.history import split_into_txn_batches
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 
 _RUNNING = (*objects.WORKLOADS, "replicasets", "pods")
@@ -22,9 +22,9 @@ class _Rank(IntEnum):
     CUSTOM_RESOURCE = auto()
 
 
-def concerns_controllers(key: bytes, meta: ObjectMetadata) -> bool:
+def may_trigger_controllers(key: bytes, meta: ObjectMetadata) -> bool:
     """Return whether a controller would create or delete something if it saw this object without the others."""
-    return bool(meta.owners) or key.startswith((CLAIMS, VOLUMES)) or objects.kind_of(key) in _RUNNING
+    return bool(meta.owners) or key.startswith((CLAIMS, VOLUMES)) or objects.object_kind_of(key) in _RUNNING
 
 
 def owner_chain(key: bytes, coming: Mapping[bytes, ObjectMetadata], by_uid: Mapping[str, bytes]) -> list[bytes]:
@@ -37,14 +37,14 @@ def owner_chain(key: bytes, coming: Mapping[bytes, ObjectMetadata], by_uid: Mapp
         chain.append(owners[0])
 
 
-def ordered(
+def order_writes_safely(
     history: KeyHistory, writes: Mapping[bytes, KeyWrite], coming: Mapping[bytes, ObjectMetadata], *, paused: bool
 ) -> tuple[KeyWrite, ...]:
     """Return the writes of the keys that are `coming`, in a safe order."""
     by_uid = {meta.uid: key for key, meta in coming.items()}
-    ranks = {key: _rank(writes[key]) for key in coming}
+    ranks = {key: _write_order_rank(writes[key]) for key in coming}
 
-    def position(key: bytes) -> tuple[object, ...]:
+    def sort_key(key: bytes) -> tuple[object, ...]:
         chain = owner_chain(key, coming, by_uid)
         top = chain[-1]
         if paused and ranks[top] == _Rank.CUSTOM_RESOURCE:
@@ -53,26 +53,26 @@ def ordered(
         # The garbage collector deletes a dependent that precedes its owner, also after an interrupted pause.
         return ranks[top], writes[top].created, top, len(chain), ranks[key], key
 
-    return tuple(writes[key] for key in sorted(coming, key=position))
+    return tuple(writes[key] for key in sorted(coming, key=sort_key))
 
 
-def transactions(history: KeyHistory, writes: Sequence[KeyWrite]) -> Iterator[Sequence[KeyWrite]]:
+def split_into_transactions(history: KeyHistory, writes: Sequence[KeyWrite]) -> Iterator[Sequence[KeyWrite]]:
     """Cut ordered writes into transactions. An owner stays with the dependents that follow it, if they fit in one."""
     start = 0
     while start < len(writes):
         sizes = ((writes[at].key, writes[at].size) for at in range(start, len(writes)))
-        end = start + len(next(batches(sizes)))
+        end = start + len(next(split_into_txn_batches(sizes)))
         if end < len(writes):
             for cut in range(end, start, -1):
-                if not objects.metadata_or_empty(history.value(writes[cut])).owners:
+                if not objects.parse_metadata_or_empty(history.read_value(writes[cut])).owners:
                     end = cut
                     break
         yield writes[start:end]
         start = end
 
 
-def _rank(write: KeyWrite) -> _Rank:
-    kind = objects.kind_of(write.key)
+def _write_order_rank(write: KeyWrite) -> _Rank:
+    kind = objects.object_kind_of(write.key)
     if write.key.startswith((NAMESPACES, DEFINITIONS)):
         return _Rank.DEFINITION
     if write.key.startswith(VOLUMES):  # it is written with Retain, so it can wait for its claim

@@ -13,29 +13,34 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import server_directory
-from fleetrecover.cluster.instances import called, noun_for
-from fleetrecover.cluster.lineage import undo_change
+from fleetrecover.cluster.instances import describe_instance, instance_noun_for
+from fleetrecover.cluster.lineage import estimate_undo_loss_and_gain
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_data import moves
-from fleetrecover.cluster.runs import kind_of, run_of
-from fleetrecover.cluster.supervisors import cannot_hold, dependents_of, made_by_unit, units_of
+from fleetrecover.cluster.run_data import has_data_for_undo_to_move
+from fleetrecover.cluster.runs import run_by_id, run_kind_of
+from fleetrecover.cluster.supervisors import (
+    dependent_names_of,
+    describe_why_unit_unblockable,
+    is_recreated_by_unit,
+    units_starting_etcd,
+)
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
-from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, set_aside_by
-from fleetrecover.language import _, formatted, ngettext
-from fleetrecover.planning._stop_order import fence_target, leader_last, stop_grace
+from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, run_id_of_backup_name
+from fleetrecover.language import _, format_text, ngettext
+from fleetrecover.planning._stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo_safety import (
-    left_behind,
-    refuse_beside,
-    refuse_fleeting,
-    refuse_repair,
-    refuse_younger,
-    restored_change,
+    describe_last_copy_risk,
+    measure_restore_undo,
+    refuse_auto_remove_container,
+    refuse_if_later_run_exists,
+    refuse_partial_undo,
+    refuse_undoing_repair,
 )
-from fleetrecover.planning.undo_start_order import StartOrder, who_starts
-from fleetrecover.planning.units import RELEASE, Units, aside_targets
-from fleetrecover.runtime import remakes
+from fleetrecover.planning.undo_start_order import StartOrder, decide_start_order
+from fleetrecover.planning.units import RELEASE, Units, build_fence_targets
+from fleetrecover.runtime import recreates_container
 from fleetrecover.steps import (
     ROLLING,
     BeginUndo,
@@ -48,7 +53,7 @@ from fleetrecover.steps import (
     StartStopped,
     Step,
     StopNeighbours,
-    stage,
+    build_stage,
 )
 
 
@@ -93,7 +98,7 @@ class UndoPlan:
     later: tuple[str, ...] = field(default=(), kw_only=True)
 
     @property
-    def blind(self) -> bool:
+    def discards_unknown_writes(self) -> bool:
         """Whether it discards an unknown number of writes, and that has not been accepted yet."""
         return self.written_since is None and bool(self.stages) and not self.agreed
 
@@ -105,12 +110,12 @@ class UndoPlan:
     @property
     def warnings(self) -> tuple[str, ...]:
         """What the operator must know before confirming."""
-        details = self._lost_writes()
+        details = self._describe_lost_writes()
         if self.gains and self.stages:
             details.append(
                 _(
                     "the backup is {revisions} ahead of the live cluster, so the undo recovers those writes",
-                    revisions=_revisions(self.gains),
+                    revisions=_format_revision_count(self.gains),
                 )
             )
         if self.lowers_revision and self.stages:
@@ -139,9 +144,9 @@ class UndoPlan:
             _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
             for (node, name), why in self.held_back.items()
         ]
-        return (*details, *self.losses)
+        return (*details, *self.lost_container_warnings)
 
-    def _lost_writes(self) -> list[str]:
+    def _describe_lost_writes(self) -> list[str]:
         details = []
         subject = _("the restore") if self.kind == RESTORE else _("the recovery")
         if self.written_since:
@@ -152,7 +157,7 @@ class UndoPlan:
                     "{revisions} were written since {subject}. The cluster LOSES these writes. A copy stays on the "
                     "nodes, under withdrawn/ in the run's directory",
                     self.written_since,
-                    revisions=_revisions(self.written_since),
+                    revisions=_format_revision_count(self.written_since),
                     subject=subject,
                 )
             )
@@ -173,7 +178,7 @@ class UndoPlan:
         return details
 
     @property
-    def losses(self) -> tuple[str, ...]:
+    def lost_container_warnings(self) -> tuple[str, ...]:
         """A message for each container that cannot be restored."""
         return tuple(
             _(
@@ -184,72 +189,88 @@ class UndoPlan:
         )
 
 
-def _stages(survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
-    """Return the stages for the nodes in `todo`; None for a stage with nothing to do."""
-    first, rest = _containers(survey, todo, run, starting)
+def _build_undo_stages(
+    survey: Survey, run: str, kind: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder
+) -> list[Stage | None]:
+    """Return the stages for the nodes in `nodes_to_undo`; None for a stage with nothing to do."""
+    first, rest = _restore_containers_lanes(survey, nodes_to_undo, run, start_order)
     stopping = [
         [
-            BeginUndo(n.name, *where(n, run)),
-            *_hold(survey, n, run, starting),
-            *_stop_clients(survey, n, run, todo, kind),
-            *_stop(survey, n, run, starting),
+            BeginUndo(n.name, *run_paths_and_data_dir(n, run)),
+            *_block_units_steps(survey, n, run, start_order),
+            *_stop_clients_steps(survey, n, run, nodes_to_undo, kind),
+            *_stop_instances_steps(survey, n, run, start_order),
         ]
-        for n in todo
+        for n in nodes_to_undo
     ]
     return [
-        *leader_last(survey, stage("stop", _("Stop and remove the run's containers"), stopping)),
-        stage("data", _("Restore the original data"), [_data(survey, n, run) for n in todo]),
-        stage("containers", _("Restore the original containers"), first),
-        stage("containers-rest", _("Start the remaining members"), rest),
-        *_release(survey, run, todo, starting),
-        stage("neighbours", _("Start etcd's dependents"), [_neighbours(survey, n, run) for n in todo]),
-        stage("undone", _("Mark the run as undone"), [[MarkUndone(n.name, *where(n, run))] for n in todo]),
+        *stop_leader_last_stages(survey, build_stage("stop", _("Stop and remove the run's containers"), stopping)),
+        build_stage(
+            "data",
+            _("Restore the original data"),
+            [_restore_original_data_steps(survey, n, run) for n in nodes_to_undo],
+        ),
+        build_stage("containers", _("Restore the original containers"), first),
+        build_stage("containers-rest", _("Start the remaining members"), rest),
+        *_unblock_units_stages(survey, run, nodes_to_undo, start_order),
+        build_stage(
+            "neighbours",
+            _("Start etcd's dependents"),
+            [_start_stopped_dependents_steps(survey, n, run) for n in nodes_to_undo],
+        ),
+        build_stage(
+            "undone",
+            _("Mark the run as undone"),
+            [[MarkUndone(n.name, *run_paths_and_data_dir(n, run))] for n in nodes_to_undo],
+        ),
     ]
 
 
-def silent_hosts(survey: Survey) -> tuple[str, ...]:
+def unresponsive_hosts(survey: Survey) -> tuple[str, ...]:
     """Return the hosts that do not respond at all, if another host has a WAL to recover from."""
     if not any(node.log for node in survey.nodes):
         return ()
     return tuple(node.name for node in survey.nodes if not ssh_responds(node))
 
 
-def make_undo(
-    survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None, *, later: Sequence[str] = ()
+def make_undo_plan(
+    survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None, *, later_runs: Sequence[str] = ()
 ) -> UndoPlan:
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm.
 
-    With `later` runs, the plan is a preview of all their undos and this one, and describes the state after the last.
+    With `later_runs` runs, the plan is a preview of all their undos and this one, and describes the state after the last.
     """
-    plan = _plan_one(survey, _as_if_undone(survey, later), run, states or {})
-    for position in reversed(range(len(later))):
-        before = _plan_one(survey, _as_if_undone(survey, later[:position]), later[position], {})
-        plan = _in_sequence(before, plan)
+    plan = _plan_single_undo(survey, _simulate_undone_runs(survey, later_runs), run, states or {})
+    for position in reversed(range(len(later_runs))):
+        before = _plan_single_undo(
+            survey, _simulate_undone_runs(survey, later_runs[:position]), later_runs[position], {}
+        )
+        plan = _chain_undo_plans(before, plan)
     return plan
 
 
-def distinguish_stages(plan: UndoPlan) -> tuple[Stage, ...]:
+def suffix_stage_names_with_run(plan: UndoPlan) -> tuple[Stage, ...]:
     """Return the stages with the run's id in their names. Progress is numbered by name, and the next undo has the same ones."""
     return tuple(replace(each, name=f"{each.name}-{plan.run}") for each in plan.stages)
 
 
-def _as_if_undone(survey: Survey, runs: Collection[str]) -> Survey:
+def _simulate_undone_runs(survey: Survey, runs: Collection[str]) -> Survey:
     """Return the survey as the next undo will find the nodes: without these runs' containers, and without their quorum."""
     nodes = []
     for node in survey.nodes:
-        in_effect = [run_dir for run_dir in node.keeps if run_dir.run in runs and not run_dir.undone]
+        in_effect = [run_dir for run_dir in node.run_dirs if run_dir.run in runs and not run_dir.undone]
         nodes.append(
             replace(
                 node,
-                keeps=tuple(replace(each, undone=True) if each in in_effect else each for each in node.keeps),
-                containers=tuple(each for each in node.containers if each.made_by not in runs),
-                status=None if any(moves(node, each) for each in in_effect) else node.status,
+                keeps=tuple(replace(each, undone=True) if each in in_effect else each for each in node.run_dirs),
+                containers=tuple(each for each in node.containers if each.created_by_run not in runs),
+                status=None if any(has_data_for_undo_to_move(node, each) for each in in_effect) else node.status,
             )
         )
     return replace(survey, nodes=tuple(nodes))
 
 
-def _in_sequence(before: UndoPlan, last: UndoPlan) -> UndoPlan:
+def _chain_undo_plans(before: UndoPlan, last: UndoPlan) -> UndoPlan:
     """Return one plan for two undos. On the hosts that `last` acts on, only its result counts."""
     stays_stopped = {place: why for place, why in before.held_back.items() if place[0] not in last.nodes}
     # Both count up to the present revision, so the greater number includes the other.
@@ -259,7 +280,7 @@ def _in_sequence(before: UndoPlan, last: UndoPlan) -> UndoPlan:
     return replace(
         last,
         later=(before.run, *last.later),
-        stages=(*distinguish_stages(before), *last.stages),
+        stages=(*suffix_stage_names_with_run(before), *last.stages),
         finished=before.finished or last.finished,
         written_since=written_since,
         gone=tuple(dict.fromkeys((*last.gone, *before.gone))),
@@ -273,102 +294,110 @@ def _in_sequence(before: UndoPlan, last: UndoPlan) -> UndoPlan:
     )
 
 
-def _plan_one(now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState]) -> UndoPlan:
+def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState]) -> UndoPlan:
     """Plan the undo of one run. It starts from `survey`, and its losses are measured against `now`."""
-    kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.keep(run)) is not None}
-    kind = kind_of(kept.values())
-    todo = _hosts_to_undo(survey, kept)
-    _refuse_harm(survey, run, kind, todo, kept)
+    kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.run_dir(run)) is not None}
+    kind = run_kind_of(kept.values())
+    nodes_to_undo = _hosts_to_undo(survey, kept)
+    _refuse_harmful_undo(survey, run, kind, nodes_to_undo, kept)
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
-    names = run_of(survey, run).names_only
-    starting = StartOrder() if names else who_starts(survey, run, todo)
-    stages = _stages(survey, run, kind, todo, starting)
+    names = run_by_id(survey, run).only_restores_names
+    start_order = StartOrder() if names else decide_start_order(survey, run, nodes_to_undo)
+    stages = _build_undo_stages(survey, run, kind, nodes_to_undo, start_order)
     if kind == RESTORE:
-        change = restored_change(now, kept, states)
+        change = measure_restore_undo(now, kept, states)
     else:
-        change = undo_change(now, run, kind, _hosts_to_undo(now, kept))
-    installed = [state.note for state in states.values() if state.adopted and state.note]
+        change = estimate_undo_loss_and_gain(now, run, kind, _hosts_to_undo(now, kept))
+    installed = [state.note for state in states.values() if state.is_installed and state.note]
     return UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
-        survivor=_survivor_of(kept, kind),
+        survivor=_recorded_survivor(kept, kind),
         stages=tuple(filter(None, stages)),
         finished=any(run_dir.finished for run_dir in kept.values()),
         written_since=change.revisions,
         away=_inaccessible_hosts(survey),
-        gone=_missing_instances(survey, todo, kept),
+        gone=_describe_missing_instances(survey, nodes_to_undo, kept),
         kind=kind,
         entries_since=change.entries,
         gains=change.gains,
-        agreed=_has_begun(kept),
-        held_back=_instances_held_back(todo, run, starting),
+        agreed=_has_undo_begun(kept),
+        held_back=_why_instances_stay_stopped(nodes_to_undo, run, start_order),
         serves_on=names,
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
-        lowers_term=any(proof.term for proof in _proofs(survey, run)),
+        lowers_term=any(proof.term for proof in _reset_proofs_of_run(survey, run)),
         was_available=next((note.get("available") for note in installed), None),
-        serving=bool(now.healthy),
-        silent=silent_hosts(survey),
+        serving=bool(now.healthy_nodes),
+        silent=unresponsive_hosts(survey),
         lost_objects=None,
         later=(),
-        **left_behind(survey, run),
+        **describe_last_copy_risk(survey, run),
     )
 
 
 def _hosts_to_undo(survey: Survey, run_dirs: Mapping[str, RunDir]) -> list[NodeFacts]:
     """Return the accessible hosts of the run. One that an earlier undo has finished is not changed again."""
     recorded = [node for node in survey.nodes if node.name in run_dirs]
-    return [node for node in recorded if node.accessible and not run_dirs[node.name].undone]
+    return [node for node in recorded if node.is_accessible and not run_dirs[node.name].undone]
 
 
-def _refuse_harm(
-    survey: Survey, run: str, kind: str, todo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]
+def _refuse_harmful_undo(
+    survey: Survey, run: str, kind: str, nodes_to_undo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]
 ) -> None:
     """Raise Refused for the first reason why the run must not be undone."""
     # The data in place is a later run's, and this run's result is in that run's backups.
-    refuse_younger(survey, run)
+    refuse_if_later_run_exists(survey, run)
     # etcd has removed a replaced member for good, so its data cannot rejoin.
-    refuse_repair(survey, run, kind)
+    refuse_undoing_repair(survey, run, kind)
     # Beside members of the reset cluster, old data would vote under the same ids with fewer entries.
     if kind == Remedy.RESET:
-        refuse_beside(survey, run, todo)
+        refuse_partial_undo(survey, run, nodes_to_undo)
     # A container that is deleted when it stops could not be started again.
-    for node in todo:
-        refuse_fleeting(survey, node, run_dirs[node.name])
+    for node in nodes_to_undo:
+        refuse_auto_remove_container(survey, node, run_dirs[node.name])
 
 
-def _survivor_of(run_dirs: Mapping[str, RunDir], kind: str) -> str:
+def _recorded_survivor(run_dirs: Mapping[str, RunDir], kind: str) -> str:
     for run_dir in run_dirs.values():
-        if run_dir.pin and run_dir.pin.kind == kind:
-            return run_dir.pin.survivor
+        if run_dir.manifest and run_dir.manifest.kind == kind:
+            return run_dir.manifest.survivor
     return ""
 
 
-def _has_begun(run_dirs: Mapping[str, RunDir]) -> bool:
+def _has_undo_begun(run_dirs: Mapping[str, RunDir]) -> bool:
     """Return whether an undo has begun on any host, so that the operator has accepted its loss already."""
     return any(run_dir.undoing or run_dir.undone for run_dir in run_dirs.values())
 
 
 def _inaccessible_hosts(survey: Survey) -> dict[str, str]:
-    return {node.name: why_unreachable(node) for node in survey.nodes if not node.accessible}
+    return {node.name: why_unreachable(node) for node in survey.nodes if not node.is_accessible}
 
 
-def _missing_instances(survey: Survey, todo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]) -> tuple[str, ...]:
+def _describe_missing_instances(
+    survey: Survey, nodes_to_undo: Sequence[NodeFacts], run_dirs: Mapping[str, RunDir]
+) -> tuple[str, ...]:
     """Describe the instances that the undo cannot restore, because they were removed since."""
     missing = []
-    for node in todo:
-        for name in _gone(survey, node, run_dirs[node.name]):
-            missing.append(formatted("{}: {} {}", node.name, noun_for(survey, node), name))
+    for node in nodes_to_undo:
+        for name in _removed_container_names(survey, node, run_dirs[node.name]):
+            missing.append(format_text("{}: {} {}", node.name, instance_noun_for(survey, node), name))
     return tuple(missing)
 
 
-def _instances_held_back(todo: Sequence[NodeFacts], run: str, starting: StartOrder) -> dict[tuple[str, str], str]:
+def _why_instances_stay_stopped(
+    nodes_to_undo: Sequence[NodeFacts], run: str, start_order: StartOrder
+) -> dict[tuple[str, str], str]:
     """Return why an instance stays stopped, by its host and name."""
-    return {(node.name, name): why for node in todo for name, why in _held_back(node, run, starting).items()}
+    return {
+        (node.name, name): why
+        for node in nodes_to_undo
+        for name, why in _why_containers_stay_stopped(node, run, start_order).items()
+    }
 
 
-def where(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
+def run_paths_and_data_dir(node: NodeFacts, run: str) -> tuple[RunPaths, str]:
     """Return the run's paths on a node, and its data directory."""
-    return RunPaths.of(node.data, run), node.data.real if node.data else DEFAULT_DATA
+    return RunPaths.from_data_dir(node.data, run), node.data.real if node.data else DEFAULT_DATA
 
 
 def why_unreachable(node: NodeFacts) -> str:
@@ -377,107 +406,120 @@ def why_unreachable(node: NodeFacts) -> str:
     return problem.message if problem else _("it is unreachable")
 
 
-def _revisions(count: int) -> str:
+def _format_revision_count(count: int) -> str:
     return ngettext("{number} revision", "{number} revisions", count, number=count)
 
 
-def _gone(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
+def _removed_container_names(survey: Survey, node: NodeFacts, run_dir: RunDir) -> list[str]:
     """Return the containers that no longer exist, except those that were replaced or that a unit recreates."""
-    there = {container.id for container in node.containers} | _replacements(node, run_dir).keys()
-    made = {about for unit, about in units_of(survey, node).values() if unit.to_run and remakes(unit, about)}
+    there = {container.id for container in node.containers} | _find_replacement_containers(node, run_dir).keys()
+    made = {
+        about
+        for unit, about in units_starting_etcd(survey, node).values()
+        if unit.was_active_before_run and recreates_container(unit, about)
+    }
     return [name for cid, name in run_dir.names.items() if cid not in there and name not in made]
 
 
-def _units(survey: Survey, run: str) -> Units:
-    return Units(survey, run, lambda node: where(node, run), keeps_serving=False)
+def _build_unit_planner(survey: Survey, run: str) -> Units:
+    return Units(survey, run, lambda node: run_paths_and_data_dir(node, run), stays_available=False)
 
 
-def _hold(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
+def _block_units_steps(survey: Survey, node: NodeFacts, run: str, start_order: StartOrder) -> list[Step]:
     """Hold the units that could start etcd while its data is moved, unless the run still holds them."""
-    return [*_units(survey, run).hold(node)] if _stops_units(node, run, starting) else []
+    return [*_build_unit_planner(survey, run).plan_block(node)] if _must_stop_units(node, run, start_order) else []
 
 
-def _stops_units(node: NodeFacts, run: str, starting: StartOrder) -> bool:
+def _must_stop_units(node: NodeFacts, run: str, start_order: StartOrder) -> bool:
     """Return whether the node's units must stop: its data is moved, or they would restart an instance that is held back."""
-    run_dir, held = node.keep(run), _held_back(node, run, starting)
+    run_dir, held = node.run_dir(run), _why_containers_stay_stopped(node, run, start_order)
     assert run_dir is not None
-    left = any(c.running and run_dir.names.get(c.id, c.given_name) in held for c in node.containers)
-    return moves(node, run_dir) or left
+    left = any(c.is_running and run_dir.names.get(c.id, c.original_name) in held for c in node.containers)
+    return has_data_for_undo_to_move(node, run_dir) or left
 
 
-def _release(survey: Survey, run: str, todo: Sequence[NodeFacts], starting: StartOrder) -> list[Stage | None]:
+def _unblock_units_stages(
+    survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder
+) -> list[Stage | None]:
     """Release the units, starting with the member that has the most data. Those of a held-back member stay held.
 
     A unit that kept running throughout is released without a restart.
     """
-    units, stages = _units(survey, run), []
-    for node in sorted(todo, key=lambda node: node.name != starting.first):
-        run_dir = node.keep(run)
-        moved = run_dir is not None and moves(node, run_dir)
-        ended = moved or bool(_held_back(node, run, starting))
-        runs = not ended and any(unit.active for unit, __ in units_of(survey, node).values())
-        if runs or node.name not in starting.not_these:
+    units, stages = _build_unit_planner(survey, run), []
+    for node in sorted(nodes_to_undo, key=lambda node: node.name != start_order.first):
+        run_dir = node.run_dir(run)
+        moved = run_dir is not None and has_data_for_undo_to_move(node, run_dir)
+        ended = moved or bool(_why_containers_stay_stopped(node, run, start_order))
+        runs = not ended and any(unit.active for unit, __ in units_starting_etcd(survey, node).values())
+        if runs or node.name not in start_order.not_these:
             held = frozenset({node.name} if moved else ())
-            lane = units.release(node, waits=node.name == starting.first, held=held)
-            stages.append(stage(f"{RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane]))
+            lane = units.plan_unblock(node, waits=node.name == start_order.first, held=held)
+            stages.append(
+                build_stage(f"{RELEASE}-{node.name}", _("Unblock the units on {node}", node=node.name), [lane])
+            )
     return stages
 
 
-def _ours(node: NodeFacts, run: str) -> list[Container]:
-    return [c for c in node.containers if c.made_for is not None and c.made_by == run]
+def _containers_created_by_run(node: NodeFacts, run: str) -> list[Container]:
+    return [c for c in node.containers if c.created_for_role is not None and c.created_by_run == run]
 
 
-def _is_restored(node: NodeFacts, container: Container, policy: str, *, runs: bool) -> bool:
+def _is_container_restored(node: NodeFacts, container: Container, policy: str, *, runs: bool) -> bool:
     """Return whether a container already has its original name and the given policy and state."""
-    keep_name = next(run_dir.names[container.id] for run_dir in node.keeps if container.id in run_dir.names)
-    return (container.name, container.restart_policy, container.running) == (keep_name, policy, runs)
+    original_name = next(run_dir.names[container.id] for run_dir in node.run_dirs if container.id in run_dir.names)
+    return (container.name, container.restart_policy, container.is_running) == (original_name, policy, runs)
 
 
-def _proofs(survey: Survey, run: str) -> list[Proof]:
-    return [run_dir.reset_at for node in survey.nodes if (run_dir := node.keep(run)) and run_dir.reset_at]
+def _reset_proofs_of_run(survey: Survey, run: str) -> list[Proof]:
+    return [run_dir.reset_proof for node in survey.nodes if (run_dir := node.run_dir(run)) and run_dir.reset_proof]
 
 
 def _was_bumped(survey: Survey, run: str) -> bool:
     """Return whether a recovery has raised the revision."""
-    return any(proof.bump for proof in _proofs(survey, run))
+    return any(proof.bump for proof in _reset_proofs_of_run(survey, run))
 
 
-def _stop_clients(survey: Survey, node: NodeFacts, run: str, todo: Sequence[NodeFacts], kind: str) -> list[Step]:
+def _stop_clients_steps(
+    survey: Survey, node: NodeFacts, run: str, nodes_to_undo: Sequence[NodeFacts], kind: str
+) -> list[Step]:
     """Stop etcd's clients before a restore or a bump is undone: their watches must not see the revision go backwards."""
-    kept = [(each, run_dir) for each in todo if (run_dir := each.keep(run)) is not None]
-    if not (kind == RESTORE or _was_bumped(survey, run)) or not any(moves(*each) for each in kept):
+    kept = [(each, run_dir) for each in nodes_to_undo if (run_dir := each.run_dir(run)) is not None]
+    if not (kind == RESTORE or _was_bumped(survey, run)) or not any(has_data_for_undo_to_move(*each) for each in kept):
         return []
-    names = dependents_of(survey.fleet, node)
-    return [StopNeighbours(node.name, *where(node, run), names)] if names else []
+    names = dependent_names_of(survey.fleet, node)
+    return [StopNeighbours(node.name, *run_paths_and_data_dir(node, run), names)] if names else []
 
 
-def _stop(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[Step]:
+def _stop_instances_steps(survey: Survey, node: NodeFacts, run: str, start_order: StartOrder) -> list[Step]:
     """Stop instances whose data is moved, that did not run before, or that must not run afterwards."""
-    run_dir, held = node.keep(run), _held_back(node, run, starting)
+    run_dir, held = node.run_dir(run), _why_containers_stay_stopped(node, run, start_order)
     assert run_dir is not None
-    paths, data = where(node, run)
+    paths, data = run_paths_and_data_dir(node, run)
     steps: list[Step] = []
-    ours = _ours(node, run)
+    ours = _containers_created_by_run(node, run)
     if ours:
-        grace = max(stop_grace(node, c, keeps_serving=False) for c in ours)
+        grace = max(choose_stop_grace_seconds(node, c, stays_available=False) for c in ours)
         steps.append(RemoveOurs(node.name, paths, data, tuple(c.name for c in ours), grace=grace))
-    if _stops_units(node, run, starting):
-        units = _units(survey, run)
-        steps += units.stop(node, units.aside(node))
+    if _must_stop_units(node, run, start_order):
+        units = _build_unit_planner(survey, run)
+        steps += units.plan_stop(node, units.fence_targets_on(node))
     targets = [
-        fence_target(node, c, _backup_name(run_dir, paths, c), keeps_serving=False)
+        build_fence_target(node, c, _backup_name(run_dir, paths, c), stays_available=False)
         for c in node.containers
         if c.id in run_dir.names
-        and not c.vanishes  # its unit stops it
-        and (started(survey, node, run_dir, c) or (c.armed and (run_dir.names[c.id] in held or moves(node, run_dir))))
+        and not c.is_removed_on_stop  # its unit stops it
+        and (
+            is_started_since_run(survey, node, run_dir, c)
+            or (c.runs_or_autostarts and (run_dir.names[c.id] in held or has_data_for_undo_to_move(node, run_dir)))
+        )
     ]
-    targets += aside_targets(paths, node, _made_meanwhile(node, run_dir), keeps_serving=False)
+    targets += build_fence_targets(paths, node, _conflicting_new_containers(node, run_dir), stays_available=False)
     if targets:
         steps.append(Fence(node.name, paths, data, tuple(targets)))
     return steps
 
 
-def _newcomers(node: NodeFacts, run_dir: RunDir) -> list[Container]:
+def _containers_created_by_others(node: NodeFacts, run_dir: RunDir) -> list[Container]:
     """Return the containers that others have created since the run began, and that survive a stop.
 
     A container that a unit recreates at every start does not count: it replaces the recorded one and stops with its
@@ -486,68 +528,85 @@ def _newcomers(node: NodeFacts, run_dir: RunDir) -> list[Container]:
     return [
         c
         for c in node.containers
-        if c.id not in run_dir.names and c.made_by != run_dir.run and not c.vanishes and not made_by_unit(node, c)
+        if c.id not in run_dir.names
+        and c.created_by_run != run_dir.run
+        and not c.is_removed_on_stop
+        and not is_recreated_by_unit(node, c)
     ]
 
 
-def _made_meanwhile(node: NodeFacts, run_dir: RunDir) -> list[Container]:
+def _conflicting_new_containers(node: NodeFacts, run_dir: RunDir) -> list[Container]:
     """Return the new containers that hold an original container's name, or could run on data that is moved."""
     return [
-        c for c in _newcomers(node, run_dir) if c.name in run_dir.names.values() or (c.armed and moves(node, run_dir))
+        c
+        for c in _containers_created_by_others(node, run_dir)
+        if c.name in run_dir.names.values() or (c.runs_or_autostarts and has_data_for_undo_to_move(node, run_dir))
     ]
 
 
-def _replacements(node: NodeFacts, run_dir: RunDir) -> dict[str, Container]:
+def _find_replacement_containers(node: NodeFacts, run_dir: RunDir) -> dict[str, Container]:
     """Return the replacement for each original container that is gone, by the original's id.
 
     It has no --force-new-cluster, and either holds the name or is the latest to have held it before this run renamed
     it.
     """
-    new = sorted((c for c in _newcomers(node, run_dir) if not c.forced), key=lambda c: c.created)
-    named = {c.given_name: c for c in new if set_aside_by(c.name) == run_dir.run}
+    new = sorted((c for c in _containers_created_by_others(node, run_dir) if not c.forced), key=lambda c: c.created)
+    named = {c.original_name: c for c in new if run_id_of_backup_name(c.name) == run_dir.run}
     named |= {c.name: c for c in new}
     there, was = {c.id for c in node.containers}, {name: cid for cid, name in run_dir.names.items()}
     return {cid: named[name] for name, cid in was.items() if cid not in there and name in named}
 
 
-def started(survey: Survey, node: NodeFacts, keep: RunDir, container: Container) -> bool:
+def is_started_since_run(survey: Survey, node: NodeFacts, run_dir: RunDir, container: Container) -> bool:
     """Return whether a container runs now but did not before the run, unless a unit that was active then has started it."""
-    names = (container.name, container.kept_name)
-    by_unit = any(unit.to_run and about in names for unit, about in units_of(survey, node).values())
-    return container.running and container.id not in keep.ran and not by_unit
+    names = (container.name, container.name_before_backup)
+    by_unit = any(
+        unit.was_active_before_run and about in names for unit, about in units_starting_etcd(survey, node).values()
+    )
+    return container.is_running and container.id not in run_dir.ran and not by_unit
 
 
 def _backup_name(run_dir: RunDir, paths: RunPaths, container: Container) -> str:
     """Return the backup name that a container has while its data is moved."""
-    return container.name if container.kept_name else paths.kept_name(run_dir.names[container.id])
+    return container.name if container.name_before_backup else paths.backup_container_name(run_dir.names[container.id])
 
 
-def _data(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
-    run_dir = node.keep(run)
+def _restore_original_data_steps(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
+    run_dir = node.run_dir(run)
     assert run_dir is not None
-    return [PutDataBack(node.name, *where(node, run), server_directory(survey, node))] if moves(node, run_dir) else []
+    return (
+        [PutDataBack(node.name, *run_paths_and_data_dir(node, run), server_directory(survey, node))]
+        if has_data_for_undo_to_move(node, run_dir)
+        else []
+    )
 
 
-def _containers(
-    survey: Survey, todo: Sequence[NodeFacts], run: str, starting: StartOrder
+def _restore_containers_lanes(
+    survey: Survey, nodes_to_undo: Sequence[NodeFacts], run: str, start_order: StartOrder
 ) -> tuple[list[list[Step]], list[list[Step]]]:
     """Return two groups of lanes: the member with the most data and nodes that start nothing; then the others."""
     first: list[list[Step]] = []
     rest: list[list[Step]] = []
-    for node in todo:
-        steps = _put_back(survey, node, run, starting)
-        waits = starting.first not in (None, node.name) and any(step.start for step in steps)
+    for node in nodes_to_undo:
+        steps = _restore_containers_steps(survey, node, run, start_order)
+        waits = start_order.first not in (None, node.name) and any(step.start for step in steps)
         (rest if waits else first).append(list(steps))
     return first, rest
 
 
-def _put_back(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -> list[PutContainerBack]:
-    run_dir = node.keep(run)
+def _restore_containers_steps(
+    survey: Survey, node: NodeFacts, run: str, start_order: StartOrder
+) -> list[PutContainerBack]:
+    run_dir = node.run_dir(run)
     assert run_dir is not None
-    paths, data = where(node, run)
-    moved, held = moves(node, run_dir), _held_back(node, run, starting)
-    # An instance that a unit starts or recreates is left to that unit, which `_release` starts.
-    by_unit = {about for unit, about in units_of(survey, node).values() if unit.to_run and not cannot_hold(node, unit)}
+    paths, data = run_paths_and_data_dir(node, run)
+    moved, held = has_data_for_undo_to_move(node, run_dir), _why_containers_stay_stopped(node, run, start_order)
+    # An instance that a unit starts or recreates is left to that unit, which `_unblock_units_stages` starts.
+    by_unit = {
+        about
+        for unit, about in units_starting_etcd(survey, node).values()
+        if unit.was_active_before_run and not describe_why_unit_unblockable(node, unit)
+    }
     by_unit -= held.keys()
     steps = []
     for c in node.containers:
@@ -556,50 +615,54 @@ def _put_back(survey: Survey, node: NodeFacts, run: str, starting: StartOrder) -
         name = run_dir.names[c.id]
         ran = c.id in run_dir.ran and name not in held and name not in by_unit
         policy = "no" if name in held else run_dir.policies.get(c.id, "no")
-        if moved or not _is_restored(node, c, policy, runs=c.running if name in by_unit else ran):
-            wait = ran and node.name == starting.first
+        if moved or not _is_container_restored(node, c, policy, runs=c.is_running if name in by_unit else ran):
+            wait = ran and node.name == start_order.first
             steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
-    for old, c in _replacements(node, run_dir).items():
+    for old, c in _find_replacement_containers(node, run_dir).items():
         name = run_dir.names[old]
         ran = old in run_dir.ran and name not in held
         policy = "no" if name in held else run_dir.policies.get(old, "no")
-        wait = ran and node.name == starting.first
+        wait = ran and node.name == start_order.first
         steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
     return steps
 
 
-def _held_back(node: NodeFacts, run: str, starting: StartOrder) -> dict[str, str]:
+def _why_containers_stay_stopped(node: NodeFacts, run: str, start_order: StartOrder) -> dict[str, str]:
     """Return why each container that ran before the run is not started, by its original name."""
-    run_dir, why = node.keep(run), starting.not_these.get(node.name)
+    run_dir, why = node.run_dir(run), start_order.not_these.get(node.name)
     if why is None:
         return {}
     assert run_dir is not None
     # A container recreated under the same name counts as the original.
     there = {run_dir.names.get(c.id) for c in node.containers} | {
-        run_dir.names[old] for old in _replacements(node, run_dir)
+        run_dir.names[old] for old in _find_replacement_containers(node, run_dir)
     }
     return {name: why for cid, name in run_dir.names.items() if cid in run_dir.ran and name in there}
 
 
-def _neighbours(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
-    return [StartStopped(node.name, *where(node, run), (*survey.fleet.kubernetes.restart, ROLLING))]
+def _start_stopped_dependents_steps(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
+    return [StartStopped(node.name, *run_paths_and_data_dir(node, run), (*survey.fleet.kubernetes.restart, ROLLING))]
 
 
-def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = ()) -> list[str]:
+def describe_undo_leftovers(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = ()) -> list[str]:
     """Return what still differs from the state before the run; empty if `undo` is complete on every reachable node.
 
     Containers in `held_back` are expected to have no restart policy, so that nothing starts them.
     """
     wrong: list[str] = []
     for node in survey.nodes:
-        run_dir = node.keep(run)
-        if run_dir is None or not node.accessible:
+        run_dir = node.run_dir(run)
+        if run_dir is None or not node.is_accessible:
             continue
         wrong += [
-            _("{node}: {instance}, created by the run, still exists", node=node.name, instance=called(survey, node, c))
-            for c in _ours(node, run)
+            _(
+                "{node}: {instance}, created by the run, still exists",
+                node=node.name,
+                instance=describe_instance(survey, node, c),
+            )
+            for c in _containers_created_by_run(node, run)
         ]
-        own = {c.id: c for c in node.containers if c.id in run_dir.names} | _replacements(node, run_dir)
+        own = {c.id: c for c in node.containers if c.id in run_dir.names} | _find_replacement_containers(node, run_dir)
         for old, container in own.items():
             name = run_dir.names[old]
             was = (name, "no" if (node.name, name) in held_back else run_dir.policies.get(old, "no"))
@@ -609,18 +672,18 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
                     _(
                         "{node}: {instance}, restart {policy}, was {earlier_state}, restart {earlier_policy}",
                         node=node.name,
-                        instance=called(survey, node, container),
+                        instance=describe_instance(survey, node, container),
                         policy=now[1],
                         earlier_state=was[0],
                         earlier_policy=was[1],
                     )
                 )
-            elif started(survey, node, run_dir, replace(container, id=old)):
+            elif is_started_since_run(survey, node, run_dir, replace(container, id=old)):
                 wrong.append(
                     _(
                         "{node}: {noun} {name} is running, but was not before the run",
                         node=node.name,
-                        noun=noun_for(survey, node),
+                        noun=instance_noun_for(survey, node),
                         name=name,
                     )
                 )
@@ -628,6 +691,6 @@ def remains(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = (
             wrong.append(_("{node}: its original data is still in {path}", node=node.name, path=run_dir.path))
         if run_dir.parted:
             wrong.append(_("{node}: its WAL is still in the backup of run {run}", node=node.name, run=run))
-        if run_dir.no_data and node.has_member and not run_dir.ran:
+        if run_dir.no_data and node.has_member_data and not run_dir.ran:
             wrong.append(_("{node}: it had no data before the run, but has data now", node=node.name))
     return wrong

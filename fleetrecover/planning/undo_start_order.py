@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster.instances import noun_for
-from fleetrecover.cluster.lineage import is_original
+from fleetrecover.cluster.instances import instance_noun_for
+from fleetrecover.cluster.lineage import is_original_data
 from fleetrecover.cluster.members import quorum
-from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare
-from fleetrecover.cluster.run_data import moves
+from fleetrecover.cluster.replica import EMPTY_REVISION, By, Replica, compare_replicas
+from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.language import _
 
@@ -22,17 +22,17 @@ class StartOrder:
     not_these: Mapping[str, str] = field(default_factory=dict)
 
 
-def who_starts(survey: Survey, run: str, todo: Sequence[NodeFacts]) -> StartOrder:
+def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> StartOrder:
     """Decide which members start after an undo, so that no quorum can form without the committed data."""
-    disks = {node.name: _after(node, run) for node in survey.nodes if node.accessible}
-    stopped = _never_started(survey, run, todo, disks)
-    ranking = _rank(disks)
+    disks = {node.name: _data_after_undo(node, run) for node in survey.nodes if node.is_accessible}
+    stopped = _reasons_never_to_start(survey, run, nodes_to_undo, disks)
+    ranking = _rank_disks(disks)
     if ranking is None:
         return StartOrder(None, stopped)
     against_all = _reason_against_any_start(survey, run, ranking)
     if against_all is not None:
-        return StartOrder(None, {node.name: against_all for node in todo} | stopped)
-    for node in todo:
+        return StartOrder(None, {node.name: against_all for node in nodes_to_undo} | stopped)
+    for node in nodes_to_undo:
         reason = _reason_against_start(node.name, ranking)
         if reason is not None:
             stopped[node.name] = reason
@@ -56,33 +56,35 @@ class _Ranking:
         return bool(voters) and len(self.empty | self.wiped | self.behind) >= quorum(len(voters))
 
 
-def _rank(disks: Mapping[str, KeptData | None]) -> _Ranking | None:
+def _rank_disks(disks: Mapping[str, KeptData | None]) -> _Ranking | None:
     """Compare the hosts' data. Return None if no WAL is readable."""
     readable = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
     if not readable:
         return None
-    best = max(readable, key=lambda name: _progress(readable[name]))
-    wiped = _bootstrapped_empty(readable)
+    best = max(readable, key=lambda name: _disk_progress_key(readable[name]))
+    wiped = _hosts_bootstrapped_empty(readable)
     behind = set()
     for name in readable.keys() - wiped:
-        if not compare(Replica.kept(readable[best]), Replica.kept(readable[name]), by=By.COMMIT).contained:
+        if not compare_replicas(
+            Replica.from_backup(readable[best]), Replica.from_backup(readable[name]), by=By.COMMIT
+        ).is_same_or_behind:
             behind.add(name)
     empty = frozenset(name for name, disk in disks.items() if disk is None)
     return _Ranking(readable, best, empty, wiped, frozenset(behind))
 
 
-def _progress(disk: KeptData) -> tuple[bool, int, int]:
+def _disk_progress_key(disk: KeptData) -> tuple[bool, int, int]:
     """Return the sort key of a disk. Writes come first, because elections alone raise the commit index too."""
-    return Replica.kept(disk).has_revisions, disk.commit or 0, disk.revision or 0
+    return Replica.from_backup(disk).has_revisions, disk.commit or 0, disk.revision or 0
 
 
 def _reason_against_any_start(survey: Survey, run: str, ranking: _Ranking) -> str | None:
     """Members that keep serving without the best data have a leader, which would overwrite any member that starts."""
     lacking = []
-    for node in survey.healthy:
-        run_dir = node.keep(run)
-        keeps_serving = run_dir is None or not moves(node, run_dir)
-        if keeps_serving and node.name in ranking.behind | ranking.wiped:
+    for node in survey.healthy_nodes:
+        run_dir = node.run_dir(run)
+        stays_up = run_dir is None or not has_data_for_undo_to_move(node, run_dir)
+        if stays_up and node.name in ranking.behind | ranking.wiped:
             lacking.append(node.name)
     if not lacking:
         return None
@@ -121,8 +123,8 @@ def _reason_against_start(host: str, ranking: _Ranking) -> str | None:
     return None
 
 
-def _never_started(
-    survey: Survey, run: str, todo: Sequence[NodeFacts], disks: Mapping[str, KeptData | None]
+def _reasons_never_to_start(
+    survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts], disks: Mapping[str, KeptData | None]
 ) -> dict[str, str]:
     """Return why a host must stay stopped whatever the others have: it has no data, or has --force-new-cluster."""
     held = {
@@ -130,25 +132,25 @@ def _never_started(
             "it had no data before the run, and would bootstrap an empty cluster. Its restart policy is disabled. "
             "`fleetrecover recover` adds it back"
         )
-        for node in todo
+        for node in nodes_to_undo
         if disks.get(node.name) is None
     }
     held |= {
         node.name: _(
             "its {noun} has --force-new-cluster, so starting it would remove every other member. Its restart policy "
             "is disabled. `fleetrecover recover` adds it back",
-            noun=noun_for(survey, node),
+            noun=instance_noun_for(survey, node),
         )
-        for node in todo
-        if node.name not in held and _expels(node, run, disks.get(node.name))
+        for node in nodes_to_undo
+        if node.name not in held and _would_force_new_cluster(node, run, disks.get(node.name))
     }
     return held
 
 
-def _bootstrapped_empty(known: Mapping[str, KeptData]) -> frozenset[str]:
+def _hosts_bootstrapped_empty(disks: Mapping[str, KeptData]) -> frozenset[str]:
     """Return the hosts whose data has no write although another's has. Elections alone may have made their logs as long."""
-    written = any(Replica.kept(disk).has_revisions for disk in known.values())
-    return frozenset(name for name, disk in known.items() if written and disk.revision == EMPTY_REVISION)
+    written = any(Replica.from_backup(disk).has_revisions for disk in disks.values())
+    return frozenset(name for name, disk in disks.items() if written and disk.revision == EMPTY_REVISION)
 
 
 def _would_be_overwritten(disk: KeptData | None, best: KeptData) -> bool:
@@ -158,20 +160,20 @@ def _would_be_overwritten(disk: KeptData | None, best: KeptData) -> bool:
     return disk.voters & best.voters > {disk.member_id}  # a member that was reset alone accepts no other
 
 
-def _expels(node: NodeFacts, run: str, disk: KeptData | None) -> bool:
+def _would_force_new_cluster(node: NodeFacts, run: str, disk: KeptData | None) -> bool:
     """Return whether an instance that ran before has --force-new-cluster, on data that may list other members."""
-    run_dir = node.keep(run)
+    run_dir = node.run_dir(run)
     forced = run_dir is not None and any(c.forced and c.id in run_dir.ran for c in node.containers)
     return forced and (disk is None or disk.member_id is None or disk.voters != {disk.member_id})
 
 
-def _after(node: NodeFacts, run: str) -> KeptData | None:
+def _data_after_undo(node: NodeFacts, run: str) -> KeptData | None:
     """Return the data that a node will have after the undo, or None. Unreadable data counts as present, with unknown
     values.
     """
-    run_dir = node.keep(run)
+    run_dir = node.run_dir(run)
     if run_dir is not None and run_dir.original:
-        return next((data for data in run_dir.kept or () if is_original(data)), KeptData(run_dir.path))
+        return next((data for data in run_dir.kept or () if is_original_data(data)), KeptData(run_dir.path))
     if run_dir is not None and run_dir.no_data:
         return None
     if node.data is None:

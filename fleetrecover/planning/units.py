@@ -14,14 +14,14 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.obstacles import is_bystander
-from fleetrecover.cluster.supervisors import cannot_hold, units_of
+from fleetrecover.cluster.obstacles import must_skip_idle_unwritable_host
+from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_starting_etcd
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _
-from fleetrecover.planning._stop_order import fence_target
+from fleetrecover.planning._stop_order import build_fence_target
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.runtime import remakes
+from fleetrecover.runtime import recreates_container
 from fleetrecover.steps import FenceTarget
 
 TOUCHING = (
@@ -36,24 +36,24 @@ Where = Callable[[NodeFacts], tuple[RunPaths, str]]
 """Returns the run's paths on a node, and its data directory."""
 
 
-def unheld(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozenset[str]:
+def find_unblocked_units(survey: Survey, node: NodeFacts, steps: Sequence[s.Step]) -> frozenset[str]:
     """Return the node's units that are held neither by these steps nor already by their run."""
     holding = {step.unit for step in steps if isinstance(step, s.HoldUnit) and step.node == node.name}
     runs = {step.paths.run for step in steps if step.node == node.name}
-    free = (name for name, (unit, _) in units_of(survey, node).items() if unit.held_by not in runs)
+    free = (name for name, (unit, _) in units_starting_etcd(survey, node).items() if unit.held_by not in runs)
     return frozenset(free) - holding
 
 
 class Units:
-    """Plans the steps for systemd units in one run. `keeps_serving`: the cluster stays available meanwhile."""
+    """Plans the steps for systemd units in one run. `stays_available`: the cluster stays available meanwhile."""
 
-    def __init__(self, survey: Survey, run: str, where: Where, *, keeps_serving: bool = True) -> None:
+    def __init__(self, survey: Survey, run: str, where: Where, *, stays_available: bool = True) -> None:
         self.survey = survey
         self.run = run
         self.where = where
-        self.keeps_serving = keeps_serving
+        self.stays_available = stays_available
 
-    def around(
+    def add_unit_steps(
         self,
         stages: Sequence[s.Stage | None],
         *,
@@ -69,54 +69,69 @@ class Units:
         """
         planned = [part for part in stages if part is not None]
         touched = {step.node for part in planned for step in part.steps if isinstance(step, TOUCHING)}
-        nodes = [node for node in self.survey.nodes if node.accessible and not is_bystander(node, self.run)]
-        holding = [self.hold(n) for n in nodes if touched and (n.name in touched or n.name not in spared)]
+        nodes = [
+            node
+            for node in self.survey.nodes
+            if node.is_accessible and not must_skip_idle_unwritable_host(node, self.run)
+        ]
+        holding = [self.plan_block(n) for n in nodes if touched and (n.name in touched or n.name not in spared)]
         stopped: set[str] = set()
-        stopping = [s.Stage(p.name, p.title, self._lanes(p, stopped), p.essential) for p in planned]
+        stopping = [s.Stage(p.name, p.title, self._insert_stops_in_stage(p, stopped), p.essential) for p in planned]
         held = {step.node for lane in holding for step in lane}
         back = [node for node in nodes if node.name not in kept]
-        given = [step for node in back for step in self.release(node, waits=node.name not in alone, held=held)]
-        first = s.stage(HOLD, _("Block the units that start etcd"), holding, sorted(held))
-        last = s.stage(RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given])
+        given = [step for node in back for step in self.plan_unblock(node, waits=node.name not in alone, held=held)]
+        first = s.build_stage(HOLD, _("Block the units that start etcd"), holding, sorted(held))
+        last = s.build_stage(RELEASE, _("Unblock the units, one at a time"), [given], [step.node for step in given])
         return [first, *stopping, last if release else None]
 
-    def hold(self, node: NodeFacts) -> list[s.HoldUnit]:
+    def plan_block(self, node: NodeFacts) -> list[s.HoldUnit]:
         """Hold the node's units that can be held and that this run does not hold yet."""
         paths, data = self.where(node)
         return [
             s.HoldUnit(node.name, paths, data, name)
-            for name, (unit, _) in units_of(self.survey, node).items()
-            if unit.held_by != self.run and not cannot_hold(node, unit)
+            for name, (unit, _) in units_starting_etcd(self.survey, node).items()
+            if unit.held_by != self.run and not describe_why_unit_unblockable(node, unit)
         ]
 
-    def release(self, node: NodeFacts, *, waits: bool, held: set[str] | frozenset[str] = frozenset()) -> list[s.Step]:
+    def plan_unblock(
+        self, node: NodeFacts, *, waits: bool, held: set[str] | frozenset[str] = frozenset()
+    ) -> list[s.Step]:
         """Release the units that are held. `held` names the nodes on which this plan will hold them."""
         paths, data = self.where(node)
         return [
-            s.ReleaseUnit(node.name, paths, data, name, about, unit.to_run, remakes(unit, about), waits and unit.to_run)
-            for name, (unit, about) in units_of(self.survey, node).items()
-            if unit.held_by or (node.name in held and not cannot_hold(node, unit))
+            s.ReleaseUnit(
+                node.name,
+                paths,
+                data,
+                name,
+                about,
+                unit.was_active_before_run,
+                recreates_container(unit, about),
+                waits and unit.was_active_before_run,
+            )
+            for name, (unit, about) in units_starting_etcd(self.survey, node).items()
+            if unit.held_by or (node.name in held and not describe_why_unit_unblockable(node, unit))
         ]
 
-    def stop(self, node: NodeFacts, targets: Sequence[s.FenceTarget]) -> Iterator[s.StopUnit]:
+    def plan_stop(self, node: NodeFacts, targets: Sequence[s.FenceTarget]) -> Iterator[s.StopUnit]:
         """Stop the active units, each with its containers among `targets`.
 
         A container started with --rm is not renamed, and is stopped even if its unit is inactive.
         """
         paths, data = self.where(node)
-        names = {c.id: c.given_name for c in node.containers}
-        vanishing = [c for c in node.theirs if c.vanishes and c.running]
-        leaving = tuple(fence_target(node, c, c.name, keeps_serving=self.keeps_serving) for c in vanishing)
-        for name, (unit, about) in units_of(self.survey, node).items():
+        names = {c.id: c.original_name for c in node.containers}
+        vanishing = [c for c in node.own_containers if c.is_removed_on_stop and c.is_running]
+        leaving = tuple(build_fence_target(node, c, c.name, stays_available=self.stays_available) for c in vanishing)
+        for name, (unit, about) in units_starting_etcd(self.survey, node).items():
             own = tuple(target for target in (*targets, *leaving) if names.get(target.id) == about)
             ends = unit.active or any(target in leaving for target in own)
-            if ends and (unit.held_by or not cannot_hold(node, unit)):
+            if ends and (unit.held_by or not describe_why_unit_unblockable(node, unit)):
                 yield s.StopUnit(node.name, paths, data, name, about, own)
 
-    def _lanes(self, part: s.Stage, stopped: set[str]) -> tuple[tuple[s.Step, ...], ...]:
-        return tuple(tuple(self._lane(lane, stopped)) for lane in part.lanes)
+    def _insert_stops_in_stage(self, part: s.Stage, stopped: set[str]) -> tuple[tuple[s.Step, ...], ...]:
+        return tuple(tuple(self._insert_stops_in_lane(lane, stopped)) for lane in part.lanes)
 
-    def _lane(self, lane: Sequence[s.Step], stopped: set[str]) -> Iterator[s.Step]:
+    def _insert_stops_in_lane(self, lane: Sequence[s.Step], stopped: set[str]) -> Iterator[s.Step]:
         """Stop a node's units before the plan first touches it, and add the node to `stopped`.
 
         A held unit stays stopped. A second stop would take the container that the run has started for the unit's.
@@ -125,7 +140,9 @@ class Units:
             if isinstance(step, TOUCHING) and step.node not in stopped:
                 stopped.add(step.node)
                 node = self.survey.node(step.node)
-                stopping = self.stop(node, step.targets if isinstance(step, s.Fence) else self.aside(node))
+                stopping = self.plan_stop(
+                    node, step.targets if isinstance(step, s.Fence) else self.fence_targets_on(node)
+                )
                 if isinstance(step, s.Preserve):  # it copies the container, which the stop destroys
                     yield step
                     yield from stopping
@@ -133,29 +150,34 @@ class Units:
                 yield from stopping
             yield step
 
-    def aside(self, node: NodeFacts) -> tuple[s.FenceTarget, ...]:
+    def fence_targets_on(self, node: NodeFacts) -> tuple[s.FenceTarget, ...]:
         """Return fence targets for the node's own containers that survive a stop."""
         paths, _ = self.where(node)
-        return aside_targets(paths, node, (c for c in node.theirs if not c.vanishes), keeps_serving=self.keeps_serving)
+        return build_fence_targets(
+            paths,
+            node,
+            (c for c in node.own_containers if not c.is_removed_on_stop),
+            stays_available=self.stays_available,
+        )
 
 
-def units_of_plan(ctx: PlanContext) -> Units:
+def unit_planner_for(ctx: PlanContext) -> Units:
     """Return the unit planner for a context."""
     return Units(
-        ctx.survey, ctx.run, lambda node: (ctx.paths(node), ctx.data_dir(node)), keeps_serving=ctx.keeps_serving
+        ctx.survey, ctx.run, lambda node: (ctx.run_paths(node), ctx.data_dir(node)), stays_available=ctx.stays_available
     )
 
 
-def aside_targets(
-    paths: RunPaths, node: NodeFacts, containers: Iterable[Container], *, keeps_serving: bool = True
+def build_fence_targets(
+    paths: RunPaths, node: NodeFacts, containers: Iterable[Container], *, stays_available: bool = True
 ) -> tuple[FenceTarget, ...]:
     """Return the containers with unique backup names. One that already has a backup name keeps it."""
     taken = {container.name for container in node.containers}
     targets: list[FenceTarget] = []
     for container in containers:
-        keep_as = container.name if container.kept_name else paths.kept_name(container.name)
-        while keep_as != container.name and keep_as in taken:
-            keep_as += "-"
-        taken.add(keep_as)
-        targets.append(fence_target(node, container, keep_as, keeps_serving=keeps_serving))
+        backup_name = container.name if container.name_before_backup else paths.backup_container_name(container.name)
+        while backup_name != container.name and backup_name in taken:
+            backup_name += "-"
+        taken.add(backup_name)
+        targets.append(build_fence_target(node, container, backup_name, stays_available=stays_available))
     return tuple(targets)

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from fleetrecover.records.journal import first_run, state_directory
+from fleetrecover.records.journal import read_first_run_id, state_directory
 
 
-def continuations(cluster: str, run: str) -> list[str]:
+def list_continuation_runs(cluster: str, run: str) -> list[str]:
     """Return the runs that a run's command has started after it, latest first."""
     journals = sorted((state_directory() / cluster).glob("*.jsonl"), reverse=True)
-    return [path.stem for path in journals if path.stem != run and first_run(path) == run]
+    return [path.stem for path in journals if path.stem != run and read_first_run_id(path) == run]
 
 
-def continued_run(cluster: str, run: str) -> str:
+def find_original_run(cluster: str, run: str) -> str:
     """Return the run that this one continues, or else this one."""
-    return first_run(state_directory() / cluster / f"{run}.jsonl")
+    return read_first_run_id(state_directory() / cluster / f"{run}.jsonl")

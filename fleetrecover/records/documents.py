@@ -5,17 +5,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from fleetrecover.cluster.instances import named_container, own_container
+from fleetrecover.cluster.instances import container_with_proper_name, own_container
 from fleetrecover.cluster.losses import Effect, Losses
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.supervisors import manager_of
+from fleetrecover.cluster.supervisors import first_supervisor_of
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Survey
-from fleetrecover.planning.conclusion import Excluded, excluded
+from fleetrecover.planning.conclusion import Excluded, explain_excluded_hosts
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.methods.reseed import FOLLOW
 from fleetrecover.planning.plan import Plan, RevisionChange
@@ -57,22 +57,22 @@ def diagnosis_document(survey: Survey, diagnosis: Diagnosis) -> dict[str, Any]:
                 "learner": member.learner,
                 "peer_urls": list(member.peer_urls),
             }
-            for member in diagnosis.seats
+            for member in diagnosis.members
         ],
         "nodes": [node_document(survey, node) for node in survey.nodes],
-        "survivor": choice_document(diagnosis.choice),
+        "survivor": survivor_choice_document(diagnosis.choice),
         "run": diagnosis.open_run.run if diagnosis.open_run else None,
         "findings": [finding_document(finding) for finding in diagnosis.findings],
-        **_window_field(diagnosis.loss_window(survey)),
+        **_loss_window_field(diagnosis.loss_window(survey)),
     }
 
 
-def _window_field(window: LossWindow | None) -> dict[str, Any]:
+def _loss_window_field(window: LossWindow | None) -> dict[str, Any]:
     """Return the key `loss_window` with Unix times, or nothing if no write is at risk."""
     return {} if window is None else {"loss_window": dict(zip(("start", "end"), window.bounds, strict=True))}
 
 
-def log_document(node: NodeFacts) -> dict[str, Any] | None:
+def wal_document(node: NodeFacts) -> dict[str, Any] | None:
     """Return a node's log as JSON; None if it has none or it was not read.
 
     `sound` means that the log was read and the database is not ahead of it. A log with a torn final record is still
@@ -82,7 +82,7 @@ def log_document(node: NodeFacts) -> dict[str, Any] | None:
     if log is None:
         damaged = node.log_problem is not None and node.log_problem.kind == "corrupt"
         return {"term": None, "index": None, "commit": None, "sound": False, "torn": False} if damaged else None
-    ahead = Replica.on_disk(node).db_ahead_of_log
+    ahead = Replica.from_node_disk(node).is_db_ahead_of_log
     return {
         "term": log.last.term,
         "index": log.last.index,
@@ -93,21 +93,21 @@ def log_document(node: NodeFacts) -> dict[str, Any] | None:
     }
 
 
-def _certificate_document(found: Certificate) -> dict[str, Any]:
+def _certificate_document(certificate: Certificate) -> dict[str, Any]:
     return {
-        "path": found.path,
-        "subject": found.subject,
-        "not_after": found.not_after or None,
-        "expired": found.expired,
-        "names": list(found.names),
-        "key_matches": found.key_matches,
-        "ca_matches": found.ca_matches,
-        "problem": found.problem,
-        "faults": [{"path": fault.path, "problem": fault.what} for fault in found.faults],
+        "path": certificate.path,
+        "subject": certificate.subject,
+        "not_after": certificate.not_after or None,
+        "expired": certificate.expired,
+        "names": list(certificate.names),
+        "key_matches": certificate.key_matches,
+        "ca_matches": certificate.ca_matches,
+        "problem": certificate.problem,
+        "faults": [{"path": fault.path, "problem": fault.what} for fault in certificate.faults],
     }
 
 
-def _data_document(data: DataDir) -> dict[str, Any]:
+def _data_dir_document(data: DataDir) -> dict[str, Any]:
     """Return a data directory as JSON, with its separate WAL directory if it has one."""
     return {
         "path": data.real,
@@ -121,7 +121,7 @@ def _data_document(data: DataDir) -> dict[str, Any]:
 
 def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
     """Return one node of a survey as JSON. Facts that could not be collected are null."""
-    container = named_container(survey, node) or own_container(survey, node)
+    container = container_with_proper_name(survey, node) or own_container(survey, node)
     status = node.status
     return {
         "name": node.name,
@@ -137,18 +137,18 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
         "managers": [
             {"container": each.name, "kind": manager.code, "name": manager.name, "harmless": manager.harmless}
             for each in node.containers
-            if each.made_for is None and (manager := manager_of(node, each)) is not None
+            if each.created_for_role is None and (manager := first_supervisor_of(node, each)) is not None
         ],
         "etcd": {
             "version": status.version if status else None,
             "member_id": hex_id(status.member_id) if status else hex_id(node.log.node_id) if node.log else None,
             "cluster_id": hex_id(status.cluster_id) if status else hex_id(node.log.cluster_id) if node.log else None,
-            "leader": status.leader if status else False,
+            "leader": status.is_leader if status else False,
             "learner": status.is_learner if status else None,
-            "healthy": node.healthy,
+            "healthy": node.is_healthy,
             "problem": status.problem if status else node.status_problem.message if node.status_problem else None,
         },
-        "log": log_document(node),
+        "log": wal_document(node),
         "log_error": node.log_problem.message if node.log_problem else None,
         "certificates": [_certificate_document(found) for found in node.certificates],
         "peer_ports": [
@@ -157,7 +157,7 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
         ],
         "alarms": list(node.alarms) if node.alarms is not None else None,
         "revision": status.revision if status else node.db.revision if node.db else None,
-        "data": _data_document(node.data) if node.data is not None else None,
+        "data": _data_dir_document(node.data) if node.data is not None else None,
         "kept": [
             {
                 "run": run_dir.run,
@@ -166,7 +166,7 @@ def node_document(survey: Survey, node: NodeFacts) -> dict[str, Any]:
                 "undone": run_dir.undone,
                 "size": run_dir.bytes,
             }
-            for run_dir in node.keeps
+            for run_dir in node.run_dirs
         ],
     }
 
@@ -191,7 +191,7 @@ def container_document(container: Container | None) -> dict[str, Any] | None:
     }
 
 
-def choice_document(choice: Choice | None) -> dict[str, Any] | None:
+def survivor_choice_document(choice: Choice | None) -> dict[str, Any] | None:
     """Return the choice of the survivor as JSON."""
     if choice is None:
         return None
@@ -232,61 +232,61 @@ def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str,
         "cluster": plan.cluster,
         "run": plan.run,
         "remedy": plan.remedy.value,
-        "survivor": choice_document(diagnosis.choice),
+        "survivor": survivor_choice_document(diagnosis.choice),
         "fingerprint": fingerprint(survey, plan),
         "resumes": plan.resumed,
         "method": plan.method.name if plan.method else None,
         "method_why": plan.method.why if plan.method else None,
-        "writable_first": plan.stage(FOLLOW) is not None,
-        "revision": revision_document(plan.revision),
-        "excluded": [excluded_document(each) for each in excluded(survey, diagnosis, plan)],
+        "writable_first": plan.find_stage(FOLLOW) is not None,
+        "revision": revision_change_document(plan.revision),
+        "excluded": [excluded_host_document(each) for each in explain_excluded_hosts(survey, diagnosis, plan)],
         "left_out": dict(plan.left_out),
         "notes": list(plan.notes),
         **stages_document(survey, parts),
     }
 
 
-def revision_document(change: RevisionChange | None) -> dict[str, Any] | None:
+def revision_change_document(change: RevisionChange | None) -> dict[str, Any] | None:
     """Return, as JSON, what a recovery does about the revision."""
     return None if change is None else {"action": change.action.value, "bump": change.bump}
 
 
-def excluded_document(found: Excluded) -> dict[str, Any]:
+def excluded_host_document(exclusion: Excluded) -> dict[str, Any]:
     """Return, as JSON, why a host was not chosen or is left out."""
-    return {"host": found.host, "code": found.code, "reason": found.reason}
+    return {"host": exclusion.host, "code": exclusion.code, "reason": exclusion.reason}
 
 
-def judgement_document(judgement: Verification) -> dict[str, Any]:
+def verification_document(verification: Verification) -> dict[str, Any]:
     """Return the document of `verify --json`, without the findings."""
     return {
         "schema": SCHEMA,
-        "whole": judgement.ok,
-        "members": list(judgement.members),
-        "revision": judgement.revision,
-        "hash_equal": judgement.hash_equal,
-        "checks": checks_document(judgement),
+        "whole": verification.ok,
+        "members": list(verification.members),
+        "revision": verification.revision,
+        "hash_equal": verification.hash_equal,
+        "checks": checks_document(verification),
     }
 
 
-def checks_document(judgement: Verification) -> list[dict[str, Any]]:
+def checks_document(verification: Verification) -> list[dict[str, Any]]:
     """Return the checks as JSON. `ok` means that a check does not fail the command; `status` also shows whether it ran."""
-    return [{"name": c.name, "ok": c.ok, "status": c.status, "detail": c.detail} for c in judgement.checks]
+    return [{"name": c.name, "ok": c.ok, "status": c.status, "detail": c.detail} for c in verification.checks]
 
 
 def report_document(report: RecoveryReport) -> dict[str, Any]:
     """Return the document of `recover --json`."""
-    verification = report.judgement
+    verification = report.verification
     return {
         "schema": SCHEMA,
         "run": report.run or None,
         "outcome": report.outcome,
         "remedy": report.remedy.value,
         "method": report.method,
-        "survivor": choice_document(report.survivor),
-        "excluded": [excluded_document(each) for each in report.excluded],
+        "survivor": survivor_choice_document(report.survivor),
+        "excluded": [excluded_host_document(each) for each in report.excluded],
         "revision_before": report.revision_before,
         "revision_after": report.revision_after,
-        "revision": revision_document(report.revision),
+        "revision": revision_change_document(report.revision),
         "hash_equal": verification.hash_equal if verification else None,
         "members": list(verification.members) if verification else [],
         "checks": checks_document(verification) if verification else [],
@@ -295,9 +295,9 @@ def report_document(report: RecoveryReport) -> dict[str, Any]:
         "left_out": dict(report.left_out),
         "missing": list(report.missing),
         "next": report.next or None,
-        "steps": [outcome_document(outcome) for outcome in report.outcomes],
+        "steps": [step_result_document(outcome) for outcome in report.outcomes],
         **losses_field(report.losses),
-        **_window_field(report.loss_window),
+        **_loss_window_field(report.loss_window),
     }
 
 
@@ -332,7 +332,7 @@ def losses_document(losses: Losses) -> dict[str, Any]:
     }
 
 
-def outcome_document(outcome: StepResult) -> dict[str, Any]:
+def step_result_document(outcome: StepResult) -> dict[str, Any]:
     """Return a step's result as JSON."""
     return {
         "step": outcome.step,

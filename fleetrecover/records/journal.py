@@ -17,14 +17,14 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
-from fleetrecover.language.stored import templates_of, with_templates
-from fleetrecover.records._member_count import member_count
-from fleetrecover.util._secrets import without_secrets
-from fleetrecover.util.clock import now
+from fleetrecover.language.stored import extract_templates, restore_messages
+from fleetrecover.records._member_count import count_actual_and_expected
+from fleetrecover.util._secrets import redact_secrets
+from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
-from fleetrecover.util.run_names import match_run
-from fleetrecover.util.text import dumps
+from fleetrecover.util.run_names import match_run_id
+from fleetrecover.util.text import dump_safe_json
 
 TEMPLATES = "templates"
 """The optional key of an event that lets `report` translate its messages. `read_events` does not return it."""
@@ -62,10 +62,16 @@ class Journal:
 
     def write(self, event: str, **fields: Any) -> None:
         """Append one event. `fields` must be JSON-serializable."""
-        fields = without_secrets(fields)  # first, so that no template is stored of a text that had one
-        templates = templates_of(fields)
-        line = dumps(
-            {"at": now(), "run": self.run, "event": event, **fields, **({TEMPLATES: templates} if templates else {})}
+        fields = redact_secrets(fields)  # first, so that no template is stored of a text that had one
+        templates = extract_templates(fields)
+        line = dump_safe_json(
+            {
+                "at": utc_now_iso(),
+                "run": self.run,
+                "event": event,
+                **fields,
+                **({TEMPLATES: templates} if templates else {}),
+            }
         )
         with self._lock:
             os.write(self._fd, line.encode() + b"\n")
@@ -94,7 +100,7 @@ class PastRun:
     members: tuple[int, int] | None = None  # from the final report: (members, expected members)
 
     @property
-    def told(self) -> str:
+    def outcome_text(self) -> str:
         """The outcome for display, with the member count if there were fewer members than hosts."""
         if self.members is None or self.members[0] == self.members[1]:
             return self.outcome or _("did not finish")
@@ -132,21 +138,21 @@ def read_events(path: Path, *, translatable: bool = False) -> list[dict[str, Any
             ) from error
         if isinstance(event, dict):
             templates = event.pop(TEMPLATES, None)
-            events.append(with_templates(event, templates) if templates and translatable else event)
+            events.append(restore_messages(event, templates) if templates and translatable else event)
     return events
 
 
-def past_runs(directory: Path | None = None) -> Iterator[PastRun]:
+def read_past_runs(directory: Path | None = None) -> Iterator[PastRun]:
     """Yield every run on this workstation, oldest first."""
     root = directory or state_directory()
     if not root.is_dir():
         return
     paths = sorted(root.glob("*/*.jsonl"), key=lambda path: path.name)
     for path in paths:
-        yield summary(path)
+        yield summarize_journal(path)
 
 
-def journaled_revision(cluster: str, current: str | None = None) -> int:
+def read_highest_journaled_revision(cluster: str, current: str | None = None) -> int:
     """Return the highest revision that runs other than `current` may have given to a cluster's clients; 0 if none has."""
     highest = 0
     for path in sorted((state_directory() / cluster).glob("*.jsonl")):
@@ -160,9 +166,9 @@ def journaled_revision(cluster: str, current: str | None = None) -> int:
         for event in events:
             # A restore stores these values in the event, and a recovery in its plan and its report.
             if event.get("event") == "begin":
-                bump = _number(event, "bump") or _number(event, "plan", "revision", "bump")
-                highest = max(highest, _number(event, "revision") + bump)
-            after = _number(event, "revision_after") or _number(event, "report", "revision_after")
+                bump = _int_at_path(event, "bump") or _int_at_path(event, "plan", "revision", "bump")
+                highest = max(highest, _int_at_path(event, "revision") + bump)
+            after = _int_at_path(event, "revision_after") or _int_at_path(event, "report", "revision_after")
             highest = max(highest, after)
             # A bump ends below the earlier ones only if the operator chose its amount. That choice stands.
             if bump and after and event.get("outcome") in ("recovered", "restored"):
@@ -170,7 +176,7 @@ def journaled_revision(cluster: str, current: str | None = None) -> int:
     return highest
 
 
-def _number(document: Any, *keys: str) -> int:
+def _int_at_path(document: Any, *keys: str) -> int:
     """Return the integer at this path in a document; 0 if there is none."""
     for key in keys:
         document = document.get(key) if isinstance(document, dict) else None
@@ -183,15 +189,15 @@ def runs_document(runs: Iterable[PastRun]) -> dict[str, Any]:
     return {"schema": 1, "runs": [{name: getattr(run, name) for name in names} for run in runs]}
 
 
-def find_run(run: str, directory: Path | None = None) -> Path:
+def find_journal_path(run: str, directory: Path | None = None) -> Path:
     """Return the journal path for a run id, or for a unique prefix or suffix of it. Raises InputError."""
     root = directory or state_directory()
     paths = {path.stem: path for path in root.glob("*/*.jsonl")}
-    path = paths[match_run(run, paths, where="on this workstation")]
-    return paths.get(first_run(path), path)
+    path = paths[match_run_id(run, paths, where="on this workstation")]
+    return paths.get(read_first_run_id(path), path)
 
 
-def first_run(journal: Path) -> str:
+def read_first_run_id(journal: Path) -> str:
     """Return the run with which a journal's command began. That is another one if the command fell back after a failure."""
     try:
         events = read_events(journal)
@@ -200,7 +206,7 @@ def first_run(journal: Path) -> str:
     return next((str(event[CONTINUES]) for event in events if CONTINUES in event), journal.stem)
 
 
-def summary(path: Path) -> PastRun:
+def summarize_journal(path: Path) -> PastRun:
     """Summarize a journal as one row."""
     events = read_events(path)
     begun: Mapping[str, Any] = next((event for event in events if event.get("event") == "begin"), {})
@@ -214,5 +220,5 @@ def summary(path: Path) -> PastRun:
         outcome=ended.get("outcome"),
         survivor=begun.get("survivor"),
         path=path,
-        members=member_count(ended.get("report")),
+        members=count_actual_and_expected(ended.get("report")),
     )

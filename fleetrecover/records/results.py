@@ -82,10 +82,10 @@ class RecoveryReport:
         return self.judgement
 
     @property
-    def keeps(self) -> bool:
+    def leaves_backups(self) -> bool:
         """Whether the nodes have a backup of a container or of data."""
-        return self.has_backups or any(outcome.ok and outcome.step in _KEEPING for outcome in self.outcomes)
+        return self.has_backups or any(outcome.ok and outcome.step in _BACKUP_STEPS for outcome in self.outcomes)
 
 
-_KEEPING = frozenset({"Fence", "KeepData", "KeepElsewhere", "AdoptRestored"})
+_BACKUP_STEPS = frozenset({"Fence", "KeepData", "KeepElsewhere", "AdoptRestored"})
 """The steps that leave a backup."""

@@ -12,10 +12,10 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.language import _
-from fleetrecover.util._secrets import without_secrets
+from fleetrecover.util._secrets import redact_secrets
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
-from fleetrecover.util.text import dumps
+from fleetrecover.util.text import dump_safe_json
 
 
 @dataclass(frozen=True)
@@ -23,7 +23,7 @@ class SavedPlan:
     """A plan saved by `plan -o`: its run id, its fingerprint, and its method, which is empty if it has none.
 
     `writable_first`: a quorum starts before the other hosts have the data. `first_format`: the file has no digest, and
-    its fingerprint is computed by `first_fingerprint`.
+    its fingerprint is computed by `first_format_fingerprint`.
     """
 
     run: str
@@ -43,16 +43,16 @@ FIRST_FORMAT = frozenset(
 """The keys of a plan saved before plans had a digest. A later plan has more, so removing its digest does not make it one."""
 
 
-def digest(document: Mapping[str, Any]) -> str:
-    """Return the SHA-256 of a plan document without its `digest` key."""
+def plan_digest(document: Mapping[str, Any]) -> str:
+    """Return the SHA-256 of a plan document without its `plan_digest` key."""
     rest = {key: value for key, value in document.items() if key != "digest"}
     return hashlib.sha256(json.dumps(rest, sort_keys=True, ensure_ascii=True).encode()).hexdigest()
 
 
-def plan_text(document: Mapping[str, Any]) -> str:
+def format_plan_file(document: Mapping[str, Any]) -> str:
     """Return the text that `plan -o` writes. It includes a digest, so that an edited file is never mistaken for the plan."""
-    document = without_secrets(document)
-    return dumps({**document, "digest": digest(document)}, indent=2) + "\n"
+    document = redact_secrets(document)
+    return dump_safe_json({**document, "digest": plan_digest(document)}, indent=2) + "\n"
 
 
 def read_plan(path: Path) -> SavedPlan:
@@ -74,7 +74,7 @@ def read_plan(path: Path) -> SavedPlan:
         return SavedPlan(
             run, found, only, first_format=True, keep_revision=True, always_learners=True, survivor=survivor
         )
-    if values.get("digest") != digest(values):
+    if values.get("digest") != plan_digest(values):
         raise Refused(
             _(
                 "{path} was edited after `fleetrecover plan -o` wrote it, and an edited plan cannot be run; nothing "
@@ -85,7 +85,7 @@ def read_plan(path: Path) -> SavedPlan:
         )
     method = values.get("method")
     earlier = "revision" not in values
-    keep = earlier or values["revision"] == {"action": "kept", "bump": 0}
+    skips_bump = earlier or values["revision"] == {"action": "kept", "bump": 0}
     method = method if isinstance(method, str) else ""
     bump = change.get("bump") if isinstance(change := values.get("revision"), dict) else 0
     first = values.get("writable_first") is True
@@ -94,7 +94,7 @@ def read_plan(path: Path) -> SavedPlan:
         found,
         method,
         first,
-        keep_revision=keep,
+        keep_revision=skips_bump,
         always_learners=earlier,
         bump=bump if isinstance(bump, int) else 0,
         survivor=survivor,

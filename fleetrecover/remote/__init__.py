@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from fleetrecover.util._secrets import keep_readable
+from fleetrecover.util._secrets import exempt_from_masking
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -16,39 +16,39 @@ if TYPE_CHECKING:
     from fleetrecover.model import Fleet, Host, Transport
     from fleetrecover.remote.connection import SshTransport
     from fleetrecover.remote.credentials import Credentials
-    from fleetrecover.remote.fanout import fan_out, look_at
+    from fleetrecover.remote.fanout import fan_out, probe_hosts
     from fleetrecover.remote.reach import Report
     from fleetrecover.remote.retry import (
         FENCE_POLICY,
-        LOOK_POLICY,
         MEMBER_ADD_POLICY,
+        PROBE_POLICY,
         PROMOTE_POLICY,
         READ_POLICY,
         RECONNECT_POLICY,
         Policy,
         WaitTimeout,
-        refusal,
+        build_refusal_predicate,
         wait_until,
     )
 
 __all__ = [
     "FENCE_POLICY",
-    "LOOK_POLICY",
     "MEMBER_ADD_POLICY",
+    "PROBE_POLICY",
     "PROMOTE_POLICY",
     "READ_POLICY",
     "RECONNECT_POLICY",
     "Policy",
     "SshTransport",
     "WaitTimeout",
+    "build_refusal_predicate",
     "fan_out",
-    "look_at",
     "open_transport",
-    "refusal",
+    "probe_hosts",
     "wait_until",
 ]
 
-_HOMES = {"SshTransport": "connection", "fan_out": "fanout", "look_at": "fanout"}
+_HOMES = {"SshTransport": "connection", "fan_out": "fanout", "probe_hosts": "fanout"}
 
 
 def open_transport(
@@ -59,34 +59,40 @@ def open_transport(
     With Fabric, connections to the hosts in `asked` start at once, in parallel with the remaining imports. Without
     `credentials`, passwords come from the environment alone. `report` receives the stage of each connection.
     """
-    keep_readable(fleet.cluster, fleet.ssh.user, *(name for host in fleet.hosts for name in (host.name, host.user)))
+    exempt_from_masking(
+        fleet.cluster, fleet.ssh.user, *(name for host in fleet.hosts for name in (host.name, host.user))
+    )
     if credentials is None:
         from fleetrecover.remote.credentials import Credentials  # noqa: PLC0415 - the commands bring their own
 
         credentials = Credentials()
-        credentials.take_from(dict(os.environ))
+        credentials.take_from_environment(dict(os.environ))
     if fleet.etcd.user:
         from fleetrecover.remote.etcd_login import LoginTransport, read_password  # noqa: PLC0415 - rarely needed
 
         password = read_password(fleet.etcd)  # first, so that its prompt does not mix with one for an SSH key
-        return LoginTransport(_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
-    return _ssh_transport(fleet, asked, credentials, report)
+        return LoginTransport(_open_ssh_transport(fleet, asked, credentials, report), fleet.etcd.user, password)
+    return _open_ssh_transport(fleet, asked, credentials, report)
 
 
-def _ssh_transport(fleet: Fleet, asked: Iterable[Host], credentials: Credentials, report: Report | None) -> Transport:
+def _open_ssh_transport(
+    fleet: Fleet, asked: Iterable[Host], credentials: Credentials, report: Report | None
+) -> Transport:
     if fleet.ssh.client == "openssh":
         from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
 
         return OpenSshTransport(fleet, report=report, credentials=credentials)
-    from fleetrecover.remote._handover import connecting_early  # noqa: PLC0415 - the same
+    from fleetrecover.remote._handover import start_early_connections  # noqa: PLC0415 - the same
     from fleetrecover.remote.config.settings import TargetResolver  # noqa: PLC0415 - the same
 
     hosts, settings = tuple(asked), TargetResolver(fleet)
-    with connecting_early(hosts, settings.target):  # the wait for a silent host runs while Paramiko is imported
+    with start_early_connections(
+        hosts, settings.resolve_target
+    ):  # the wait for a silent host runs while Paramiko is imported
         from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
 
         transport = SshTransport(fleet, settings=settings, report=report, credentials=credentials)
-    transport.begin(hosts)
+    transport.connect_in_background(hosts)
     return transport
 
 

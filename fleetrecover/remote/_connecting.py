@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from fleetrecover.remote.sockets import QuickSocket, connect
+from fleetrecover.remote.sockets import QuickSocket, connect_tcp
 
 if TYPE_CHECKING:
     from fleetrecover.remote.config.settings import Target
@@ -12,6 +12,6 @@ if TYPE_CHECKING:
 
 def connect_to(target: Target) -> QuickSocket:
     """Connect directly to a server, with its settings. Raises OSError."""
-    return connect(
+    return connect_tcp(
         target.address, target.port, target.connect_timeout, family=target.family, source=target.bind_address
     )

@@ -11,7 +11,7 @@ from fleetrecover.remote.config.settings import Target
 _NOT_NOW = "Not allowed at this time"
 
 
-def turned_away(target: Target, greeting: str) -> Unreachable | None:
+def sshd_penalty_error(target: Target, greeting: str) -> Unreachable | None:
     """Return the error for an sshd that refuses this address for now, as OpenSSH 9.8 and later do; else None."""
     if _NOT_NOW not in greeting:
         return None
@@ -25,6 +25,6 @@ def turned_away(target: Target, greeting: str) -> Unreachable | None:
     )
 
 
-def greeting_of(log: str) -> str:
+def parse_pre_version_banner(log: str) -> str:
     """Return what a server has sent in place of its version, from ssh's log; empty if it went on to send that."""
     return "" if "Remote protocol version" in log else "\n".join(re.findall(r"banner line \d+: (.*)", log))

@@ -45,13 +45,13 @@ class Handover(Generic[_Link]):
         self._links: dict[Target, list[_Link]] = {}
         self._early: dict[Target, Future[sockets.QuickSocket]] = {}
 
-    def give(self, links: Mapping[Target, list[_Link]]) -> None:
+    def store_links(self, links: Mapping[Target, list[_Link]]) -> None:
         """Keep these links open."""
-        self._links |= {_unnamed(target): each for target, each in links.items()}
+        self._links |= {_without_label(target): each for target, each in links.items()}
 
-    def take(self, target: Target) -> list[_Link]:
+    def take_links(self, target: Target) -> list[_Link]:
         """Return the links that have the same settings as `target`. Another inventory may have given the host another name."""
-        links = self._links.pop(_unnamed(target), [])
+        links = self._links.pop(_without_label(target), [])
         for link in links:
             link.target = target
         return links
@@ -64,25 +64,27 @@ class Handover(Generic[_Link]):
         if self.resolve is None:
             return
         try:
-            target = _unnamed(self.resolve(host))
+            target = _without_label(self.resolve(host))
         except InputError:
             return  # the next transport reports it, if it needs that host
         if target.gateway is not None or target.proxy_command is not None or target in self._early:
             return
         self._early[target] = attempt = Future[sockets.QuickSocket]()
-        threading.Thread(target=_connect, args=(target, attempt), name=f"connect {host.name}", daemon=True).start()
-        expiry = threading.Timer(limits.FRESH, self._drop_early, [target])
+        threading.Thread(
+            target=_connect_into_future, args=(target, attempt), name=f"connect {host.name}", daemon=True
+        ).start()
+        expiry = threading.Timer(limits.FRESH, self._close_early_connection, [target])
         expiry.daemon = True
         expiry.start()
 
-    def take_early(self, target: Target) -> Future[sockets.QuickSocket] | None:
+    def take_early_connection(self, target: Target) -> Future[sockets.QuickSocket] | None:
         """Return the attempt of `connect_early`; None if there is none, or it has already failed."""
-        attempt = self._early.pop(_unnamed(target), None)
+        attempt = self._early.pop(_without_label(target), None)
         return None if attempt is None or (attempt.done() and attempt.exception()) else attempt
 
-    def _drop_early(self, target: Target) -> None:
-        if attempt := self.take_early(target):
-            attempt.add_done_callback(_disconnect)
+    def _close_early_connection(self, target: Target) -> None:
+        if attempt := self.take_early_connection(target):
+            attempt.add_done_callback(_close_early_socket)
 
     def close(self) -> None:
         """Close the links that nobody has taken, those behind a jump host first."""
@@ -91,18 +93,18 @@ class Handover(Generic[_Link]):
                 link.close()
 
 
-def _unnamed(target: Target) -> Target:
+def _without_label(target: Target) -> Target:
     return replace(target, label="")
 
 
-def _connect(target: Target, attempt: Future[sockets.QuickSocket]) -> None:
+def _connect_into_future(target: Target, attempt: Future[sockets.QuickSocket]) -> None:
     try:
         attempt.set_result(_connecting.connect_to(target))
     except Exception as error:
         attempt.set_exception(error)
 
 
-def _disconnect(attempt: Future[sockets.QuickSocket]) -> None:
+def _close_early_socket(attempt: Future[sockets.QuickSocket]) -> None:
     if attempt.exception() is None:
         attempt.result().close()
 
@@ -110,13 +112,13 @@ def _disconnect(attempt: Future[sockets.QuickSocket]) -> None:
 _CURRENT: ContextVar[Handover[Any] | None] = ContextVar("handover", default=None)
 
 
-def current() -> Handover[Any]:
-    """Return the handover of the enclosing `handing_over`, or else one that stores no links."""
+def current_handover() -> Handover[Any]:
+    """Return the handover of the enclosing `share_connections`, or else one that stores no links."""
     return _CURRENT.get() or Handover()
 
 
 @contextmanager
-def handing_over() -> Iterator[Handover[Any]]:
+def share_connections() -> Iterator[Handover[Any]]:
     """Let the transports that are opened inside the block share their connections."""
     handover = Handover[Any](collects=True)
     token = _CURRENT.set(handover)
@@ -128,7 +130,7 @@ def handing_over() -> Iterator[Handover[Any]]:
 
 
 @contextmanager
-def connecting_early(hosts: Sequence[Host], resolve: Callable[[Host], Target]) -> Iterator[None]:
+def start_early_connections(hosts: Sequence[Host], resolve: Callable[[Host], Target]) -> Iterator[None]:
     """Begin the TCP connections for a transport that is opened inside the block, unless it takes over earlier links."""
     handover = _CURRENT.get()
     if handover is None:

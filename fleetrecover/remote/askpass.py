@@ -43,11 +43,11 @@ class Askpass:
     def __init__(self, target: Target, dialogue: Dialogue) -> None:
         self._target = target
         self._dialogue = dialogue
-        self._directory = Path(tempfile.mkdtemp(prefix="fleetrecover-", dir=_executable_directory()))
+        self._directory = Path(tempfile.mkdtemp(prefix="fleetrecover-", dir=_find_executable_directory()))
         script = self._directory / "askpass"
         script.write_text(_SCRIPT)
         script.chmod(0o700)
-        self._questions, self._answers = self._pipe("question"), self._pipe("answer")
+        self._questions, self._answers = self._create_fifo("question"), self._create_fifo("answer")
         self._closed = threading.Event()
         self.unanswered = threading.Event()
         self.asked_by_proxy = False
@@ -57,18 +57,18 @@ class Askpass:
             "SSH_ASKPASS_REQUIRE": "force",
             "DISPLAY": os.environ.get("DISPLAY") or "none",  # before 8.4, ssh asks only if this is set
         }
-        threading.Thread(target=self._serve, name="askpass", daemon=True).start()
+        threading.Thread(target=self._serve_questions, name="askpass", daemon=True).start()
 
     def close(self) -> None:
         """Stop answering, and remove the script and the pipes."""
         self._closed.set()
         shutil.rmtree(self._directory, ignore_errors=True)
 
-    def _pipe(self, name: str) -> int:
+    def _create_fifo(self, name: str) -> int:
         os.mkfifo(self._directory / name, 0o600)
         return os.open(self._directory / name, os.O_RDWR)  # for both directions, so that opening never blocks
 
-    def _serve(self) -> None:
+    def _serve_questions(self) -> None:
         poll, heard = select.poll(), b""
         poll.register(self._questions, select.POLLIN)
         try:
@@ -76,34 +76,36 @@ class Askpass:
                 if poll.poll(1000 * limits.WAKE):
                     heard = (heard + os.read(self._questions, _LONGEST_QUESTION))[-_LONGEST_QUESTION:]
                 if heard.endswith(b"\0"):
-                    self._reply(heard[:-1].decode("utf-8", "replace"))
+                    self._send_answer(heard[:-1].decode("utf-8", "replace"))
                     heard = b""
         finally:
             os.close(self._questions)
             os.close(self._answers)
 
-    def _reply(self, question: str) -> None:
-        answer = self._answer(question)
+    def _send_answer(self, question: str) -> None:
+        answer = self._find_answer(question)
         if answer is None:
             self.unanswered.set()
         else:
             os.write(self._answers, os.fsencode(answer) + b"\n")
 
-    def _answer(self, question: str) -> str | None:
+    def _find_answer(self, question: str) -> str | None:
         if found := _PASSPHRASE.fullmatch(question):
-            return self._dialogue.secret(Account(SecretKind.PASSPHRASE, found["path"])) or ""  # "" skips the key
+            return self._dialogue.obtain_secret(Account(SecretKind.PASSPHRASE, found["path"])) or ""  # "" skips the key
         if found := _PASSWORD.fullmatch(question):
-            return self._dialogue.secret(self._account(found["user"], found["host"]))
+            return self._dialogue.obtain_secret(self._identify_account(found["user"], found["host"]))
         if found := _INTERACTIVE.fullmatch(question):
-            return self._dialogue.answer(self._account(found["user"], found["host"]), found["question"])
+            return self._dialogue.answer_question(
+                self._identify_account(found["user"], found["host"]), found["question"]
+            )
         if "(yes/no" in question:  # the ssh of a ProxyCommand has met a host key that it does not know
-            return self._dialogue.confirmation(question)
+            return self._dialogue.ask_confirmation(question)
         if self._target.proxy_command is not None:
             # An older ssh does not say which server asks, so no stored password is sent.
-            return self._dialogue.relay(self._target.account, question)
-        return self._dialogue.answer(self._target.account, question)
+            return self._dialogue.ask_operator(self._target.account, question)
+        return self._dialogue.answer_question(self._target.account, question)
 
-    def _account(self, user: str, host: str) -> Account:
+    def _identify_account(self, user: str, host: str) -> Account:
         """Return the account that a question names: the target's, or that of a jump host in its ProxyCommand."""
         target = self._target
         is_target = user == target.user and host.lower() in (target.address.lower(), target.known_as.lower())
@@ -112,9 +114,9 @@ class Askpass:
 
 
 @contextmanager
-def answering(target: Target, dialogue: Dialogue) -> Iterator[Askpass | None]:
+def serve_askpass(target: Target, dialogue: Dialogue) -> Iterator[Askpass | None]:
     """Yield an Askpass for one attempt to log in, or None if there is nothing that it could answer with."""
-    if not dialogue.available:
+    if not dialogue.has_secret_source:
         yield None
         return
     askpass = Askpass(target, dialogue)
@@ -124,7 +126,7 @@ def answering(target: Target, dialogue: Dialogue) -> Iterator[Askpass | None]:
         askpass.close()
 
 
-def _executable_directory() -> str | None:
+def _find_executable_directory() -> str | None:
     """Return a directory for the script. A hardened workstation mounts /tmp with noexec."""
     for directory in (tempfile.gettempdir(), os.environ.get("XDG_RUNTIME_DIR"), os.environ.get("HOME")):
         with suppress(OSError):

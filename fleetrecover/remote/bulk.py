@@ -58,7 +58,7 @@ class BulkUnavailable(Exception):
         self.err = err
 
 
-def client_argv(client: str, target: Target, timeout: float, *words: str) -> list[str]:
+def build_ssh_argv(client: str, target: Target, timeout: float, *words: str) -> list[str]:
     """Return the command line that logs in to `target` as strictly as `connection` does, and runs `words` there.
 
     Through a gateway it is a ProxyCommand of the same strictness: ProxyJump would take the gateway's options from the
@@ -67,7 +67,7 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
     options = [
         "BatchMode=yes",
         "StrictHostKeyChecking=yes",
-        f"UserKnownHostsFile={' '.join(_path(p) for p in target.known_hosts) or '/dev/null'}",
+        f"UserKnownHostsFile={' '.join(_quote_config_path(p) for p in target.known_hosts) or '/dev/null'}",
         "GlobalKnownHostsFile=/dev/null",
         "UpdateHostKeys=no",
         "PasswordAuthentication=no",
@@ -80,16 +80,16 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
         f"KexAlgorithms={_NO_SLOW_KEY_EXCHANGE}",
         f"ConnectTimeout={max(1, round(timeout))}",
         "ServerAliveInterval=5",
-        keepalive_option(target),
+        format_keepalive_option(target),
         "LogLevel=ERROR",
-        *(f"IdentityFile={_path(p)}" for p in target.keys),
-        *(f"CertificateFile={_path(p)}" for p in target.certificates),
+        *(f"IdentityFile={_quote_config_path(p)}" for p in target.keys),
+        *(f"CertificateFile={_quote_config_path(p)}" for p in target.certificates),
         *(["IdentitiesOnly=yes"] if target.only_keys else []),
-        *agent_option(target.agent),
+        *build_agent_options(target.agent),
         *([f"HostKeyAlias={target.alias}"] if target.alias else []),
         *([f"AddressFamily={_FAMILIES[target.family]}"] if target.family in _FAMILIES else []),
         *([f"BindAddress={target.bind_address}"] if target.bind_address else []),
-        *([f"ProxyCommand={command}"] if (command := _proxy(client, target, timeout)) else []),
+        *([f"ProxyCommand={command}"] if (command := _build_proxy_command(client, target, timeout)) else []),
     ]
     argv = [client, "-F", "/dev/null", "-T", "-p", str(target.port), "-l", target.user]
     for option in options:
@@ -97,28 +97,28 @@ def client_argv(client: str, target: Target, timeout: float, *words: str) -> lis
     return [*argv, *words] if words[:1] == ("-W",) else [*argv, "--", target.address, *words]
 
 
-def keepalive_option(target: Target) -> str:
+def format_keepalive_option(target: Target) -> str:
     """Return the option that makes ssh give up a connection after `limits.NO_SIGN`."""
-    return f"ServerAliveCountMax={round(target.stretch * limits.NO_SIGN / limits.KEEPALIVE)}"
+    return f"ServerAliveCountMax={round(target.timeout_factor * limits.NO_SIGN / limits.KEEPALIVE)}"
 
 
-def agent_option(path: str | None) -> list[str]:
+def build_agent_options(path: str | None) -> list[str]:
     """Return the option that selects the agent. None is needed if its socket is in the environment."""
     if path is None:
         return ["IdentityAgent=none"]
-    return [] if path == os.environ.get(AGENT) else [f"IdentityAgent={_path(Path(path))}"]
+    return [] if path == os.environ.get(AGENT) else [f"IdentityAgent={_quote_config_path(Path(path))}"]
 
 
-def _proxy(client: str, target: Target, timeout: float) -> str:
+def _build_proxy_command(client: str, target: Target, timeout: float) -> str:
     if target.gateway is not None:
         forward = f"[{target.address}]:{target.port}" if ":" in target.address else f"{target.address}:{target.port}"
-        argv = client_argv(client, target.gateway, timeout, "-W", forward)
+        argv = build_ssh_argv(client, target.gateway, timeout, "-W", forward)
         argv += ["--", target.gateway.address]
         return shlex.join(argv).replace("%", "%%")
     return (target.proxy_command or "").replace("%", "%%")
 
 
-def _path(path: Path) -> str:
+def _quote_config_path(path: Path) -> str:
     """Return a path as a word of ssh_config: in quotes, with `%` taken literally."""
     return '"' + str(path).replace("%", "%%") + '"'
 
@@ -126,7 +126,7 @@ def _path(path: Path) -> str:
 class ProcessWire:
     """The pipes of an `ssh` process as a `Wire`. BulkUnavailable if it does not come up within `timeout` seconds.
 
-    `used`: its `sh` has run a batch, and waits for the next. Without `greet`, the caller waits for the shell itself.
+    `used`: its `sh` has run a batch, and waits for the next. Without `await_shell`, the caller waits for the shell itself.
     """
 
     used = False
@@ -154,12 +154,12 @@ class ProcessWire:
                     fcntl.fcntl(descriptor, fcntl.F_SETPIPE_SZ, _PIPE_SIZE)
         try:
             if greet:
-                self.greet(timeout)
+                self.await_shell(timeout)
         except BaseException:
             self.kill()
             raise
 
-    def greet(self, timeout: float) -> None:
+    def await_shell(self, timeout: float) -> None:
         """Wait for the shell to respond, ignoring earlier output. Raises BulkUnavailable."""
         token = secrets.token_hex(16).encode()
         self.write(b"echo " + token + b"\n")
@@ -172,7 +172,7 @@ class ProcessWire:
                 raise BulkUnavailable(_("the login shell printed more than {noise:,} bytes", noise=bounds.NOISE))
             out, err = (heard[stream][-_HEARD:].decode("utf-8", "replace").strip() for stream in (1, 2))
             if self.closed:
-                raise BulkUnavailable(err or _("ssh exited"), status=self._ended(), out=out, err=err)
+                raise BulkUnavailable(err or _("ssh exited"), status=self._await_exit_code(), out=out, err=err)
             if time.monotonic() > until:
                 raise BulkUnavailable(_("ssh did not connect within {timeout:g} s", timeout=timeout), out=out, err=err)
             if token + b"\n" not in heard[1]:
@@ -231,10 +231,10 @@ class ProcessWire:
 
     def status(self) -> int | None:
         """Return the exit code, or None if ssh lost the connection (exit code 255)."""
-        code = self._ended()
+        code = self._await_exit_code()
         return None if code is None or code == CONNECTION_LOST or code < 0 else code
 
-    def _ended(self) -> int | None:
+    def _await_exit_code(self) -> int | None:
         try:
             return self._process.wait(limits.CLIENT_END)
         except subprocess.TimeoutExpired:
@@ -292,11 +292,11 @@ class RelayPipe:
                 if self._ended and self._chunks.empty() and not self._broken:
                     return b""
 
-    def end(self, *, failed: bool) -> None:
+    def close_writer(self, *, failed: bool) -> None:
         """Close the writing end, after the last chunk or a failure of the source."""
         self._broken = failed
         self._ended = True
 
-    def leave(self) -> None:
+    def close_reader(self) -> None:
         """Close the reading end."""
         self._gone = True

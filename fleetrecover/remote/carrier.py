@@ -21,9 +21,9 @@ from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Progress
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.login_shell import LoginShells
-from fleetrecover.remote.reach import Reach, Report, attempt, is_alive
+from fleetrecover.remote.reach import Reach, Report, proves_host_is_up, track_connection_attempt
 from fleetrecover.remote.silence import SilentHosts
-from fleetrecover.util.parsing import internal_error
+from fleetrecover.util.parsing import wrap_internal_error
 
 WIRE_LOG = "fleetrecover.remote.wire"
 """The logger of the SSH clients. Each server has a child of it."""
@@ -47,14 +47,18 @@ class Carrier(ABC):
         self._credentials = credentials or Credentials()
         self._report: Report = report or (lambda *__: None)
         self._silent: SilentHosts = SilentHosts(
-            lambda host: self._is_silent(settings.target(host), accepts=self._silent.only_accepts(host))
+            lambda host: self._is_silent(
+                settings.resolve_target(host), accepts=self._silent.accepts_without_banner(host)
+            )
         )
         self._sudo_refusals: dict[str, SudoFailed] = {}
         self._shells = LoginShells(
             fleet,
-            lambda host: settings.target(host).user,
+            lambda host: settings.resolve_target(host).user,
             lambda host, command, shell: self._converse(host, [command], shell)[0],
-            has_password=lambda host: self._credentials.may_answer_sudo(batch_mode=settings.target(host).batch_mode),
+            has_password=lambda host: self._credentials.may_answer_sudo(
+                batch_mode=settings.resolve_target(host).batch_mode
+            ),
         )
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
@@ -62,12 +66,12 @@ class Carrier(ABC):
         if not commands:
             return []
         try:
-            return self._in_shell(host, lambda shell: self._converse(host, list(commands), shell))
+            return self._run_in_login_shell(host, lambda shell: self._converse(host, list(commands), shell))
         except FleetRecoverError:
             raise
         except Exception as error:
             # Every failure of a host is a RemoteError by now. A reader would take anything else for the node's odd output.
-            raise internal_error(error) from error
+            raise wrap_internal_error(error) from error
 
     def upload(self, host: Host, command: Command, source: IO[bytes], progress: Progress | None = None) -> Result:
         """Run one command with `source` streamed to its standard input.
@@ -76,8 +80,8 @@ class Carrier(ABC):
         the connection is lost, the command sees the end of its input like any other: it must verify the size or hash of
         what it received.
         """
-        bulk = _size(source) >= SMALL
-        return self._stream(host, command, source=source, progress=progress, bulk=bulk)
+        bulk = _count_remaining_bytes(source) >= SMALL
+        return self._run_streaming(host, command, source=source, progress=progress, bulk=bulk)
 
     def download(
         self,
@@ -95,7 +99,7 @@ class Carrier(ABC):
         """
         bulk = (command.most if size is None else size) > SMALL
         command = replace(command, most=max(command.most, size or 0))
-        return self._stream(host, command, sink=sink, progress=progress, bulk=bulk)
+        return self._run_streaming(host, command, sink=sink, progress=progress, bulk=bulk)
 
     def relay(
         self, source: Host, read: Command, destination: Host, write: Command, progress: Progress | None = None
@@ -108,34 +112,34 @@ class Carrier(ABC):
         pipe, bulk = RelayPipe(), read.most > SMALL
         outcome: list[Result | BaseException] = []
 
-        def fetch() -> None:
+        def read_source() -> None:
             try:
-                outcome.append(self._stream(source, read, sink=pipe, bulk=bulk))
+                outcome.append(self._run_streaming(source, read, sink=pipe, bulk=bulk))
             except BaseException as error:
                 outcome.append(error)
-            pipe.end(failed=not (isinstance(outcome[0], Result) and outcome[0].ok))
+            pipe.close_writer(failed=not (isinstance(outcome[0], Result) and outcome[0].ok))
 
-        thread = threading.Thread(target=fetch, daemon=True, name=_("relay from {source}", source=source.name))
+        thread = threading.Thread(target=read_source, daemon=True, name=_("relay from {source}", source=source.name))
         thread.start()
         try:
-            written = self._stream(destination, write, source=pipe, progress=progress, bulk=bulk)
+            written = self._run_streaming(destination, write, source=pipe, progress=progress, bulk=bulk)
         except BrokenPipeError:
             # Only a source that has failed breaks the pipe.
             thread.join()
-            raise _relay_failure(source, outcome[0]) from None
+            raise _relay_source_error(source, outcome[0]) from None
         finally:
-            pipe.leave()
+            pipe.close_reader()
         thread.join()
         if not written.ok:
-            raise failures.failed(destination.name, written)
+            raise failures.command_failed_error(destination.name, written)
         if isinstance(outcome[0], BrokenPipeError):
-            raise failures.failed(destination.name, written, _("it exited before reading all its input"))
+            raise failures.command_failed_error(destination.name, written, _("it exited before reading all its input"))
         if not isinstance(outcome[0], Result) or not outcome[0].ok:
-            raise _relay_failure(source, outcome[0])
+            raise _relay_source_error(source, outcome[0])
         return outcome[0], written
 
-    def _stream(self, host: Host, command: Command, **streams: Any) -> Result:
-        return self._in_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
+    def _run_streaming(self, host: Host, command: Command, **streams: Any) -> Result:
+        return self._run_in_login_shell(host, lambda shell: self._transfer(host, command, shell, **streams))
 
     def _is_silent(self, target: Target, *, accepts: bool = False) -> bool:
         """Return whether a server gives no answer for a whole connection attempt. Nothing is sent to it.
@@ -155,10 +159,10 @@ class Carrier(ABC):
                 sock = _connecting.connect_to(target)
             with closing(sock):
                 # The pipes of a command are there before it has connected.
-                if not accepts and not isinstance(sock, sockets.ProxySocket) and is_alive(target, Reach.PORT):
+                if not accepts and not isinstance(sock, sockets.ProxySocket) and proves_host_is_up(target, Reach.PORT):
                     return False
                 sock.settimeout(target.connect_timeout)
-                return not (_greets(sock) if target.is_tunnelled else sock.recv(1))
+                return not (_sends_ssh_banner(sock) if target.is_tunnelled else sock.recv(1))
         except ConnectionRefusedError:
             return False
         except OSError:
@@ -168,13 +172,16 @@ class Carrier(ABC):
         """Return a socket to a server through a jump host; None if we are not logged in to that. Raises OSError."""
         return None
 
-    def _in_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
+    def _run_in_login_shell(self, host: Host, work: Callable[[LoginShell], _T]) -> _T:
         """Do work in the host's shell."""
         if host.name in self._sudo_refusals:  # sudo reports each refusal, and PAM may count it towards a lockout
             raise self._sudo_refusals[host.name]
         try:
-            with self._silent.request(host), attempt(self._settings.target(host), self._report):
-                return work(self._shells.of(host))
+            with (
+                self._silent.guard_request(host),
+                track_connection_attempt(self._settings.resolve_target(host), self._report),
+            ):
+                return work(self._shells.choose_shell(host))
         except SudoFailed as error:
             self._sudo_refusals[host.name] = error
             raise
@@ -198,7 +205,7 @@ class Carrier(ABC):
         """Run one command with its streams; `bulk`: they may be large."""
 
 
-def _greets(sock: Any) -> bool:
+def _sends_ssh_banner(sock: Any) -> bool:
     """Return whether an SSH server greets. Whatever else comes through a tunnel may be the tunnel's own error."""
     heard = b""
     while len(heard) < bounds.NOISE and (data := sock.recv(4096)):
@@ -208,11 +215,11 @@ def _greets(sock: Any) -> bool:
     return False
 
 
-def _relay_failure(source: Host, outcome: Result | BaseException) -> BaseException:
-    return outcome if isinstance(outcome, BaseException) else failures.failed(source.name, outcome)
+def _relay_source_error(source: Host, outcome: Result | BaseException) -> BaseException:
+    return outcome if isinstance(outcome, BaseException) else failures.command_failed_error(source.name, outcome)
 
 
-def _size(source: IO[bytes]) -> int:
+def _count_remaining_bytes(source: IO[bytes]) -> int:
     """Return how much is left in a file; a stream that cannot tell counts as large."""
     try:
         here = source.tell()

@@ -29,20 +29,20 @@ from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFa
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import _connecting, _handover, failures, sockets
-from fleetrecover.remote._greeting import turned_away
-from fleetrecover.remote.askpass import Askpass, answering
-from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, client_argv
+from fleetrecover.remote._greeting import sshd_penalty_error
+from fleetrecover.remote.askpass import Askpass, serve_askpass
+from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, build_ssh_argv
 from fleetrecover.remote.carrier import WIRE_LOG, Carrier
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
-from fleetrecover.remote.conversation import Conversation, ShellGone, Wire, no_start
-from fleetrecover.remote.credentials import Credentials, Dialogue, is_booting
+from fleetrecover.remote.conversation import Conversation, ShellGone, Wire, shell_start_error
+from fleetrecover.remote.credentials import Credentials, Dialogue, is_boot_message
 from fleetrecover.remote.fanout import fan_out
 from fleetrecover.remote.host_keys import HostKeys
 from fleetrecover.remote.known_hosts import HostKey, Trust, fingerprint
 from fleetrecover.remote.login import Keys, Login
-from fleetrecover.remote.reach import Reach, Report, attempt, reached
-from fleetrecover.remote.sudo import start_process, start_with_password
+from fleetrecover.remote.reach import Reach, Report, record_connection_stage, track_connection_attempt
+from fleetrecover.remote.sudo import start_ssh_shell, start_sudo_with_password
 
 _LOG = logging.getLogger(__name__)
 # Without a handler of its own, Paramiko's log would go to stderr through logging's last resort.
@@ -78,40 +78,42 @@ class SshTransport(Carrier):
         super().__init__(fleet, settings or TargetResolver(fleet), credentials, report=report)
         _ensure_user_name()
         self._sleep = sleep
-        self._client = find_client() if bulk_client is None else bulk_client
+        self._client = find_ssh_client() if bulk_client is None else bulk_client
         self._lock = threading.Lock()
         self._freed = threading.Condition(self._lock)
         self._links: dict[Target, list[_Link]] = {}
         self._keys = Keys()
-        self._host_keys = HostKeys(self._settings, self._credentials, self._scan)
+        self._host_keys = HostKeys(self._settings, self._credentials, self._scan_host_key)
         self._greetings: dict[str, _Greeting] = {}
-        self._handover: _handover.Handover[_Link] = _handover.current()
-        self._handover.resolve = self._settings.target
+        self._handover: _handover.Handover[_Link] = _handover.current_handover()
+        self._handover.resolve = self._settings.resolve_target
 
-    def begin(self, hosts: Iterable[Host]) -> None:
+    def connect_in_background(self, hosts: Iterable[Host]) -> None:
         """Start connecting in the background. Each host's first request waits for its connection and gets its error."""
         wanted = tuple(hosts)
         self._greetings.update({host.name: _Greeting() for host in wanted})
 
-        def greet(host: Host) -> None:
-            self._greetings[host.name].hear(lambda: self._greet(host))
+        def connect_host(host: Host) -> None:
+            self._greetings[host.name].run_attempt(lambda: self._connect_and_start_shell(host))
 
-        threading.Thread(target=fan_out, args=(wanted, greet), name="greetings", daemon=True).start()
+        threading.Thread(target=fan_out, args=(wanted, connect_host), name="greetings", daemon=True).start()
 
-    def _greet(self, host: Host) -> None:
-        link = self._claim(self._settings.target(host))
+    def _connect_and_start_shell(self, host: Host) -> None:
+        link = self._acquire_link(self._settings.resolve_target(host))
         try:
-            with attempt(link.target, self._report):
-                link.shell(SUDO_WITH_PASSWORD if self._shells.use_sudo_password(host) else self._shells.first)
+            with track_connection_attempt(link.target, self._report):
+                link.ensure_shell(
+                    SUDO_WITH_PASSWORD if self._shells.needs_sudo_password(host) else self._shells.default_shell
+                )
         finally:
-            self._release(link)
+            self._release_link(link)
 
     def close(self) -> None:
         """Drop every connection. Can be called twice; a batch that is under way ends with OutcomeUnknown."""
         self._silent.close()
         with self._lock:
             if self._handover.collects:
-                self._handover.give(self._links)
+                self._handover.store_links(self._links)
                 self._links = {}
             links = [link for several in self._links.values() for link in several]
         # Those behind a gateway first.
@@ -121,9 +123,9 @@ class SshTransport(Carrier):
     def _transfer(self, host: Host, command: Command, shell: LoginShell, *, bulk: bool, **streams: Any) -> Result:
         """Run one command with its streams, through the ssh client if it is for bulk and there is one that works."""
         # ssh would have to log in again, and a secret that it lacks counts as a failed login.
-        if bulk and self._client and not self._needs_secret(self._settings.target(host)):
+        if bulk and self._client and not self._needs_secret(self._settings.resolve_target(host)):
             try:
-                return self._converse_bulk(host, command, shell, streams)
+                return self._transfer_via_ssh_client(host, command, shell, streams)
             except BulkUnavailable as error:
                 # Nothing was run. Paramiko does it, or says exactly why it cannot be done.
                 _LOG.debug("%s: the ssh client cannot be used: %s", host.name, error)
@@ -134,12 +136,14 @@ class SshTransport(Carrier):
         with self._lock:
             return any(link.answered for hop in (*target.gateways, target) for link in self._links.get(hop, ()))
 
-    def _converse_bulk(self, host: Host, command: Command, shell: LoginShell, streams: Mapping[str, Any]) -> Result:
-        target = self._settings.target(host)
-        argv = client_argv(self._client, target, target.connect_timeout, *shell.words)
-        wire = start_process(argv, shell, target, self._credentials, 2 * target.login_timeout + shell.patience)
+    def _transfer_via_ssh_client(
+        self, host: Host, command: Command, shell: LoginShell, streams: Mapping[str, Any]
+    ) -> Result:
+        target = self._settings.resolve_target(host)
+        argv = build_ssh_argv(self._client, target, target.connect_timeout, *shell.words)
+        wire = start_ssh_shell(argv, shell, target, self._credentials, 2 * target.login_timeout + shell.patience)
         try:
-            results = self._conversation(host, target, wire, [command], shell, streams).run()
+            results = self._build_conversation(host, target, wire, [command], shell, streams).run()
             wire.finish()
         except BaseException:
             wire.kill()
@@ -148,44 +152,44 @@ class SshTransport(Carrier):
 
     def _converse(self, host: Host, commands: list[Command], shell: LoginShell, **streams: Any) -> list[Result]:
         if host.name in self._greetings:
-            self._greetings[host.name].answered()
-        target = self._settings.target(host)
-        link = self._claim(target, by_the_way=all(command.by_the_way for command in commands))
+            self._greetings[host.name].wait_for_attempt()
+        target = self._settings.resolve_target(host)
+        link = self._acquire_link(target, by_the_way=all(command.by_the_way for command in commands))
         try:
             if streams.get("source") is not None:
-                return self._alone(host, link, commands, shell, streams)
+                return self._run_in_separate_shell(host, link, commands, shell, streams)
             while True:
-                wire = link.shell(shell)
+                wire = link.ensure_shell(shell)
                 more = {**streams, "fresh": not wire.used, "keep": True}
                 if not wire.used:
-                    reached(host.name, Reach.LOGIN)
+                    record_connection_stage(host.name, Reach.LOGIN)
                 wire.used = True
                 with suppress(ShellGone):
-                    results = self._conversation(host, target, wire, commands, shell, more).run()
+                    results = self._build_conversation(host, target, wire, commands, shell, more).run()
                     if any(result.exit_code == TIMED_OUT for result in results):
-                        link.leave()  # what could not be killed there may still print
+                        link.close_cached_shell()  # what could not be killed there may still print
                     return results
-                link.leave()
+                link.close_cached_shell()
         except SudoFailed:
-            link.leave()  # the connection is sound, and a new one may cost the operator a one-time code
+            link.close_cached_shell()  # the connection is sound, and a new one may cost the operator a one-time code
             raise
         except BaseException:
             # Whatever it was, the channel is in an unknown state; the next batch makes a new connection.
-            link.drop()
+            link.disconnect()
             raise
         finally:
-            self._release(link)
+            self._release_link(link)
 
-    def _alone(
+    def _run_in_separate_shell(
         self, host: Host, link: _Link, commands: list[Command], shell: LoginShell, streams: Mapping[str, Any]
     ) -> list[Result]:
         """Run in a separate `sh`, so that input which the command leaves unread cannot run as a script."""
-        wire = link.session(shell)
-        results = self._conversation(host, link.target, wire, commands, shell, streams).run()
+        wire = link.start_shell(shell)
+        results = self._build_conversation(host, link.target, wire, commands, shell, streams).run()
         wire.finish()
         return results
 
-    def _conversation(
+    def _build_conversation(
         self,
         host: Host,
         target: Target,
@@ -201,16 +205,16 @@ class SshTransport(Carrier):
             shell=shell,
             user=target.user,
             start_limit=target.session_timeout + shell.patience,
-            stretch=target.stretch,
+            stretch=target.timeout_factor,
             **streams,
         )
 
-    def _claim(self, target: Target, *, by_the_way: bool = False) -> _Link:
+    def _acquire_link(self, target: Target, *, by_the_way: bool = False) -> _Link:
         """Return a link with `busy` acquired: a free one, or else a new one, or else the next that is released.
 
         If the caller's request or a blocking one is `by_the_way`, wait briefly before opening a new link.
         """
-        first, patience = self._link(target), time.monotonic() + limits.BY_THE_WAY
+        first, deadline = self._find_or_create_link(target), time.monotonic() + limits.BY_THE_WAY
         with self._freed:
             links = self._links[target]
             while True:
@@ -218,26 +222,28 @@ class SshTransport(Carrier):
                     if link.busy.acquire(blocking=False):
                         link.by_the_way = by_the_way
                         return link
-                soon = (by_the_way or any(link.by_the_way for link in links)) and time.monotonic() < patience
-                if len(links) < _AT_ONCE and not soon:
-                    links.append(first.another())
+                should_wait = (by_the_way or any(link.by_the_way for link in links)) and time.monotonic() < deadline
+                if len(links) < _AT_ONCE and not should_wait:
+                    links.append(first.clone_unconnected())
                 else:
                     # closing a link does not notify, so the wait has a timeout
-                    self._freed.wait(patience - time.monotonic() if soon else limits.LISTEN)
+                    self._freed.wait(deadline - time.monotonic() if should_wait else limits.LISTEN)
 
-    def _release(self, link: _Link) -> None:
+    def _release_link(self, link: _Link) -> None:
         with self._freed:
             link.busy.release()
             self._freed.notify_all()
 
-    def _link(self, target: Target) -> _Link:
+    def _find_or_create_link(self, target: Target) -> _Link:
         """Return the first link to a server; it is the one that connections through a gateway share."""
-        failures.refuse_beyond_us(target)
-        gateway = self._link(target.gateway) if target.gateway else None
+        failures.refuse_openssh_only_settings(target)
+        gateway = self._find_or_create_link(target.gateway) if target.gateway else None
         with self._lock:
             if target not in self._links:
-                self._host_keys.trust(target)  # an unreadable known_hosts is reported before anything is connected to
-                self._links[target] = self._handover.take(target) or [
+                self._host_keys.find_host_keys(
+                    target
+                )  # an unreadable known_hosts is reported before anything is connected to
+                self._links[target] = self._handover.take_links(target) or [
                     _Link(
                         target,
                         host_keys=self._host_keys,
@@ -245,16 +251,16 @@ class SshTransport(Carrier):
                         keys=self._keys,
                         gateway=gateway,
                         sleep=self._sleep,
-                        early=self._handover.take_early(target),
+                        early=self._handover.take_early_connection(target),
                     )
                 ]
             return self._links[target][0]
 
     def _forward(self, gateway: Target, target: Target) -> paramiko.Channel | None:
-        return self._link(gateway).forward(target)
+        return self._find_or_create_link(gateway).open_forward_channel(target)
 
-    def _scan(self, target: Target) -> HostKey | None:
-        return self._link(target).another().shown_key()
+    def _scan_host_key(self, target: Target) -> HostKey | None:
+        return self._find_or_create_link(target).clone_unconnected().scan_host_key()
 
 
 def _ensure_user_name() -> None:
@@ -272,8 +278,8 @@ class _Greeting:
         self._ended = threading.Event()
         self._error: BaseException | None = None
 
-    def hear(self, connect: Callable[[], None]) -> None:
-        """Connect, and store any error for `answered`."""
+    def run_attempt(self, connect: Callable[[], None]) -> None:
+        """Connect, and store any error for `wait_for_attempt`."""
         try:
             connect()
         except BaseException as error:
@@ -281,7 +287,7 @@ class _Greeting:
         finally:
             self._ended.set()
 
-    def answered(self) -> None:
+    def wait_for_attempt(self) -> None:
         """Wait for the attempt. Raises its error only once, so that a later request reconnects."""
         self._ended.wait()
         error, self._error = self._error, None
@@ -324,9 +330,9 @@ class _Link:
         self._server: OfferedTransport | None = None
         self._policy: KnownKeysOnly | None = None
         self.answered = False  # whether a login has needed a password, a passphrase or another answer
-        self._kept: tuple[LoginShell, _ChannelWire] | None = None
+        self._cached_shell: tuple[LoginShell, _ChannelWire] | None = None
 
-    def another(self) -> _Link:
+    def clone_unconnected(self) -> _Link:
         """Return one more link to the same server, not connected yet."""
         return _Link(
             self.target,
@@ -338,17 +344,17 @@ class _Link:
             first=self,
         )
 
-    def shown_key(self) -> HostKey | None:
+    def scan_host_key(self) -> HostKey | None:
         """Return the key of a server for which none is known. Nothing is sent to it."""
         gateway = self._open_gateway()
-        with suppress(HostKeyProblem), self._credentials.dialogue(batch_mode=self.target.batch_mode) as dialogue:
-            self._open(Login(self.target, self._keys), gateway, dialogue, Trust())
+        with suppress(HostKeyProblem), self._credentials.open_dialogue(batch_mode=self.target.batch_mode) as dialogue:
+            self._open_connection(Login(self.target, self._keys), gateway, dialogue, Trust())
         return self._policy.shown if self._policy is not None else None
 
-    def forward(self, target: Target) -> paramiko.Channel | None:
+    def open_forward_channel(self, target: Target) -> paramiko.Channel | None:
         """Return a channel to a server behind this one; None if this one is not connected. Raises OSError."""
         connection = self._connection
-        if connection is None or not self._seems_well():
+        if connection is None or not self._seems_alive():
             return None
         try:
             return connection.transport.open_channel(
@@ -357,117 +363,122 @@ class _Link:
         except (paramiko.SSHException, EOFError) as error:
             raise OSError(str(error)) from error
 
-    def connected(self) -> Connection:
+    def ensure_connected(self) -> Connection:
         """Return the connection, made now if there is none that lives."""
         with self._opening:
-            if self._connection is None or _is_dead(self._connection, self.target.stretch):
-                self.drop()
-                reached(self.target.label, Reach.NOTHING)
-                self._connection = self._lender.connected() if self._lender else self._connect()
-                reached(self.target.label, Reach.LOGIN)
+            if self._connection is None or _is_connection_dead(self._connection, self.target.timeout_factor):
+                self.disconnect()
+                record_connection_stage(self.target.label, Reach.NOTHING)
+                self._connection = self._shared_link.ensure_connected() if self._shared_link else self._connect()
+                record_connection_stage(self.target.label, Reach.LOGIN)
             return self._connection
 
     @property
-    def _lender(self) -> _Link | None:
+    def _shared_link(self) -> _Link | None:
         """The link whose connection this one shares."""
         return self._first if self._first is not None and self._first.answered else None
 
-    def drop(self) -> None:
+    def disconnect(self) -> None:
         """Close the connection, if there is one."""
-        connection, self._connection, self._kept = self._connection, None, None
+        connection, self._connection, self._cached_shell = self._connection, None, None
         if connection is not None:
             # Connection.close() leaves a client alone that is half open.
             connection.client.close()
 
     def close(self) -> None:
         """Close the connection. A shell from the container runtime exits first, so that its container is removed."""
-        if self._kept is not None and self._kept[0].engine and self.busy.acquire(blocking=False):
+        if self._cached_shell is not None and self._cached_shell[0].engine_cli and self.busy.acquire(blocking=False):
             try:
-                self.leave()
+                self.close_cached_shell()
             finally:
                 self.busy.release()
-        self.drop()
+        self.disconnect()
 
-    def shell(self, shell: LoginShell) -> _ChannelWire:
+    def ensure_shell(self, shell: LoginShell) -> _ChannelWire:
         """Return the cached shell if it matches and is alive, or else start a new one."""
-        if self._kept is not None and self._kept[0] == shell and self._seems_well() and not self._kept[1].closed:
-            return self._kept[1]
-        self.leave()
-        self._kept = shell, self.session(shell)
-        return self._kept[1]
+        if (
+            self._cached_shell is not None
+            and self._cached_shell[0] == shell
+            and self._seems_alive()
+            and not self._cached_shell[1].closed
+        ):
+            return self._cached_shell[1]
+        self.close_cached_shell()
+        self._cached_shell = shell, self.start_shell(shell)
+        return self._cached_shell[1]
 
-    def session(self, shell: LoginShell) -> _ChannelWire:
+    def start_shell(self, shell: LoginShell) -> _ChannelWire:
         """Start a shell in a new channel, and give sudo its password if it is one that asks."""
 
         def start() -> _ChannelWire:
-            return _ChannelWire(self.start(" ".join(shell.words)))
+            return _ChannelWire(self.exec_in_new_channel(" ".join(shell.words)))
 
         if shell != SUDO_WITH_PASSWORD:
             return start()
         try:
-            return start_with_password(
-                start, self.target, self._credentials, self.target.session_timeout, run=self._run
+            return start_sudo_with_password(
+                start, self.target, self._credentials, self.target.session_timeout, run=self._run_in_new_session
             )
         except BulkUnavailable as error:
             if error.status is None:
-                raise failures.slow_session(self.target, self.target.session_timeout) from error
+                raise failures.session_timeout_error(self.target, self.target.session_timeout) from error
             if error.status == CONNECTION_LOST:
-                raise failures.no_command(self.target, str(error)) from error
-            raise no_start(self.target.label, self.target.user, error.status, error.err, shell) from error
+                raise failures.session_refused_error(self.target, str(error)) from error
+            raise shell_start_error(self.target.label, self.target.user, error.status, error.err, shell) from error
 
-    def _run(self, line: str) -> None:
+    def _run_in_new_session(self, line: str) -> None:
         """Run a command line in another session of the open connection, and wait for it. Raises OSError."""
         connection = self._connection
         if connection is None:
             raise ConnectionError
         limit = self.target.session_timeout
         try:
-            with self._bounded(connection, limit), connection.transport.open_session(timeout=limit) as channel:
+            with self._close_on_timeout(connection, limit), connection.transport.open_session(timeout=limit) as channel:
                 channel.exec_command(line)
                 channel.recv_exit_status()
         except (paramiko.SSHException, EOFError) as error:
             raise OSError(str(error)) from error
 
-    def leave(self) -> None:
+    def close_cached_shell(self) -> None:
         """End the cached `sh`, if there is one."""
-        kept, self._kept = self._kept, None
+        kept, self._cached_shell = self._cached_shell, None
         if kept is not None:
             kept[1].end()
             kept[1].finish()
 
-    def _seems_well(self) -> bool:
+    def _seems_alive(self) -> bool:
         """Return whether the connection looks alive. If not, a new channel is opened first, so a failure sends nothing."""
         transport = self._connection.transport if self._connection is not None else None
         if transport is None or not transport.is_active() or transport.sock.ended:
             return False
         return bool(time.monotonic() - transport.sock.last < limits.KEEPALIVE + limits.SIGN_DELAY)
 
-    def start(self, shell: str) -> paramiko.Channel:
+    def exec_in_new_channel(self, shell: str) -> paramiko.Channel:
         """Open a channel and start `shell` in it; the script has not been sent yet, so this may be tried twice."""
         earlier = self._connection
-        connection = self.connected()
+        connection = self.ensure_connected()
         # PAM opens its session once for a connection. An older connection that hangs has probably died.
         is_new = connection is not earlier
         limit = self.target.session_timeout if is_new else self.target.login_timeout
         begun = time.monotonic()
         try:
-            with self._bounded(connection, limit):
+            with self._close_on_timeout(connection, limit):
                 channel = self._open_session(connection.transport, limit)
                 channel.settimeout(limit)
                 channel.exec_command(shell)
         except (paramiko.SSHException, EOFError, OSError) as error:
             is_refused = isinstance(error, paramiko.ChannelException)
-            if is_refused and self._lender is not None:  # MaxSessions leaves no choice but another login
+            if is_refused and self._shared_link is not None:  # MaxSessions leaves no choice but another login
                 self._first = self._connection = None
-                return self.start(shell)
-            self.drop()
+                return self.exec_in_new_channel(shell)
+            self.disconnect()
             if not is_new and not is_refused:
-                return self.start(shell)
-            reached(self.target.label, Reach.LOGIN)
+                return self.exec_in_new_channel(shell)
+            record_connection_stage(self.target.label, Reach.LOGIN)
             if time.monotonic() - begun >= limit:
-                raise failures.slow_session(self.target, limit) from error
-            raise failures.no_session(self.target, error, limit) from error
-        reached(self.target.label, Reach.LOGIN)
+                raise failures.session_timeout_error(self.target, limit) from error
+            raise failures.no_session_error(self.target, error, limit) from error
+        record_connection_stage(self.target.label, Reach.LOGIN)
         return channel
 
     def _open_session(self, transport: paramiko.Transport, timeout: float) -> paramiko.Channel:
@@ -476,7 +487,7 @@ class _Link:
             try:
                 return transport.open_session(timeout=timeout)
             except paramiko.ChannelException:
-                self.leave()  # it may have the only one that there is
+                self.close_cached_shell()  # it may have the only one that there is
                 self._sleep(pause)
         return transport.open_session(timeout=timeout)
 
@@ -485,26 +496,28 @@ class _Link:
         try:
             return self._log_in(gateway)
         except HostKeyProblem as error:
-            self._host_keys.confirm(self.target, error)
+            self._host_keys.confirm_unknown_key(self.target, error)
         return self._log_in(self._open_gateway())
 
     def _log_in(self, gateway: Any, *, may_repeat: bool = True) -> Connection:
         """Connect and log in. That is repeated once if the server hangs up before it has judged a password."""
-        with self._credentials.dialogue(batch_mode=self.target.batch_mode) as dialogue:
+        with self._credentials.open_dialogue(batch_mode=self.target.batch_mode) as dialogue:
             login = Login(self.target, self._keys, dialogue)
             try:
-                connection = self._open(login, gateway, dialogue)
+                connection = self._open_connection(login, gateway, dialogue)
             except RemoteError as error:
                 failure = error
             else:
                 self.answered = self.answered or dialogue.answered
                 return connection
         if login.wants_password and not login.again and not login.only_sha1 and isinstance(failure, LoginFailed):
-            failure = failures.no_password(self.target, self._credentials, failure, expired=dialogue.password_expired)
+            failure = failures.no_password_error(
+                self.target, self._credentials, failure, expired=dialogue.password_expired
+            )
         if login.old_for_certificate and isinstance(failure, LoginFailed):
-            failure = failures.old_for_certificate(self.target, failure)
+            failure = failures.rsa_certificate_error(self.target, failure)
         failure = failures.with_banner(failure, dialogue.banner())
-        if is_booting(dialogue.banner()):
+        if is_boot_message(dialogue.banner()):
             raise failure
         if may_repeat and login.again:
             return self._log_in(gateway, may_repeat=False)
@@ -519,16 +532,18 @@ class _Link:
                     raise
         raise failure
 
-    def _open(self, login: Login, gateway: Any, dialogue: Dialogue, trust: Trust | None = None) -> Connection:
-        connection = self._make(login, gateway, trust)
+    def _open_connection(
+        self, login: Login, gateway: Any, dialogue: Dialogue, trust: Trust | None = None
+    ) -> Connection:
+        connection = self._build_connection(login, gateway, trust)
         sock: sockets.QuickSocket | sockets.ProxySocket | None = None
         self._server = None
         try:
-            with self._bounded(connection, self.target.login_timeout, dialogue):
+            with self._close_on_timeout(connection, self.target.login_timeout, dialogue):
                 if connection.gateway is False:
-                    sock = self._socket(dialogue)
+                    sock = self._open_socket(dialogue)
                     connection.connect_kwargs["sock"] = sock
-                self._set_limits(connection, max(0.1, self._timeout - dialogue.elapsed))
+                self._set_timeouts(connection, max(0.1, self._timeout - dialogue.elapsed_seconds))
                 connection.open()
         except RemoteError:
             connection.client.close()
@@ -537,15 +552,15 @@ class _Link:
             raise
         except (paramiko.SSHException, EOFError, OSError) as error:
             connection.client.close()
-            proxy_output = sock.said() if isinstance(sock, sockets.ProxySocket) else ""
+            proxy_output = sock.read_stderr() if isinstance(sock, sockets.ProxySocket) else ""
             if sock is not None:
                 sock.close()
-            raise self._explain(error, login, proxy_output, dialogue.elapsed) from error
+            raise self._build_connect_error(error, login, proxy_output, dialogue.elapsed_seconds) from error
         connection.connect_kwargs.pop("sock", None)
-        _watch(connection.transport)
+        _enable_keepalives(connection.transport)
         return connection
 
-    def _make(self, login: Login, gateway: Any, trust: Trust | None = None) -> Connection:
+    def _build_connection(self, login: Login, gateway: Any, trust: Trust | None = None) -> Connection:
         """Return Fabric's connection, not open yet. Its Config is its own: one that threads share is a race."""
         connection = _Connection(
             host=self.target.address,
@@ -558,27 +573,29 @@ class _Link:
                 "auth_strategy": login,
                 "look_for_keys": False,
                 "allow_agent": False,
-                "transport_factory": self._transport,
+                "transport_factory": self._build_paramiko_transport,
             },
         )
-        self._policy = KnownKeysOnly(self.target, self._host_keys.trust(self.target) if trust is None else trust)
+        self._policy = KnownKeysOnly(
+            self.target, self._host_keys.find_host_keys(self.target) if trust is None else trust
+        )
         connection.client.set_missing_host_key_policy(self._policy)
         connection.client.set_log_channel(f"{WIRE_LOG}.{self.target.label}")
         return connection
 
-    def _set_limits(self, connection: Connection, left: float) -> None:
-        connection.connect_timeout = left
+    def _set_timeouts(self, connection: Connection, seconds_left: float) -> None:
+        connection.connect_timeout = seconds_left
         connection.connect_kwargs.update(
-            banner_timeout=left, auth_timeout=self.target.login_timeout, channel_timeout=left
+            banner_timeout=seconds_left, auth_timeout=self.target.login_timeout, channel_timeout=seconds_left
         )
 
-    def _socket(self, dialogue: Dialogue) -> sockets.QuickSocket | sockets.ProxySocket:
+    def _open_socket(self, dialogue: Dialogue) -> sockets.QuickSocket | sockets.ProxySocket:
         """Return what reaches the server where no jump host does: TCP, or the pipes of its ProxyCommand."""
         target = self.target
         if target.proxy_command is None:
             early, self._early = self._early, None
             return _connecting.connect_to(target) if early is None else early.result()
-        with answering(target, dialogue) as askpass:
+        with serve_askpass(target, dialogue) as askpass:
             sock = sockets.ProxySocket(target.proxy_command, askpass.environment if askpass else None)
             if askpass is not None:
                 self._await_proxy(sock, askpass, dialogue)
@@ -588,89 +605,93 @@ class _Link:
         """Wait for the server's first byte while a ProxyCommand, such as `ssh -W`, may ask for a password."""
         poll = select.poll()
         poll.register(sock.fileno(), select.POLLIN)
-        while dialogue.elapsed < self._timeout and not poll.poll(1000 * limits.GLANCE):
+        while dialogue.elapsed_seconds < self._timeout and not poll.poll(1000 * limits.GLANCE):
             if askpass.unanswered.is_set():
                 sock.close()
-                raise failures.no_proxy_password(self.target)
-        if "Permission denied" in sock.said():
-            dialogue.refused()
+                raise failures.no_proxy_password_error(self.target)
+        if "Permission denied" in sock.read_stderr():
+            dialogue.mark_refused()
         else:
-            dialogue.accepted()
+            dialogue.mark_accepted()
 
     def _open_gateway(self) -> Any:
         """Return what Fabric takes as gateway: a connection that is open, or False for none."""
         if self._gateway is None:
             return False
         try:
-            return self._gateway.connected()
+            return self._gateway.ensure_connected()
         except RemoteError as error:
             raise type(error)(self.target.label, _("its {damage}", damage=error.message), hint=error.hint) from error
 
-    def _transport(self, sock: Any, **options: Any) -> paramiko.Transport:
+    def _build_paramiko_transport(self, sock: Any, **options: Any) -> paramiko.Transport:
         """Make Paramiko's transport: ask for the kind of key that we know, use a fast cipher, never re-key.
 
         Re-keying in the middle of a bulk transfer can deadlock (paramiko#822); AES-GCM and AES-CTR are good for far
         more than what we move. Only this instance is changed.
         """
-        reached(self.target.label, Reach.PORT)
+        record_connection_stage(self.target.label, Reach.PORT)
         transport = self._server = OfferedTransport(_Heard(sock), **options)
         transport.packetizer.REKEY_BYTES = _NEVER
         transport.packetizer.REKEY_PACKETS = 1 << 31
         wanted = transport.get_security_options()
-        wanted.ciphers = _first(_CIPHERS, wanted.ciphers)
-        wanted.key_types = _first(_algorithms(self._host_keys.trust(self.target).kinds), wanted.key_types)
+        wanted.ciphers = _order_by_preference(_CIPHERS, wanted.ciphers)
+        wanted.key_types = _order_by_preference(
+            _list_signature_algorithms(self._host_keys.find_host_keys(self.target).key_types), wanted.key_types
+        )
         return transport
 
-    def _explain(self, error: Exception, login: Login, proxy_output: str, elapsed: float) -> RemoteError:
+    def _build_connect_error(self, error: Exception, login: Login, proxy_output: str, elapsed: float) -> RemoteError:
         has_spoken = self._server is not None and self._server.sock.has_spoken
         if self._server is not None and has_spoken:
             # A ProxyCommand or a tunnel may print its own errors where the server's greeting would be.
             is_own = bool(self._server.remote_version) or not self.target.is_tunnelled
-            reached(self.target.label, Reach.SERVER, is_certain=is_own)
+            record_connection_stage(self.target.label, Reach.SERVER, is_certain=is_own)
         elif isinstance(error, ConnectionRefusedError):
-            reached(self.target.label, Reach.PORT, is_certain=True)
-        if self._server is not None and (barred := turned_away(self.target, self._server.sock.greeting)):
+            record_connection_stage(self.target.label, Reach.PORT, is_certain=True)
+        if self._server is not None and (barred := sshd_penalty_error(self.target, self._server.sock.greeting)):
             return barred
         late = elapsed >= (self.target.login_timeout if has_spoken else self._timeout) - limits.GLANCE
         if late and has_spoken:
-            return failures.slow_login(self.target)
+            return failures.login_timeout_error(self.target)
         if isinstance(error, paramiko.ssh_exception.IncompatiblePeer) and self._server is not None:
-            return failures.incompatible(self.target, error, self._server)
+            return failures.no_common_algorithm_error(self.target, error, self._server)
         if (login.tried or login.wants_password or isinstance(error, paramiko.AuthenticationException)) and not late:
             refused = isinstance(error, paramiko.AuthenticationException)
             # else sshd hung up on us after too many keys
             why = (login.why or str(error)) if refused else (str(error) or _("the server closed the connection"))
-            return failures.login_failed(
+            return failures.login_failed_error(
                 self.target,
                 login.tried,
                 why,
-                passed_over=login.passed_over(),
+                passed_over=login.describe_unusable_keys(),
                 rsa_refused=login.rsa_refused,
                 only_sha1=login.only_sha1,
             )
         if late and self._server is not None:
-            return failures.silent(self.target, self._timeout, proxy_output)
+            return failures.no_banner_error(self.target, self._timeout, proxy_output)
         if late and not isinstance(error, TimeoutError):  # the jump host got no answer
             error = TimeoutError()
-        return failures.unreachable(self.target, error, self._timeout, proxy_output)
+        return failures.unreachable_error(self.target, error, self._timeout, proxy_output)
 
     @contextmanager
-    def _bounded(self, connection: Connection, limit: float, dialogue: Dialogue | None = None) -> Iterator[None]:
+    def _close_on_timeout(
+        self, connection: Connection, limit: float, dialogue: Dialogue | None = None
+    ) -> Iterator[None]:
         """Close the connection if what is inside takes longer than `limit` seconds, apart from a dialogue's waits.
 
         Some of Paramiko's waits have no timeout of their own, such as that for the reply to an exec request.
         """
         ended = threading.Event()
 
-        def watch() -> None:
+        def close_when_overdue() -> None:
             left = limit
             while not ended.wait(left):
-                left = limit - dialogue.elapsed if dialogue is not None else 0
+                left = limit - dialogue.elapsed_seconds if dialogue is not None else 0
                 if left <= 0:
                     connection.client.close()
                     return
 
-        threading.Thread(target=watch, name="connect timeout", daemon=True).start()
+        threading.Thread(target=close_when_overdue, name="connect timeout", daemon=True).start()
         try:
             yield
         finally:
@@ -743,7 +764,7 @@ class _Heard:
         return getattr(self._sock, name)
 
 
-def _watch(transport: paramiko.Transport) -> None:
+def _enable_keepalives(transport: paramiko.Transport) -> None:
     """Send a keepalive that requires a reply every few seconds.
 
     A hung server or gateway still acknowledges TCP, and Paramiko's own keepalive asks for no reply. Any reply counts,
@@ -752,17 +773,17 @@ def _watch(transport: paramiko.Transport) -> None:
 
     server = weakref.proxy(transport)
 
-    def ask() -> None:
+    def send_keepalive() -> None:
         message = paramiko.Message()
         message.add_byte(_GLOBAL_REQUEST)
         message.add_string("keepalive@openssh.com")
         message.add_boolean(True)
         server._send_user_message(message)
 
-    transport.packetizer.set_keepalive(limits.KEEPALIVE, ask)
+    transport.packetizer.set_keepalive(limits.KEEPALIVE, send_keepalive)
 
 
-def _is_dead(connection: Connection, stretch: float) -> bool:
+def _is_connection_dead(connection: Connection, stretch: float) -> bool:
     """Return whether the connection has ended, or the server has been silent for too long."""
     return not connection.is_connected or time.monotonic() - connection.transport.sock.last > limits.NO_SIGN * stretch
 
@@ -785,7 +806,7 @@ class KnownKeysOnly(paramiko.RejectPolicy):  # type: ignore[misc]
         if not self._trust.accepts(key.asbytes()):
             offered = getattr(client.get_transport(), "offered", {}).get("server_key_algo_list", ())
             shown = failures.ShownKey(key.get_name(), fingerprint(key.asbytes()))
-            raise failures.unknown_key(self._target, shown, self._trust, offered)
+            raise failures.untrusted_host_key_error(self._target, shown, self._trust, offered)
 
 
 class _ChannelWire:
@@ -810,7 +831,7 @@ class _ChannelWire:
         return ended and not channel.recv_ready() and not channel.recv_stderr_ready()
 
     def read(self) -> Iterator[tuple[int, bytes]]:
-        self._signal.lower()
+        self._signal.reset()
         while self._channel.recv_ready():
             yield 1, self._channel.recv(_RECEIVE)
         while self._channel.recv_stderr_ready():
@@ -851,7 +872,7 @@ class _ChannelWire:
         """Wait until the server has closed the channel too: with MaxSessions 1 the next one is refused before."""
         until = time.monotonic() + limits.CLOSE
         while not self._channel.closed and time.monotonic() < until:
-            self._signal.lower()
+            self._signal.reset()
             if not self._channel.closed:
                 self._signal.wait(limits.GLANCE)
         self._channel.close()
@@ -863,17 +884,17 @@ class _Signal(threading.Event):
     def clear(self) -> None:
         """Do nothing: this is how a buffer says that it is empty."""
 
-    def lower(self) -> None:
+    def reset(self) -> None:
         """Make ready for the next wait; what comes from now on raises it."""
         super().clear()
 
 
-def _first(wanted: Sequence[str], available: Sequence[str]) -> list[str]:
+def _order_by_preference(wanted: Sequence[str], available: Sequence[str]) -> list[str]:
     """Return the available algorithms, the wanted ones first."""
     chosen = [name for name in wanted if name in available]
     return chosen + [name for name in available if name not in chosen]
 
 
-def _algorithms(kinds: Sequence[str]) -> list[str]:
+def _list_signature_algorithms(kinds: Sequence[str]) -> list[str]:
     """Return the signature algorithms for kinds of keys: an ssh-rsa key signs with SHA-2 today."""
     return [name for kind in kinds for name in (("rsa-sha2-512", "rsa-sha2-256") if kind == "ssh-rsa" else (kind,))]

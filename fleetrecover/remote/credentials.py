@@ -22,10 +22,10 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, formatted
-from fleetrecover.util._secrets import remember
+from fleetrecover.language import _, format_text
+from fleetrecover.util._secrets import register_secrets
 from fleetrecover.util.files import read_text
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 
 Prompt = Callable[[str, bool], str]
 """Asks the operator a question, showing the answer if the second argument is true. Returns "" if there is no answer."""
@@ -40,9 +40,9 @@ _ONE_TIME = re.compile(r"one.?time|\botp\b|\btoken\b|\bcode\b|动态|验证码",
 _PASSWORD_CHANGE = re.compile(r"\b(new|current|old)\b.*password|(新的?|当前的?) ?密码", re.IGNORECASE)
 
 
-def is_booting(said: str) -> bool:
+def is_boot_message(message: str) -> bool:
     """Return whether a server's message is the one with which systemd keeps ordinary users out during a reboot."""
-    return re.search(r"system is (booting|going down)", said, re.IGNORECASE) is not None
+    return re.search(r"system is (booting|going down)", message, re.IGNORECASE) is not None
 
 
 class SecretKind(Enum):
@@ -70,7 +70,7 @@ class Account:
         return f"{self.user}@{self.server}" if self.server else self.user
 
     @property
-    def question(self) -> str:
+    def password_prompt(self) -> str:
         """The prompt for its secret."""
         if self.kind is SecretKind.PASSPHRASE:
             return _("Enter passphrase for key {path}: ", path=self.user)
@@ -101,22 +101,22 @@ class Credentials:
         self._login_turn = threading.Lock()
         self._sudo_turn = threading.Lock()  # a lock of its own, because sudo may have to wait for a new login
 
-    def take_from(self, environment: MutableMapping[str, str]) -> None:
+    def take_from_environment(self, environment: MutableMapping[str, str]) -> None:
         """Move the secrets out of an environment, so that no child process inherits them. Raises InputError."""
         for kind in SecretKind:
             value, path = environment.pop(kind.value, ""), environment.pop(f"{kind.value}_FILE", "")
             if path:
                 hint = _("check ${variable}", variable=f"{kind.value}_FILE")
                 value = read_text(Path(path), bounds.INVENTORY_FILE, hint=hint).rstrip("\r\n")
-            self.give(kind, value, source=path or f"${kind.value}")
+            self.set_secret(kind, value, source=path or f"${kind.value}")
 
-    def give(self, kind: SecretKind, value: str, *, source: str) -> None:
+    def set_secret(self, kind: SecretKind, value: str, *, source: str) -> None:
         """Set the secret that is tried before anybody is asked. Raises InputError that names `source`."""
         if any(letter in value for letter in "\0\r\n"):
             raise InputError(_("{source}: a password must be one line of text", source=source))
         if value:
             self._given[kind] = value
-            remember(value)
+            register_secrets(value)
 
     @property
     def were_needed(self) -> bool:
@@ -125,7 +125,7 @@ class Credentials:
 
     def is_given(self, kind: SecretKind) -> bool:
         """Return whether a secret of this kind was given beforehand."""
-        return self._given_for(kind) is not None
+        return self._find_supplied_secret(kind) is not None
 
     def may_answer_sudo(self, *, batch_mode: bool) -> bool:
         """Return whether there is any source for sudo's password."""
@@ -143,11 +143,11 @@ class Credentials:
 
     def is_withheld(self, account: Account) -> bool:
         """Return whether the secret that was given is not sent to an account, because others have refused it."""
-        given = self._given_for(account.kind)
+        given = self._find_supplied_secret(account.kind)
         return given is not None and self._is_discredited(account.kind, given)
 
     @contextmanager
-    def dialogue(self, *, batch_mode: bool = False) -> Iterator[Dialogue]:
+    def open_dialogue(self, *, batch_mode: bool = False) -> Iterator[Dialogue]:
         """Yield the dialogue of one attempt to log in. With `batch_mode`, the operator is not asked."""
         dialogue = Dialogue(self, None if batch_mode else self.prompt)
         try:
@@ -155,29 +155,29 @@ class Credentials:
         finally:
             dialogue.close()
 
-    def _turn(self, account: Account) -> threading.Lock:
+    def _lock_for_account(self, account: Account) -> threading.Lock:
         return self._sudo_turn if account.kind is SecretKind.SUDO else self._login_turn
 
-    def _may_ask(self, account: Account) -> bool:
+    def _may_prompt(self, account: Account) -> bool:
         record = self._records[account]
         declined = (account.kind, account.user) in self._declined
         return not declined and not record.given_up and len(record.refused) < _MOST_REFUSALS
 
-    def _known(self, account: Account) -> str | None:
+    def _find_known_secret(self, account: Account) -> str | None:
         """Return the secret to send without asking, if there is one."""
         record = self._records[account]
         if record.accepted or record.unsent:
             return record.accepted or record.unsent
         if record.given_up or len(record.refused) >= _MOST_GUESSES:
             return None
-        for guess in self._guesses(account):
+        for guess in self._list_candidate_secrets(account):
             if guess not in record.refused and not self._is_discredited(account.kind, guess):
                 return guess
         return None
 
-    def _guesses(self, account: Account) -> Iterator[str]:
+    def _list_candidate_secrets(self, account: Account) -> Iterator[str]:
         """Yield the secret that was given, then the passwords that the same user has elsewhere, the likeliest first."""
-        if (given := self._given_for(account.kind)) is not None:
+        if (given := self._find_supplied_secret(account.kind)) is not None:
             yield given
         own = [(other, record) for other, record in self._records.copy().items() if other.user == account.user]
         if account.kind is SecretKind.SUDO:  # it usually wants the login password of that host
@@ -187,7 +187,7 @@ class Credentials:
             likely = [each for each in own if each[0].kind is account.kind]
         yield from (record.accepted for __, record in likely if record.accepted is not None)
 
-    def _given_for(self, kind: SecretKind) -> str | None:
+    def _find_supplied_secret(self, kind: SecretKind) -> str | None:
         if kind is SecretKind.GATEWAY and kind not in self._given:
             return self._given.get(SecretKind.LOGIN)
         return self._given.get(kind)
@@ -201,14 +201,14 @@ class Credentials:
         allowed = _MOST_GUESSES if self.prompt is None else 1
         return sum(value in record.refused for record in records) >= allowed
 
-    def _ask(self, account: Account, prompt: Prompt) -> str | None:
+    def _prompt_for_secret(self, account: Account, prompt: Prompt) -> str | None:
         """Ask the operator. An empty answer skips the account, and all of the user's while none has accepted a secret."""
         record = self._records[account]
-        question = account.question
+        question = account.password_prompt
         if record.refused:
-            question = formatted("{}\n{}", _("Permission denied. Try again, or press Enter to skip."), question)
+            question = format_text("{}\n{}", _("Permission denied. Try again, or press Enter to skip."), question)
         answer = prompt(question, False)
-        remember(answer)
+        register_secrets(answer)
         if answer and answer not in record.refused:
             return answer
         record.given_up = True
@@ -221,8 +221,8 @@ class Credentials:
 class Dialogue:
     """The questions and answers of one attempt to log in, or to start sudo.
 
-    After `secret`, the caller reports the outcome with `accepted`, `refused` or `withdrawn`. Other attempts wait for
-    that. `answered` says whether any answer was given. Timeouts count from `elapsed`, so that nobody has to type fast.
+    After `obtain_secret`, the caller reports the outcome with `mark_accepted`, `mark_refused` or `mark_unsent`. Other attempts wait for
+    that. `answered` says whether any answer was given. Timeouts count from `elapsed_seconds`, so that nobody has to type fast.
     `banner` returns the messages that the server has shown so far.
     """
 
@@ -240,116 +240,116 @@ class Dialogue:
         self.banner: Callable[[], str] = lambda: ""
 
     @property
-    def _is_kept_out(self) -> bool:
+    def _is_refused_while_booting(self) -> bool:
         """Whether a booting server has turned an answer away. That says nothing about the password."""
-        return self.answered and is_booting(self.banner())
+        return self.answered and is_boot_message(self.banner())
 
     @property
-    def elapsed(self) -> float:
+    def elapsed_seconds(self) -> float:
         """Seconds since the attempt began, or since it last gave an answer. It is 0 while it waits for one."""
         since = self._since
         return 0.0 if since is None else time.monotonic() - since
 
     @property
-    def available(self) -> bool:
+    def has_secret_source(self) -> bool:
         """Whether there is any source of secrets for a login."""
         return self._prompt is not None or any(kind is not SecretKind.SUDO for kind in self._credentials._given)
 
     @property
-    def pending(self) -> Account | None:
+    def pending_account(self) -> Account | None:
         """The account that was last given a secret, until the outcome is reported."""
         return self._pending[0] if self._pending is not None else None
 
     def can_answer(self, account: Account) -> bool:
-        """Return whether `secret` may have something to send. A login that is begun and abandoned counts as a failure."""
-        if self._is_kept_out:
+        """Return whether `obtain_secret` may have something to send. A login that is begun and abandoned counts as a failure."""
+        if self._is_refused_while_booting:
             return False
-        may_ask = self._prompt is not None and self._credentials._may_ask(account)
-        return may_ask or self._credentials._known(account) is not None
+        may_ask = self._prompt is not None and self._credentials._may_prompt(account)
+        return may_ask or self._credentials._find_known_secret(account) is not None
 
-    def secret(self, account: Account) -> str | None:
+    def obtain_secret(self, account: Account) -> str | None:
         """Return the secret to send to an account, or None if there is none.
 
         A question for the same account means that the last secret was refused, one for another that it was accepted.
         """
-        if self._is_kept_out:
+        if self._is_refused_while_booting:
             return None
-        if self.pending == account:
-            self.refused()
-        elif self.pending is not None:
-            self.accepted()
+        if self.pending_account == account:
+            self.mark_refused()
+        elif self.pending_account is not None:
+            self.mark_accepted()
         credentials = self._credentials
         value = credentials._records[account].accepted
         if value is None:
-            with self._waiting():
+            with self._pause_clock():
                 if self._turn is None:
-                    turn = credentials._turn(account)
+                    turn = credentials._lock_for_account(account)
                     turn.acquire()
                     self._turn = turn
-                value = credentials._known(account)
-                if value is None and self._prompt is not None and credentials._may_ask(account) and not self._closed:
-                    value = credentials._ask(account, self._prompt)
+                value = credentials._find_known_secret(account)
+                if value is None and self._prompt is not None and credentials._may_prompt(account) and not self._closed:
+                    value = credentials._prompt_for_secret(account, self._prompt)
         if value is None or self._closed:
-            self._end_turn()
+            self._release_lock()
             return None
         self._pending, self.answered = (account, value), True
         return value
 
-    def answer(self, account: Account, question: str, *, echo: bool = False) -> str | None:
+    def answer_question(self, account: Account, question: str, *, echo: bool = False) -> str | None:
         """Answer a server's question: with the account's password if it asks for that, else by asking the operator."""
         if _PASSWORD_CHANGE.search(question):
-            self.accepted()
+            self.mark_accepted()
             self.password_expired = True
             return None
         if _PASSWORD.search(question) and not _ONE_TIME.search(question) and not echo:
-            return self.secret(account)
-        return self.relay(account, question, echo=echo)
+            return self.obtain_secret(account)
+        return self.ask_operator(account, question, echo=echo)
 
-    def relay(self, account: Account, question: str, *, echo: bool = False) -> str | None:
+    def ask_operator(self, account: Account, question: str, *, echo: bool = False) -> str | None:
         """Put a server's question to the operator, such as for a one-time code. The answer is not kept."""
-        if self._prompt is None or not self._credentials._may_ask(account):
+        if self._prompt is None or not self._credentials._may_prompt(account):
             return None
         if self._second_factor and self._pending is None:
             self._credentials._records[account].refused.append("")  # bounds the questions of a server that only repeats
         self._second_factor = self.answered = True
-        with self._waiting():
-            return self._prompt(formatted("({}) {}", str(account), visible(question)), echo) or None
+        with self._pause_clock():
+            return self._prompt(format_text("({}) {}", str(account), escape_control_chars(question)), echo) or None
 
-    def confirmation(self, question: str) -> str:
+    def ask_confirmation(self, question: str) -> str:
         """Put another program's yes-or-no question to the operator, once for all connections."""
         answers = self._credentials._confirmations
-        self.accepted()
-        with self._waiting(), self._credentials._login_turn:
+        self.mark_accepted()
+        with self._pause_clock(), self._credentials._login_turn:
             if question not in answers and self._prompt is not None:
                 answers[question] = self._prompt(question, True)
         return answers.get(question) or "no"
 
-    def accepted(self) -> None:
+    def mark_accepted(self) -> None:
         """Report that the last secret was right."""
-        self._settle(accepted=True)
+        self._record_outcome(accepted=True)
 
-    def refused(self) -> None:
+    def mark_refused(self) -> None:
         """Report that the last secret was wrong. The lock stays held, so that the next question is about the same account."""
-        self._settle(accepted=False, keep_turn=True)
+        self._record_outcome(accepted=False, retain_lock=True)
 
-    def withdrawn(self) -> None:
+    def mark_unsent(self) -> None:
         """Report that the last secret never reached its account. It is used for the next attempt."""
         if self._pending is not None:
             account, value = self._pending
             self._credentials._records[account].unsent = value
         self._pending = None
-        self._end_turn()
+        self._release_lock()
 
     def close(self) -> None:
         """End the attempt. A secret without an outcome may have been counted as a failure, unless it is known to be right."""
         self._closed = True
         if self._pending is not None:
-            self._settle(accepted=self._credentials.has_accepted(self._pending[0]))
-        self._end_turn()
+            self._record_outcome(accepted=self._credentials.has_accepted(self._pending[0]))
+        self._release_lock()
 
-    def _settle(self, *, accepted: bool, keep_turn: bool = False) -> None:
-        if not accepted and self._is_kept_out:
-            self.withdrawn()
+    def _record_outcome(self, *, accepted: bool, retain_lock: bool = False) -> None:
+        if not accepted and self._is_refused_while_booting:
+            self.mark_unsent()
         if self._pending is not None:
             account, value = self._pending
             record = self._credentials._records[account]
@@ -359,16 +359,16 @@ class Dialogue:
                 record.refused.append("" if self._second_factor else value)
                 self._second_factor = False
         self._pending = None
-        if not keep_turn:
-            self._end_turn()
+        if not retain_lock:
+            self._release_lock()
 
-    def _end_turn(self) -> None:
+    def _release_lock(self) -> None:
         turn, self._turn = self._turn, None
         if turn is not None:
             turn.release()
 
     @contextmanager
-    def _waiting(self) -> Iterator[None]:
+    def _pause_clock(self) -> Iterator[None]:
         begun, self._since = time.monotonic(), None
         try:
             yield

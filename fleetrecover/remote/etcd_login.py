@@ -19,13 +19,13 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
-from fleetrecover.util._secrets import remember
+from fleetrecover.util._secrets import register_secrets
 from fleetrecover.util.files import read_text
 
 _SOURCES = _("set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory")
 
 
-def password_question(user: str | None) -> str:
+def format_password_prompt(user: str | None) -> str:
     """Return the prompt for an etcd user's password."""
     return _("Password of etcd user {user}: ", user=user)
 
@@ -38,7 +38,7 @@ def read_password(settings: EtcdSettings) -> str:
         password = read_text(settings.password_file, bounds.INVENTORY_FILE).rstrip("\r\n")
     elif not password and sys.stdin.isatty():
         try:
-            password = getpass.getpass(password_question(settings.user))
+            password = getpass.getpass(format_password_prompt(settings.user))
         except EOFError:
             password = ""
     if not password:
@@ -59,25 +59,28 @@ class LoginTransport:
     def __init__(self, inner: Transport, user: str = "", password: str = "") -> None:
         self._inner = inner
         self.was_denied = False
-        self.log_in(user, password)
+        self.set_login(user, password)
 
-    def log_in(self, user: str, password: str) -> None:
+    def set_login(self, user: str, password: str) -> None:
         """Use this login from now on, and keep the password out of all output."""
-        remember(password)
+        register_secrets(password)
         self._user = user
         self._login = f"{user}:{password}"
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
         """See Transport. Also raises InputError if etcd rejects the password, which no retry can fix."""
         results = self._inner.batch(host, [self._with_login(command) for command in commands])
-        return [self._cleaned(host, command, result) for command, result in zip(commands, results, strict=True)]
+        return [
+            self._check_and_redact_result(host, command, result)
+            for command, result in zip(commands, results, strict=True)
+        ]
 
     def _with_login(self, command: Command) -> Command:
         if f"${LOGIN}" not in command.script:
             return command
-        return replace(command, script=f"{LOGIN}={quote(self._login)}\n{command.script}", shown=command.display)
+        return replace(command, script=f"{LOGIN}={quote(self._login)}\n{command.script}", shown=command.display_text)
 
-    def _cleaned(self, host: Host, command: Command, result: Result) -> Result:
+    def _check_and_redact_result(self, host: Host, command: Command, result: Result) -> Result:
         if f"${LOGIN}" not in command.script:
             if result.stderr and "etcdctl" in command.script and is_denial(result.error_text):
                 self.was_denied = True
@@ -93,13 +96,17 @@ class LoginTransport:
         self, host: Host, command: Command, source: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        return self._cleaned(host, command, self._inner.upload(host, self._with_login(command), source, progress))
+        return self._check_and_redact_result(
+            host, command, self._inner.upload(host, self._with_login(command), source, progress)
+        )
 
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
-        return self._cleaned(host, command, self._inner.download(host, self._with_login(command), sink, progress))
+        return self._check_and_redact_result(
+            host, command, self._inner.download(host, self._with_login(command), sink, progress)
+        )
 
     def relay(
         self,
@@ -111,7 +118,9 @@ class LoginTransport:
     ) -> tuple[Result, Result]:
         """See Transport."""
         sent, taken = self._inner.relay(source, self._with_login(read), destination, self._with_login(write), progress)
-        return self._cleaned(source, read, sent), self._cleaned(destination, write, taken)
+        return self._check_and_redact_result(source, read, sent), self._check_and_redact_result(
+            destination, write, taken
+        )
 
     def close(self) -> None:
         """See Transport."""

@@ -22,13 +22,13 @@ from fleetrecover.errors import (
     SudoFailed,
     Unreachable,
 )
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import WAIT_LONGER, Result
 from fleetrecover.remote.config.settings import DEFAULT_PORT, Target
-from fleetrecover.remote.credentials import Credentials, SecretKind, is_booting
-from fleetrecover.remote.known_hosts import Trust, lookup_name
+from fleetrecover.remote.credentials import Credentials, SecretKind, is_boot_message
+from fleetrecover.remote.known_hosts import Trust, format_known_hosts_name
 from fleetrecover.remote.sockets import LookupTimeout
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 
 _UNREACHABLE = {
     errno.ECONNREFUSED: _("connection refused (sshd is not listening)"),
@@ -56,13 +56,13 @@ _SHA1 = {
 _INCOMPATIBLE = {"kex": "kex_algo_list", "host key": "server_key_algo_list", "ciphers": "client_encrypt_algo_list"}
 
 
-def unreachable(target: Target, error: BaseException, timeout: float, said: str = "") -> Unreachable:
-    """Return the error for a failed connection. `said` is the ProxyCommand's stderr."""
+def unreachable_error(target: Target, error: BaseException, timeout: float, proxy_output: str = "") -> Unreachable:
+    """Return the error for a failed connection. `proxy_output` is the ProxyCommand's stderr."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
     where = _("{address} port {port}", address=target.address, port=target.port)
     if target.proxy_command is not None:
-        return _proxy_failed(target, where, said)
+        return _proxy_command_error(target, where, proxy_output)
     if isinstance(error, socket.gaierror):
         return Unreachable(
             target.label,
@@ -81,9 +81,11 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
             if isinstance(error, LookupTimeout)
             else _("{location} timed out after {timeout:g} s", location=where, timeout=timeout)
         )
-        return Unreachable(target.label, reason, hint=after_timeout(target))
+        return Unreachable(target.label, reason, hint=connect_timeout_advice(target))
     if isinstance(error, OSError) and error.errno in _UNREACHABLE:
-        return Unreachable(target.label, formatted("{}: {}", where, _UNREACHABLE[error.errno]), hint=try_it(target))
+        return Unreachable(
+            target.label, format_text("{}: {}", where, _UNREACHABLE[error.errno]), hint=try_ssh_advice(target)
+        )
     if isinstance(error, ChannelException):
         return Unreachable(
             target.label,
@@ -94,34 +96,34 @@ def unreachable(target: Target, error: BaseException, timeout: float, said: str 
                 port=target.port,
             ),
         )
-    said = str(error) or type(error).__name__
+    proxy_output = str(error) or type(error).__name__
     return Unreachable(
         target.label,
-        _("{location}: SSH handshake failed: {details}", location=where, details=said),
-        hint=try_it(target),
+        _("{location}: SSH handshake failed: {details}", location=where, details=proxy_output),
+        hint=try_ssh_advice(target),
     )
 
 
-def _proxy_failed(target: Target, where: str, proxy_output: str) -> Unreachable:
+def _proxy_command_error(target: Target, where: str, proxy_output: str) -> Unreachable:
     shown = f": {proxy_output.splitlines()[-1]}" if proxy_output else ""
     return Unreachable(
         target.label,
         _("{location}: ProxyCommand failed to connect{shown}", location=where, shown=shown),
         # The command may have a password in it, and a hint is stored in the journal.
-        hint=_("{command}. `fleetrecover hosts` shows its ProxyCommand", command=try_it(target)),
+        hint=_("{command}. `fleetrecover hosts` shows its ProxyCommand", command=try_ssh_advice(target)),
     )
 
 
-def no_session(target: Target, error: BaseException, timeout: float) -> Unreachable:
+def no_session_error(target: Target, error: BaseException, timeout: float) -> Unreachable:
     """Return the error for a successful login in which no command could be started."""
     from paramiko import ChannelException  # noqa: PLC0415 - ssh(1)'s failures load no Paramiko
 
     if isinstance(error, ChannelException):
-        return no_command(target, str(error.args[-1]))
-    return unreachable(target, error, timeout)
+        return session_refused_error(target, str(error.args[-1]))
+    return unreachable_error(target, error, timeout)
 
 
-def slow_session(target: Target, after: float) -> Unreachable:
+def session_timeout_error(target: Target, after: float) -> Unreachable:
     """Return the error for a server that accepts the login, and then opens no session in time."""
     reason = _(
         "{address} accepted the login of {user}, but opened no session in {after:.0f} s. Nothing was run",
@@ -129,40 +131,40 @@ def slow_session(target: Target, after: float) -> Unreachable:
         user=target.user,
         after=after,
     )
-    return Unreachable(target.label, reason, hint=after_timeout(target))
+    return Unreachable(target.label, reason, hint=connect_timeout_advice(target))
 
 
-def slow_login(target: Target) -> Unreachable:
+def login_timeout_error(target: Target) -> Unreachable:
     """Return the error for a server that has answered, and then does not finish the login in time."""
     reason = _("{address} answered, but the login timed out", address=target.address)
-    return Unreachable(target.label, reason, hint=after_timeout(target))
+    return Unreachable(target.label, reason, hint=connect_timeout_advice(target))
 
 
 def with_banner(error: RemoteError, banner: str) -> RemoteError:
     """Return the error of a failed login with the server's own words. A host that is booting is worth another try."""
     if not banner.strip():
         return error
-    if is_booting(banner):
+    if is_boot_message(banner):
         reason = _("the host is rebooting, and admits no login yet")
         error = Unreachable(error.host, reason, hint=_("wait until it has booted, then run the same command again"))
-    quoted = visible(" ".join(banner.split())[-_QUOTED:])
+    quoted = escape_control_chars(" ".join(banner.split())[-_QUOTED:])
     reason = _('{reason}. The server says: "{banner}"', reason=error.reason, banner=quoted)
     return type(error)(error.host, reason, hint=error.hint)
 
 
-def is_expired(said: str) -> bool:
+def is_password_expired(output: str) -> bool:
     """Return whether sshd, PAM or sudo says that the password has to be changed."""
-    return _EXPIRED.search(said) is not None
+    return _EXPIRED.search(output) is not None
 
 
-def expired_password(host: str, user: str, said: str) -> RemoteError:
+def expired_password_error(host: str, user: str, output: str) -> RemoteError:
     """Return the error for a session or a sudo that demands a new password."""
     reason = _("the password of {account} has expired", account=user)
     hint = _("log in with ssh and change it, then run the same command again")
-    return with_banner(LoginFailed(host, reason, hint=hint), said)
+    return with_banner(LoginFailed(host, reason, hint=hint), output)
 
 
-def maybe_locked(user: str) -> str:
+def locked_account_advice(user: str) -> str:
     """Return the hint for a refused password. PAM refuses the right one in the same way while the account is locked."""
     return _(
         "if the password is right, the account may be locked after failed logins. Wait, or run "
@@ -171,7 +173,7 @@ def maybe_locked(user: str) -> str:
     )
 
 
-def no_command(target: Target, why: str) -> Unreachable:
+def session_refused_error(target: Target, why: str) -> Unreachable:
     """Return the error for a server that accepts the login but refuses a session."""
     return Unreachable(
         target.label,
@@ -185,10 +187,10 @@ def no_command(target: Target, why: str) -> Unreachable:
     )
 
 
-def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
+def no_banner_error(target: Target, timeout: float, proxy_output: str = "") -> Unreachable:
     """Return the error for a port that accepts TCP but sends no SSH banner."""
     if target.proxy_command is not None:
-        return unreachable(target, TimeoutError(), timeout, said)
+        return unreachable_error(target, TimeoutError(), timeout, proxy_output)
     return Unreachable(
         target.label,
         _(
@@ -197,17 +199,19 @@ def silent(target: Target, timeout: float, said: str = "") -> Unreachable:
             port=target.port,
             timeout=timeout,
         ),
-        hint=_("{command}. The node may be overloaded, or its disk may be hung", command=after_timeout(target)),
+        hint=_(
+            "{command}. The node may be overloaded, or its disk may be hung", command=connect_timeout_advice(target)
+        ),
     )
 
 
-def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
+def no_common_algorithm_error(target: Target, error: Exception, server: Any) -> Unreachable:
     """Return the error for an old server that offers only algorithms which Paramiko has dropped."""
     error_text = str(error)
     part = next((key for word, key in _INCOMPATIBLE.items() if word in error_text), "client_mac_algo_list")
     what, option, old = _SHA1[part]
     offered = [name for name in server.offered.get(part, []) if not name.startswith(("ext-info-", "kex-strict-"))]
-    name = _software(server)
+    name = _describe_server_software(server)
     wanted = [each for each in offered if old.search(each)] or offered
     return Unreachable(
         target.label,
@@ -218,18 +222,18 @@ def incompatible(target: Target, error: Exception, server: Any) -> Unreachable:
             subject=what,
             offered=", ".join(offered) or _("nothing"),
         ),
-        hint=old_server(target, f"{option} +{','.join(wanted)}"),
+        hint=old_server_advice(target, f"{option} +{','.join(wanted)}"),
     )
 
 
-def signs_with_sha1_only(server: Any) -> str:
+def describe_sha1_only_server(server: Any) -> str:
     """Return the server's software name if it accepts RSA keys only with SHA-1 signatures, else "".
 
     OpenSSH accepts SHA-2 since 7.2, and since then lists its algorithms in server-sig-algs.
     """
     takes = bytes(server.server_extensions.get("server-sig-algs", b"")).decode("ascii", "replace")
     old = is_openssh_before(server, (7, 2))
-    return _software(server) if ("rsa-sha2" not in takes if takes else old) else ""
+    return _describe_server_software(server) if ("rsa-sha2" not in takes if takes else old) else ""
 
 
 def is_openssh_before(server: Any, release: tuple[int, int]) -> bool:
@@ -238,20 +242,20 @@ def is_openssh_before(server: Any, release: tuple[int, int]) -> bool:
     return version is not None and (int(version[1]), int(version[2])) < release
 
 
-def old_for_certificate(target: Target, refusal: RemoteError) -> LoginFailed:
+def rsa_certificate_error(target: Target, refusal: RemoteError) -> LoginFailed:
     """Return the error for an RSA user certificate that the server knows only under its SHA-1 name (paramiko#2017)."""
     reason = _("{refusal}. Paramiko cannot offer an RSA certificate to OpenSSH before 7.8", refusal=refusal.reason)
-    way = old_server(target, "PubkeyAcceptedKeyTypes +ssh-rsa-cert-v01@openssh.com")
+    way = old_server_advice(target, "PubkeyAcceptedKeyTypes +ssh-rsa-cert-v01@openssh.com")
     return LoginFailed(target.label, reason, hint=_("use an ed25519 or ecdsa key; or {old_server}", old_server=way))
 
 
-def _software(server: Any) -> str:
+def _describe_server_software(server: Any) -> str:
     """Return what a server says it is: `OpenSSH_6.6.1p1 Ubuntu-2ubuntu2`."""
     found = str(server.remote_version or "").removeprefix("SSH-2.0-").removeprefix("SSH-1.99-")
     return "".join(letter for letter in found[:60] if letter.isprintable()) or _("the server")
 
 
-def old_server(target: Target, line: str) -> str:
+def old_server_advice(target: Target, line: str) -> str:
     """Return the hint for a server that only ssh(1) supports."""
     return _(
         'set client = "openssh" under [ssh] in hosts.toml, and add `{line}` under `Host {host}` in ~/.ssh/config',
@@ -260,7 +264,7 @@ def old_server(target: Target, line: str) -> str:
     )
 
 
-def refuse_beyond_us(target: Target) -> None:
+def refuse_openssh_only_settings(target: Target) -> None:
     """Raise InputError where the ssh configuration asks for a way to connect that only ssh(1) itself has."""
     needed = [each for each in target.beyond_us if each.startswith(("BindInterface", "ProxyUseFdpass"))]
     if needed:
@@ -285,14 +289,16 @@ class ShownKey:
         return f"{self.kind} {self.fingerprint}"
 
 
-def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[str] = ()) -> HostKeyProblem:
+def untrusted_host_key_error(
+    target: Target, key: ShownKey, trust: Trust, offered: Sequence[str] = ()
+) -> HostKeyProblem:
     """Return the error for a host key that is revoked, changed, of another type or unknown.
 
     `offered` are the algorithms that the server has host keys for.
     """
-    files = _first_file(target)
-    name = lookup_name(target.known_as, target.known_port)
-    revoked = trust.revoked_as(key.fingerprint)
+    files = _first_known_hosts_file(target)
+    name = format_known_hosts_name(target.known_as, target.known_hosts_port)
+    revoked = trust.find_revoked_fingerprint(key.fingerprint)
     if revoked:
         return HostKeyProblem(
             target.label,
@@ -302,10 +308,10 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
                 address=target.address,
             ),
         )
-    if trust.keys and key.kind not in trust.kinds:
-        return _other_kind(target, key, trust, offered)
+    if trust.keys and key.kind not in trust.key_types:
+        return _other_key_type_error(target, key, trust, offered)
     if trust.keys:
-        known = joined(", ", (formatted("{} {} ({})", k.kind, k.fingerprint, k.place) for k in trust.keys))
+        known = join_text(", ", (format_text("{} {} ({})", k.kind, k.fingerprint, k.place) for k in trust.keys))
         return HostKeyProblem(
             target.label,
             _("its host key has changed: the server sent {key}, but the known key is {known}", key=key, known=known),
@@ -314,14 +320,14 @@ def unknown_key(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
                 "/etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: `ssh-keygen -R {name} -f "
                 "{commands}`. Otherwise suspect a man-in-the-middle attack",
                 name=shlex.quote(name),
-                commands=_typed(files),
+                commands=_quote_path_for_shell(files),
             ),
         )
-    return _not_in_known_hosts(target, key, trust)
+    return _unlisted_host_key_error(target, key, trust)
 
 
-def _not_in_known_hosts(target: Target, key: ShownKey, trust: Trust) -> HostKeyProblem:
-    files = _first_file(target)
+def _unlisted_host_key_error(target: Target, key: ShownKey, trust: Trust) -> HostKeyProblem:
+    files = _first_known_hosts_file(target)
     authority = ""
     if trust.authorities:
         authority = _(
@@ -336,15 +342,15 @@ def _not_in_known_hosts(target: Target, key: ShownKey, trust: Trust) -> HostKeyP
             "log in once and compare the fingerprint with the one on the node's console: `ssh -o "
             "UserKnownHostsFile={commands} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
             "network that you trust",
-            commands=_as_option(files),
-            route=route(replace(target, own_known_hosts=False)),
+            commands=_quote_path_for_ssh_option(files),
+            route=format_ssh_arguments(replace(target, own_known_hosts=False)),
             port=target.port,
             address=target.address,
         ),
     )
 
 
-def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[str]) -> HostKeyProblem:
+def _other_key_type_error(target: Target, key: ShownKey, trust: Trust, offered: Sequence[str]) -> HostKeyProblem:
     """Return the error for a host key of another type than the known one, which proves nothing either way."""
     known = ", ".join(f"{k.kind} ({k.place})" for k in trust.keys)
     kind = key.kind.removeprefix("ssh-").split("-")[0]
@@ -355,9 +361,9 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
         kind=kind,
         port=target.port,
         address=target.address,
-        commands=_typed(_first_file(target)),
+        commands=_quote_path_for_shell(_first_known_hosts_file(target)),
     )
-    if "ssh-rsa" in trust.kinds and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
+    if "ssh-rsa" in trust.key_types and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
             target.label,
             _(
@@ -369,7 +375,7 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
             hint=_(
                 "{compare}; or {old_server}",
                 compare=compare,
-                old_server=old_server(target, "HostKeyAlgorithms +ssh-rsa"),
+                old_server=old_server_advice(target, "HostKeyAlgorithms +ssh-rsa"),
             ),
         )
     return HostKeyProblem(
@@ -383,21 +389,21 @@ def _other_kind(target: Target, key: ShownKey, trust: Trust, offered: Sequence[s
     )
 
 
-def _typed(path: str) -> str:
+def _quote_path_for_shell(path: str) -> str:
     """A path as one word of a suggested command; a leading `~/` is left for the shell to expand."""
     return f"~/{shlex.quote(path[2:])}" if path.startswith("~/") else shlex.quote(path)
 
 
-def _as_option(path: str) -> str:
+def _quote_path_for_ssh_option(path: str) -> str:
     """A path as the value of ssh's `-o`, which splits it at blanks unless it has quotes of its own."""
-    return shlex.quote(f'"{path}"') if " " in path else _typed(path)
+    return shlex.quote(f'"{path}"') if " " in path else _quote_path_for_shell(path)
 
 
-def _first_file(target: Target) -> str:
+def _first_known_hosts_file(target: Target) -> str:
     return str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
 
 
-def unreadable_known_hosts(target: Target, error: OSError) -> HostKeyProblem:
+def unreadable_known_hosts_error(target: Target, error: OSError) -> HostKeyProblem:
     """Return the error for an unreadable known_hosts file."""
     return HostKeyProblem(
         target.label,
@@ -410,7 +416,7 @@ def unreadable_known_hosts(target: Target, error: OSError) -> HostKeyProblem:
     )
 
 
-def login_failed(
+def login_failed_error(
     target: Target,
     tried: list[str],
     why: str = "",
@@ -427,9 +433,12 @@ def login_failed(
     if not tried:
         keys = _("no keys") if passed_over else _("no keys (none found)")
     not_offered = _("; not offered: {passed_over}", passed_over=", ".join(passed_over)) if passed_over else ""
-    hint = _("`ssh -v {route}` shows more. The user and key are set under [ssh] in hosts.toml", route=route(target))
+    hint = _(
+        "`ssh -v {route}` shows more. The user and key are set under [ssh] in hosts.toml",
+        route=format_ssh_arguments(target),
+    )
     if passed_over:
-        hint = with_ssh_add(target, hint)
+        hint = prepend_ssh_add_advice(target, hint)
     beyond = [each for each in target.beyond_us if each.startswith("PKCS11Provider")]
     if only_sha1:
         why = _(
@@ -438,13 +447,13 @@ def login_failed(
         )
         hint = _(
             "use an ed25519 or ecdsa key; or {old_server}",
-            old_server=old_server(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
+            old_server=old_server_advice(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
         )
     elif rsa_refused:
         hint += _(
             ". A server older than OpenSSH 7.2 accepts RSA keys only with SHA-1 signatures, which Paramiko does not "
             "support. Use an ed25519 or ecdsa key; or {old_server}",
-            old_server=old_server(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
+            old_server=old_server_advice(target, "PubkeyAcceptedAlgorithms +ssh-rsa"),
         )
     elif beyond:
         hint = _(
@@ -460,14 +469,14 @@ def login_failed(
             address=target.address,
             user=target.user,
             keys=keys,
-            reason=formatted(" ({})", why) if why else "",
+            reason=format_text(" ({})", why) if why else "",
             not_offered=not_offered,
         ),
         hint=hint,
     )
 
 
-def no_password(
+def no_password_error(
     target: Target, credentials: Credentials, refusal: RemoteError | None = None, *, expired: bool = False
 ) -> LoginFailed:
     """Return the error for a server that offers a password login, and got no password that it accepts.
@@ -479,17 +488,17 @@ def no_password(
         return LoginFailed(
             target.label,
             _("the password of {account} has expired", account=str(account)),
-            hint=_("change it with `ssh {route}`, then run the same command again", route=route(target)),
+            hint=_("change it with `ssh {route}`, then run the same command again", route=format_ssh_arguments(target)),
         )
     if credentials.was_refused(account):
         reason = _("{address} refused the password of {user}", address=target.address, user=target.user)
         hint = _("check the password, and that sshd lets {user} log in with one", user=target.user)
-        return LoginFailed(target.label, reason, hint=joined("; ", [hint, maybe_locked(target.user)]))
+        return LoginFailed(target.label, reason, hint=join_text("; ", [hint, locked_account_advice(target.user)]))
     if credentials.is_withheld(account):
         return LoginFailed(target.label, _WITHHELD, hint=_("check ${variable}", variable=account.kind.value))
     if credentials.has_accepted(account) and credentials.prompt is not None:
         reason = _("{address} did not complete the login of {user}", address=target.address, user=target.user)
-        return LoginFailed(target.label, reason, hint=try_it(target))
+        return LoginFailed(target.label, reason, hint=try_ssh_advice(target))
     if credentials.is_given(account.kind) and credentials.prompt is None:
         reason = _("{address} asks for more than a password", address=target.address)
         return LoginFailed(target.label, reason, hint=_("run the command on a terminal, and answer its questions"))
@@ -502,10 +511,10 @@ def no_password(
         "type the password on a terminal, set ${variable}, or install a key with ssh-copy-id",
         variable=account.kind.value,
     )
-    return LoginFailed(target.label, reason, hint=with_ssh_add(target, hint))
+    return LoginFailed(target.label, reason, hint=prepend_ssh_add_advice(target, hint))
 
 
-def no_proxy_password(target: Target) -> LoginFailed:
+def no_proxy_password_error(target: Target) -> LoginFailed:
     """Return the error for a ProxyCommand whose jump host got no password that it accepts."""
     return LoginFailed(
         target.label,
@@ -514,18 +523,20 @@ def no_proxy_password(target: Target) -> LoginFailed:
     )
 
 
-def no_sudo_password(target: Target, credentials: Credentials) -> SudoFailed:
+def no_sudo_password_error(target: Target, credentials: Credentials) -> SudoFailed:
     """Return the error for a sudo that asks for a password, and got none that it accepts."""
-    error = sudo_needs_password(target.label, target.user)
+    error = sudo_needs_password_error(target.label, target.user)
     if credentials.was_refused(target.sudo_account):
         reason = _("sudo refused the password of {user}", user=target.user)
-        return SudoFailed(target.label, reason, hint=formatted("{}; {}", error.hint, maybe_locked(target.user)))
+        return SudoFailed(
+            target.label, reason, hint=format_text("{}; {}", error.hint, locked_account_advice(target.user))
+        )
     if credentials.is_withheld(target.sudo_account):
         return SudoFailed(target.label, _WITHHELD, hint=error.hint)
     return error
 
 
-def sudo_needs_password(host: str, user: str) -> SudoFailed:
+def sudo_needs_password_error(host: str, user: str) -> SudoFailed:
     """Return the error for a sudo that asks for a password when there is none."""
     return SudoFailed(
         host,
@@ -534,14 +545,14 @@ def sudo_needs_password(host: str, user: str) -> SudoFailed:
     )
 
 
-def with_ssh_add(target: Target, hint: str) -> str:
+def prepend_ssh_add_advice(target: Target, hint: str) -> str:
     """Put the command that unlocks a key before a hint, if one of the target's keys has a passphrase."""
     for path in target.keys:
         if _has_passphrase(path):
             return _(
                 "give the key's passphrase on a terminal or in ${variable}, or run `ssh-add {key}`. {hint}",
                 variable=SecretKind.PASSPHRASE.value,
-                key=_typed(str(path)),
+                key=_quote_path_for_shell(str(path)),
                 hint=hint,
             )
     return hint
@@ -557,13 +568,13 @@ def _has_passphrase(path: Path) -> bool:
     return b"ENCRYPTED" in text
 
 
-def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
+def unusable_key_error(target: Target, path: Path, why: str) -> LoginFailed:
     """Return the error for an unusable private key."""
     if os.path.lexists(path):
         other_way = _(
             "Give a key's passphrase on a terminal or in ${variable}, or run `ssh-add {commands}`",
             variable=SecretKind.PASSPHRASE.value,
-            commands=_typed(str(path)),
+            commands=_quote_path_for_shell(str(path)),
         )
     else:
         other_way = _("For a password login, use a terminal or set ${variable}", variable=target.account.kind.value)
@@ -574,7 +585,7 @@ def unreadable_key(target: Target, path: Path, why: str) -> LoginFailed:
     )
 
 
-def failed(host: str, result: Result, why: str = "") -> CommandFailed:
+def command_failed_error(host: str, result: Result, why: str = "") -> CommandFailed:
     """Return the error for a command that gave an exit code which it does not accept, or failed otherwise."""
     reason = why or result.error_text or _("no error output")
     return CommandFailed(
@@ -591,21 +602,27 @@ def failed(host: str, result: Result, why: str = "") -> CommandFailed:
     )
 
 
-def try_it(target: Target) -> str:
+def try_ssh_advice(target: Target) -> str:
     """Return a hint with the ssh command that reproduces the failure."""
-    return _("try `ssh {route} true`", route=route(target))
+    return _("try `ssh {route} true`", route=format_ssh_arguments(target))
 
 
-def after_timeout(target: Target) -> str:
+def connect_timeout_advice(target: Target) -> str:
     """Return the hint for a connection that timed out. `init` has no inventory, and needs the second way."""
-    return _("{command}; {advice}, or ConnectTimeout in ~/.ssh/config", command=try_it(target), advice=WAIT_LONGER)
+    return _(
+        "{command}; {advice}, or ConnectTimeout in ~/.ssh/config", command=try_ssh_advice(target), advice=WAIT_LONGER
+    )
 
 
-def route(target: Target) -> str:
+def format_ssh_arguments(target: Target) -> str:
     """Return the words after `ssh` that lead to a target."""
     via = target.gateway
     jump = f"-J {shlex.quote(f'{via.user}@{via.address}:{via.port}')} " if via else ""
     port = f"-p {target.port} " if target.port != DEFAULT_PORT else ""
-    key = f"-i {_typed(str(target.keys[0]))} " if target.must_load else ""
-    known = f"-o UserKnownHostsFile={_as_option(_first_file(target))} " if target.own_known_hosts else ""
+    key = f"-i {_quote_path_for_shell(str(target.keys[0]))} " if target.must_load else ""
+    known = (
+        f"-o UserKnownHostsFile={_quote_path_for_ssh_option(_first_known_hosts_file(target))} "
+        if target.own_known_hosts
+        else ""
+    )
     return f"{key}{known}{jump}{port}{shlex.quote(f'{target.user}@{target.address}')}"

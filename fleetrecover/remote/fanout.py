@@ -13,7 +13,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.errors import FormatError, OddAnswer, OutcomeUnknown, RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Host
-from fleetrecover.util.parsing import understood
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 T = TypeVar("T")
 
@@ -34,30 +34,30 @@ def fan_out(
     """
     fleet = list(hosts)
     done: queue.SimpleQueue[tuple[str, T | BaseException]] = queue.SimpleQueue()
-    todo = _start(fleet, work, done, workers)
-    outcomes = _collect(done, len(fleet), timeout)
+    todo = _start_workers(fleet, work, done, workers)
+    outcomes = _collect_outcomes(done, len(fleet), timeout)
     if len(outcomes) < len(fleet):
-        _drain(todo)
-    return _judge(fleet, outcomes, timeout)
+        _discard_queued_hosts(todo)
+    return _order_outcomes_or_raise(fleet, outcomes, timeout)
 
 
-def look_at(
+def probe_hosts(
     hosts: Iterable[Host],
     work: Callable[[Host], T],
     *,
     workers: int = WORKERS,
-    timeout: float | None = bounds.LOOK,
+    timeout: float | None = bounds.NODE_SURVEY,
 ) -> dict[str, T | RemoteError]:
     """Run read-only work like `fan_out`, but turn any error in parsing a host's output into that host's failure.
 
     An unexpected exception becomes OddAnswer, with its type and location. Writes use `fan_out`, where a bug ends the
     command.
     """
-    return fan_out(hosts, partial(_read, work), workers=workers, timeout=timeout)
+    return fan_out(hosts, partial(_run_probe, work), workers=workers, timeout=timeout)
 
 
 class Lookout(Generic[T]):
-    """Runs read-only work like `look_at`, but returns without the hosts that are late. Their work goes on."""
+    """Runs read-only work like `probe_without_late_hosts`, but returns without the hosts that are late. Their work goes on."""
 
     def __init__(self) -> None:
         self._done: queue.SimpleQueue[tuple[str, T | BaseException]] = queue.SimpleQueue()
@@ -65,44 +65,46 @@ class Lookout(Generic[T]):
         self._outcomes: dict[str, T | BaseException] = {}
         self._waits_for_all = False
 
-    def look_at(self, hosts: Sequence[Host], work: Callable[[Host], T]) -> dict[str, T | RemoteError]:
+    def probe_without_late_hosts(self, hosts: Sequence[Host], work: Callable[[Host], T]) -> dict[str, T | RemoteError]:
         """Return the outcomes that came in time. For a host that was late before, it is that of the earlier work."""
         asked = [host for host in hosts if host not in self._late]
-        _start(asked, partial(_read, work), self._done, WORKERS)
+        _start_workers(asked, partial(_run_probe, work), self._done, WORKERS)
         outcomes, self._outcomes = self._outcomes, {}
         while any(host.name not in outcomes for host in asked):
             has_answer = any(not isinstance(outcome, BaseException) for outcome in outcomes.values())
             may_go_on = has_answer and not self._waits_for_all
-            received = _collect(self._done, 1, limits.LATE_HOST if may_go_on else bounds.LOOK)
+            received = _collect_outcomes(self._done, 1, limits.LATE_HOST if may_go_on else bounds.NODE_SURVEY)
             if not received:
                 if not may_go_on:
-                    return _judge(list(hosts), outcomes, bounds.LOOK)
+                    return _order_outcomes_or_raise(list(hosts), outcomes, bounds.NODE_SURVEY)
                 break
             outcomes |= received
         self._late = [host for host in hosts if host.name not in outcomes]
-        return _judge([host for host in hosts if host.name in outcomes], outcomes, None)
+        return _order_outcomes_or_raise([host for host in hosts if host.name in outcomes], outcomes, None)
 
     @property
-    def has_late(self) -> bool:
+    def has_late_hosts(self) -> bool:
         """Whether a host is still waited for."""
         return bool(self._late)
 
-    def await_late(self) -> dict[str, T | RemoteError]:
-        """Wait for the late hosts, and return their outcomes. From now on, `look_at` waits for every host."""
+    def await_late_hosts(self) -> dict[str, T | RemoteError]:
+        """Wait for the late hosts, and return their outcomes. From now on, `probe_without_late_hosts` waits for every host."""
         self._waits_for_all = True
-        judged = _judge(self._late, _collect(self._done, len(self._late), bounds.LOOK), bounds.LOOK)
+        judged = _order_outcomes_or_raise(
+            self._late, _collect_outcomes(self._done, len(self._late), bounds.NODE_SURVEY), bounds.NODE_SURVEY
+        )
         self._outcomes = dict(judged)
         return judged
 
 
-def _read(work: Callable[[Host], T], host: Host) -> T:
+def _run_probe(work: Callable[[Host], T], host: Host) -> T:
     try:
-        return understood(_("its response"), lambda: work(host))
+        return parse_or_raise_format_error(_("its response"), lambda: work(host))
     except FormatError as error:
-        raise OddAnswer.of(host.name, error) from error
+        raise OddAnswer.from_format_error(host.name, error) from error
 
 
-def _start(
+def _start_workers(
     hosts: Sequence[Host],
     work: Callable[[Host], T],
     done: queue.SimpleQueue[tuple[str, T | BaseException]],
@@ -113,11 +115,11 @@ def _start(
     for host in hosts:
         todo.put(host)
     for number in range(min(workers, len(hosts))):
-        threading.Thread(target=_serve, args=(todo, done, work), name=f"fan-out {number}", daemon=True).start()
+        threading.Thread(target=_run_worker, args=(todo, done, work), name=f"fan-out {number}", daemon=True).start()
     return todo
 
 
-def _serve(
+def _run_worker(
     todo: queue.SimpleQueue[Host],
     done: queue.SimpleQueue[tuple[str, T | BaseException]],
     work: Callable[[Host], T],
@@ -133,7 +135,7 @@ def _serve(
             done.put((host.name, error))
 
 
-def _collect(
+def _collect_outcomes(
     done: queue.SimpleQueue[tuple[str, T | BaseException]], count: int, timeout: float | None
 ) -> dict[str, T | BaseException]:
     deadline = None if timeout is None else time.monotonic() + timeout
@@ -150,7 +152,7 @@ def _collect(
     return outcomes
 
 
-def _drain(todo: queue.SimpleQueue[Host]) -> None:
+def _discard_queued_hosts(todo: queue.SimpleQueue[Host]) -> None:
     """Discard the hosts that no worker has started."""
     while True:
         try:
@@ -159,19 +161,19 @@ def _drain(todo: queue.SimpleQueue[Host]) -> None:
             return
 
 
-def _judge(
+def _order_outcomes_or_raise(
     fleet: list[Host], outcomes: dict[str, T | BaseException], timeout: float | None
 ) -> dict[str, T | RemoteError]:
     judged: dict[str, T | RemoteError] = {}
     for host in fleet:
-        outcome = outcomes[host.name] if host.name in outcomes else _late(host, timeout or 0)
+        outcome = outcomes[host.name] if host.name in outcomes else _host_timeout_error(host, timeout or 0)
         if isinstance(outcome, BaseException) and not isinstance(outcome, RemoteError):
             raise outcome
         judged[host.name] = outcome
     return judged
 
 
-def _late(host: Host, timeout: float) -> OutcomeUnknown:
+def _host_timeout_error(host: Host, timeout: float) -> OutcomeUnknown:
     return OutcomeUnknown(
         host.name, _("timed out after {timeout:g} s", timeout=timeout), hint=_("check the node, then try again")
     )

@@ -53,18 +53,18 @@ class Trust:
 
     def accepts(self, blob: bytes) -> bool:
         """Return whether this key is known for the host, and not revoked."""
-        return any(key.blob == blob for key in self.keys) and self.revocation(blob) is None
+        return any(key.blob == blob for key in self.keys) and self.find_revocation(blob) is None
 
-    def revocation(self, blob: bytes) -> HostKey | None:
+    def find_revocation(self, blob: bytes) -> HostKey | None:
         """Return the line that revokes this key, if there is one."""
         return next((key for key in self.revoked if key.blob == blob), None)
 
-    def revoked_as(self, shown: str) -> HostKey | None:
+    def find_revoked_fingerprint(self, key_fingerprint: str) -> HostKey | None:
         """Return the line that revokes the key of this fingerprint, if there is one."""
-        return next((key for key in self.revoked if key.fingerprint == shown), None)
+        return next((key for key in self.revoked if key.fingerprint == key_fingerprint), None)
 
     @property
-    def kinds(self) -> tuple[str, ...]:
+    def key_types(self) -> tuple[str, ...]:
         """The kinds of keys that are known, each once, in the file's order: what is asked for first."""
         return tuple(dict.fromkeys(key.kind for key in self.keys))
 
@@ -79,7 +79,7 @@ class _Line:
         found = False
         for pattern in self.patterns:
             negated = pattern.startswith("!")
-            if _match(pattern[1:] if negated else pattern, name):
+            if _matches_host_pattern(pattern[1:] if negated else pattern, name):
                 if negated:
                     return False
                 found = True
@@ -105,13 +105,13 @@ class KnownHosts:
                 text = read_bytes(path, bounds.KNOWN_HOSTS_FILE).decode("utf-8", "replace")
             except (FileNotFoundError, NotADirectoryError):
                 continue
-            known.add(text, str(path))
+            known.add_lines(text, str(path))
         return known
 
-    def add(self, text: str, source: str) -> None:
+    def add_lines(self, text: str, source: str) -> None:
         """Parse the text of one file, and add its lines."""
         for number, raw in enumerate(text.split("\n"), 1):
-            line = _parse(raw, _("{source}, line {number}", source=source, number=number))
+            line = _parse_known_hosts_line(raw, _("{source}, line {number}", source=source, number=number))
             if line is None:
                 continue
             if line.marker or any(_WILD.search(p) or p.startswith("|") for p in line.patterns):
@@ -120,7 +120,7 @@ class KnownHosts:
                 for pattern in line.patterns:
                     self._by_name.setdefault(pattern.lower(), []).append(line)
 
-    def trust(self, host: str, port: int) -> Trust:
+    def find_host_keys(self, host: str, port: int) -> Trust:
         """Return what is known about a host.
 
         As OpenSSH does: a port that is not 22 is looked up as `[host]:port`, and if that name is not known at all, the
@@ -128,25 +128,25 @@ class KnownHosts:
         """
         host = host.lower()
         if port == 22:
-            return self._lookup(host)
-        special = self._lookup(f"[{host}]:{port}")
-        plain = self._lookup(host, marked_only=bool(special.keys))
+            return self._find_by_name(host)
+        special = self._find_by_name(f"[{host}]:{port}")
+        plain = self._find_by_name(host, marked_only=bool(special.keys))
         revoked = special.revoked + plain.revoked
         if special.keys:
             return Trust(special.keys, revoked, special.authorities)
         return Trust(plain.keys, revoked, special.authorities + plain.authorities)
 
-    def _lookup(self, name: str, *, marked_only: bool = False) -> Trust:
+    def _find_by_name(self, name: str, *, marked_only: bool = False) -> Trust:
         others = [line for line in self._others if (line.marker or not marked_only) and line.matches(name)]
         lines = self._by_name.get(name, []) + others
 
-        def marked(marker: str) -> tuple[HostKey, ...]:
+        def keys_with_marker(marker: str) -> tuple[HostKey, ...]:
             return tuple(line.key for line in lines if line.marker == marker)
 
-        return Trust(marked(""), marked("@revoked"), marked("@cert-authority"))
+        return Trust(keys_with_marker(""), keys_with_marker("@revoked"), keys_with_marker("@cert-authority"))
 
 
-def lookup_name(host: str, port: int) -> str:
+def format_known_hosts_name(host: str, port: int) -> str:
     """Return the name under which a host is listed in known_hosts."""
     return host.lower() if port == 22 else f"[{host.lower()}]:{port}"
 
@@ -160,7 +160,7 @@ def fingerprint(blob: bytes) -> str:
     return "SHA256:" + base64.b64encode(hashlib.sha256(blob).digest()).decode().rstrip("=")
 
 
-def _parse(raw: str, place: str) -> _Line | None:
+def _parse_known_hosts_line(raw: str, place: str) -> _Line | None:
     # Blanks and tabs alone, as ssh: what else Unicode has for blanks and line ends is part of a name or a comment.
     fields = [field for field in re.split("[ \t]+", raw.strip(" \t\r")) if field]
     if not fields or fields[0].startswith("#"):
@@ -179,17 +179,17 @@ def _parse(raw: str, place: str) -> _Line | None:
     return _Line(marker, tuple(names.split(",")), HostKey(kind, blob, place))
 
 
-def _match(pattern: str, name: str) -> bool:
+def _matches_host_pattern(pattern: str, name: str) -> bool:
     if pattern.startswith("|1|"):
-        return _match_hash(pattern, name)
+        return _matches_hashed_name(pattern, name)
     if not _WILD.search(pattern):
         return pattern.lower() == name
     glob = "".join({"*": ".*", "?": "."}.get(letter, re.escape(letter)) for letter in pattern.lower())
     return re.fullmatch(glob, name) is not None
 
 
-def _match_hash(pattern: str, name: str) -> bool:
-    salted, wanted = _unpacked(pattern)
+def _matches_hashed_name(pattern: str, name: str) -> bool:
+    salted, wanted = _parse_hashed_name(pattern)
     # not hmac.digest: that lets other threads run, and waits for its turn again, for each line and host
     mac = salted.copy()
     mac.update(name.encode())
@@ -197,7 +197,7 @@ def _match_hash(pattern: str, name: str) -> bool:
 
 
 @cache
-def _unpacked(pattern: str) -> tuple[hmac.HMAC, bytes]:
+def _parse_hashed_name(pattern: str) -> tuple[hmac.HMAC, bytes]:
     """The salted hash and the digest of a hashed name, which each host is compared with; no digest where it is none."""
     try:
         salt, digest = map(base64.b64decode, pattern.split("|")[2:])

@@ -30,11 +30,11 @@ from paramiko.common import cMSG_USERAUTH_REQUEST
 from paramiko.pkey import PublicBlob, UnknownKeyType
 
 from fleetrecover import limits
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 from fleetrecover.remote.credentials import Account, Credentials, Dialogue, SecretKind
-from fleetrecover.remote.reach import Reach, reached
+from fleetrecover.remote.reach import Reach, record_connection_stage
 
 _CERTIFICATE = "-cert-v01@openssh.com"
 _LOCKED = _("it has a passphrase, and the agent does not hold it")
@@ -71,85 +71,85 @@ class Keys:
         self._loaded: dict[Path, paramiko.PKey | str] = {}
         self._agents: dict[str, list[paramiko.PKey]] = {}
 
-    def offers(self, target: Target, *, required: bool = True) -> Iterator[OfferedKey]:
+    def list_keys_to_offer(self, target: Target, *, required: bool = True) -> Iterator[OfferedKey]:
         """Yield the keys for a target, in order. LoginFailed if a key of the inventory is `required` and cannot be used."""
-        identities = [self._identity(path) for path in target.keys]
-        agent = self._agent(target.agent) if target.agent else []
+        identities = [self._load_identity(path) for path in target.keys]
+        agent = self._list_agent_keys(target.agent) if target.agent else []
         held = {key.asbytes(): key for key in agent}
         if target.must_load and required:
             for identity in identities:
                 if isinstance(identity.private, str) and identity.private is not _LOCKED and identity.blob not in held:
-                    raise failures.unreadable_key(target, identity.path, identity.private)
-        yield from self._certified(target, identities, held)
+                    raise failures.unusable_key_error(target, identity.path, identity.private)
+        yield from self._list_certified_keys(target, identities, held)
         known = {identity.blob: identity for identity in identities if identity.blob is not None}
         for key in agent:
-            found = known.get(_blob(key)) or known.get(key.asbytes())
+            found = known.get(_agent_key_blob(key)) or known.get(key.asbytes())
             if found is not None:
                 yield OfferedKey(_("{path} (from the agent)", path=found.path), key)
         for key in () if target.only_keys else agent:
-            if _blob(key) not in known and key.asbytes() not in known:
+            if _agent_key_blob(key) not in known and key.asbytes() not in known:
                 yield OfferedKey(_("agent: {comment}", comment=key.comment or key.get_name()), key)
         for identity in identities:
             if not isinstance(identity.private, str) and identity.blob not in held:
                 yield OfferedKey(str(identity.path), identity.private)
 
-    def _locked(self, target: Target) -> list[_Identity]:
+    def _list_locked_keys(self, target: Target) -> list[_Identity]:
         """Return the configured keys that need a passphrase and that the agent does not hold."""
-        held = {key.asbytes() for key in self._agent(target.agent)} if target.agent else set()
-        identities = (self._identity(path) for path in target.keys)
+        held = {key.asbytes() for key in self._list_agent_keys(target.agent)} if target.agent else set()
+        identities = (self._load_identity(path) for path in target.keys)
         return [each for each in identities if each.private is _LOCKED and each.blob not in held]
 
-    def _unlock(self, path: Path, dialogue: Dialogue) -> bool:
+    def _unlock_key(self, path: Path, dialogue: Dialogue) -> bool:
         """Load a key with its passphrase, for all connections. Return whether that worked."""
-        while (passphrase := dialogue.secret(Account(SecretKind.PASSPHRASE, str(path)))) is not None:
-            key = self._load(path)
+        while (passphrase := dialogue.obtain_secret(Account(SecretKind.PASSPHRASE, str(path)))) is not None:
+            key = self._load_private_key(path)
             if key is _LOCKED:  # else another connection has unlocked it meanwhile
-                key = _read_key(path, os.fsencode(passphrase))
+                key = _read_private_key(path, os.fsencode(passphrase))
             if key is not _LOCKED:
                 with self._lock:
                     self._loaded[path] = key
-                dialogue.accepted()
+                dialogue.mark_accepted()
                 return not isinstance(key, str)
         return False
 
-    def passed_over(self, target: Target) -> list[str]:
+    def describe_unusable_keys(self, target: Target) -> list[str]:
         """Return the configured keys that could not be offered, each with the reason."""
-        held = {key.asbytes() for key in self._agent(target.agent)} if target.agent else set()
-        rows = [self._identity(path) for path in target.keys]
+        held = {key.asbytes() for key in self._list_agent_keys(target.agent)} if target.agent else set()
+        rows = [self._load_identity(path) for path in target.keys]
         return [
-            formatted("{}: {}", i.path, i.private) for i in rows if isinstance(i.private, str) and i.blob not in held
+            format_text("{}: {}", i.path, i.private) for i in rows if isinstance(i.private, str) and i.blob not in held
         ]
 
-    def _certified(
+    def _list_certified_keys(
         self, target: Target, identities: list[_Identity], held: dict[bytes, paramiko.PKey]
     ) -> Iterator[OfferedKey]:
         """Yield a signing key for each certificate: the one it was made for, from a file or the agent."""
         beside = (i.path.with_name(f"{i.path.name.removesuffix('.pub')}-cert.pub") for i in identities)
         for path in dict.fromkeys([*target.certificates, *beside]):
-            certificate = _public(path)
+            certificate = _read_public_key(path)
             if certificate is None or not certificate.key_type.endswith(_CERTIFICATE):
                 continue
-            inner = _certified_key(certificate)
+            inner = _extract_certified_key(certificate)
             signer = next((i.private for i in identities if i.blob == inner and not isinstance(i.private, str)), None)
             signer = held.get(inner, signer)
             if signer is not None:
                 yield OfferedKey(str(path), _Certified(signer, certificate))
 
-    def _identity(self, path: Path) -> _Identity:
-        private = self._load(path)
+    def _load_identity(self, path: Path) -> _Identity:
+        private = self._load_private_key(path)
         if not isinstance(private, str):
             return _Identity(path, private.asbytes(), private)
-        public = _public(path) or _public(path.with_name(path.name + ".pub"))
-        blob = public.key_blob if public is not None else _header_blob(path)
+        public = _read_public_key(path) or _read_public_key(path.with_name(path.name + ".pub"))
+        blob = public.key_blob if public is not None else _read_embedded_public_key(path)
         return _Identity(path, blob, private)
 
-    def _load(self, path: Path) -> paramiko.PKey | str:
+    def _load_private_key(self, path: Path) -> paramiko.PKey | str:
         with self._lock:
             if path not in self._loaded:
-                self._loaded[path] = _read_key(path)
+                self._loaded[path] = _read_private_key(path)
             return self._loaded[path]
 
-    def _agent(self, path: str) -> list[paramiko.PKey]:
+    def _list_agent_keys(self, path: str) -> list[paramiko.PKey]:
         """Return the keys of the agent at a socket, asked for once; none if there is no agent."""
         with self._lock:
             if path not in self._agents:
@@ -259,7 +259,7 @@ class Login:
         self._dialogue.banner = lambda: "\n".join(dict.fromkeys(self._messages))
 
     @contextmanager
-    def _listening(self, transport: paramiko.Transport) -> Iterator[None]:
+    def _capture_banner(self, transport: paramiko.Transport) -> Iterator[None]:
         """Keep the banner that comes with a request. Paramiko forgets it at the next one, or when the server hangs up."""
         try:
             yield
@@ -269,12 +269,12 @@ class Login:
 
     def authenticate(self, transport: paramiko.Transport) -> None:
         """Log in, or raise AuthenticationException."""
-        reached(self._target.label, Reach.SERVER)
+        record_connection_stage(self._target.label, Reach.SERVER)
         try:
             needed = None if self._target in self._keys.useless else self._offer_keys(transport)
             without_key = needed is None
             if needed is None:
-                needed = self._methods(transport)
+                needed = self._query_auth_methods(transport)
         except (paramiko.SSHException, EOFError, OSError):
             self.again = self._dialogue.answered  # LoginGraceTime may have ended while a passphrase was typed
             self.cut_off = bool(self.tried)
@@ -296,16 +296,16 @@ class Login:
 
     def _offer_keys(self, transport: paramiko.Transport) -> list[str] | None:
         """Return the methods that the server still requires after it has taken a key, or None if it takes none."""
-        for offer in self._offers(transport):
+        for offer in self._list_keys_to_offer(transport):
             self.tried.append(offer.name)
             try:
-                with self._listening(transport):
+                with self._capture_banner(transport):
                     more: list[str] = transport.auth_publickey(self._target.user, offer.key)
             except paramiko.BadAuthenticationType as error:
                 self.why = _("the server accepts only {allowed_types}", allowed_types=", ".join(error.allowed_types))
                 return None
             except paramiko.AuthenticationException as error:
-                self._note(offer, error, transport)
+                self._record_key_refusal(offer, error, transport)
                 if not transport.is_active():
                     raise
                 continue
@@ -318,13 +318,15 @@ class Login:
             return more
         return None
 
-    def _offers(self, transport: paramiko.Transport) -> Iterator[OfferedKey]:
+    def _list_keys_to_offer(self, transport: paramiko.Transport) -> Iterator[OfferedKey]:
         """Yield the keys that are ready, then those that the server would take and that a passphrase unlocks."""
         target, keys = self._target, self._keys
-        locked = keys._locked(target)
+        locked = keys._list_locked_keys(target)
         # `init` copies a key's path from cluster.yml, which may have been written on another workstation.
         is_elsewhere = target.must_load and not any(os.path.lexists(path) for path in target.keys)
-        yield from keys.offers(target, required=not (is_elsewhere and self._dialogue.can_answer(target.account)))
+        yield from keys.list_keys_to_offer(
+            target, required=not (is_elsewhere and self._dialogue.can_answer(target.account))
+        )
         for identity in locked:
             if self._dialogue.can_answer(Account(SecretKind.PASSPHRASE, str(identity.path))):
                 # A certificate may be accepted where its plain key is not.
@@ -336,16 +338,16 @@ class Login:
                 ):
                     self.tried.append(str(identity.path))
                     continue
-                if keys._unlock(identity.path, self._dialogue):
-                    yield from (offer for offer in keys.offers(target) if offer.name not in self.tried)
+                if keys._unlock_key(identity.path, self._dialogue):
+                    yield from (offer for offer in keys.list_keys_to_offer(target) if offer.name not in self.tried)
                     continue
             if target.must_load:
-                raise failures.unreadable_key(target, identity.path, _LOCKED)
+                raise failures.unusable_key_error(target, identity.path, _LOCKED)
 
-    def _methods(self, transport: paramiko.Transport) -> list[str]:
+    def _query_auth_methods(self, transport: paramiko.Transport) -> list[str]:
         """Return the methods that the server offers, or none if it lets us in without any."""
         try:
-            with self._listening(transport):
+            with self._capture_banner(transport):
                 return list(transport.auth_none(self._target.user))
         except paramiko.BadAuthenticationType as error:
             return list(error.allowed_types)
@@ -357,65 +359,72 @@ class Login:
         while self._dialogue.can_answer(self._target.account):
             questions: list[str] = []
             try:
-                with self._listening(transport):
+                with self._capture_banner(transport):
                     if interactive:
                         transport.auth_timeout = None  # it would count the time for typing; the link has its own
-                        more = transport.auth_interactive(self._target.user, partial(self._reply, transport, questions))
+                        more = transport.auth_interactive(
+                            self._target.user, partial(self._answer_interactive_prompts, transport, questions)
+                        )
                     else:
-                        password = self._checked(transport, self._dialogue.secret(self._target.account))
+                        password = self._require_sendable_answer(
+                            transport, self._dialogue.obtain_secret(self._target.account)
+                        )
                         more = transport.auth_password(self._target.user, password, fallback=False)
             except paramiko.AuthenticationException:
                 if not transport.is_active():
                     raise
-                self._dialogue.refused()
+                self._dialogue.mark_refused()
                 if interactive and not questions:  # sshd offers the method also when it has nothing to ask with
                     if _PASSWORD not in methods:
                         self.wants_password = False
                         return None
                     interactive = False
             else:
-                self._dialogue.accepted()
+                self._dialogue.mark_accepted()
                 return list(more)
         return None
 
-    def _reply(
+    def _answer_interactive_prompts(
         self, transport: paramiko.Transport, asked: list[str], _title: str, message: str, fields: list[tuple[str, bool]]
     ) -> list[str]:
         """Answer the questions of keyboard-interactive, and add them to `asked`."""
         self._messages.append(message)
         asked += [question for question, __ in fields]
         account = self._target.account
-        return [self._checked(transport, self._dialogue.answer(account, text, echo=echo)) for text, echo in fields]
+        return [
+            self._require_sendable_answer(transport, self._dialogue.answer_question(account, text, echo=echo))
+            for text, echo in fields
+        ]
 
-    def _checked(self, transport: paramiko.Transport, answer: str | None) -> str:
+    def _require_sendable_answer(self, transport: paramiko.Transport, answer: str | None) -> str:
         """Return an answer that can be sent. Raises SSHException if there is none, or if the server has stopped waiting."""
         if answer is None:
             raise _Unanswered
         if not transport.is_active() or transport.sock.ended:
-            self._dialogue.withdrawn()
+            self._dialogue.mark_unsent()
             self.again = True
             raise _Unanswered
         return answer
 
-    def passed_over(self) -> list[str]:
+    def describe_unusable_keys(self) -> list[str]:
         """What was configured and could not be offered, with the reasons."""
-        return self._keys.passed_over(self._target)
+        return self._keys.describe_unusable_keys(self._target)
 
-    def _note(self, offer: OfferedKey, error: Exception, transport: paramiko.Transport) -> None:
+    def _record_key_refusal(self, offer: OfferedKey, error: Exception, transport: paramiko.Transport) -> None:
         """Remember why a key was refused; for an RSA key it may only be that its signature was too new."""
         self.why = "" if str(error).startswith(("Authentication failed", "Unable to agree")) else str(error)
         if "rsa" in offer.key.get_name():
             self.rsa_refused = True
-            self.only_sha1 = failures.signs_with_sha1_only(transport)
+            self.only_sha1 = failures.describe_sha1_only_server(transport)
             if offer.key.get_name().endswith(_CERTIFICATE):
                 self.old_for_certificate = failures.is_openssh_before(transport, (7, 8))
 
 
-def _blob(key: AgentKey) -> bytes:
+def _agent_key_blob(key: AgentKey) -> bytes:
     return bytes(key.blob)
 
 
-def _read_key(path: Path, passphrase: bytes | None = None) -> paramiko.PKey | str:
+def _read_private_key(path: Path, passphrase: bytes | None = None) -> paramiko.PKey | str:
     """Return the private key in a file, without a certificate beside it; or why it cannot be used."""
     try:
         key = paramiko.PKey.from_path(path, passphrase)
@@ -430,19 +439,19 @@ def _read_key(path: Path, passphrase: bytes | None = None) -> paramiko.PKey | st
     except (OSError, ValueError, paramiko.SSHException, UnknownKeyType) as error:
         if passphrase is not None and isinstance(error, ValueError):  # the passphrase is wrong
             return _LOCKED
-        if _public(path) is not None:
+        if _read_public_key(path) is not None:
             return _("it is a public key, and the agent does not hold the private one")
         return str(error) or type(error).__name__
 
 
-def _public(path: Path) -> PublicBlob | None:
+def _read_public_key(path: Path) -> PublicBlob | None:
     """Return the public key or certificate in a file, if it holds one."""
     with suppress(OSError, ValueError, binascii.Error, UnicodeDecodeError, paramiko.SSHException):
         return PublicBlob.from_string(path.read_text())
     return None
 
 
-def _header_blob(path: Path) -> bytes | None:
+def _read_embedded_public_key(path: Path) -> bytes | None:
     """Return the unencrypted public key from the header of an encrypted OpenSSH private key."""
     with suppress(OSError, ValueError, binascii.Error, UnicodeDecodeError):
         lines = path.read_text().strip().splitlines()
@@ -458,7 +467,7 @@ def _header_blob(path: Path) -> bytes | None:
     return None
 
 
-def _certified_key(certificate: PublicBlob) -> bytes:
+def _extract_certified_key(certificate: PublicBlob) -> bytes:
     """Return the plain public key that a certificate is for (PROTOCOL.certkeys)."""
     fields = {"ssh-rsa": 2, "ssh-ed25519": 1, "sk-ssh-ed25519": 2, "sk-ecdsa-sha2-nistp256": 3, "ssh-dss": 4}
     kind = certificate.key_type.removesuffix(_CERTIFICATE)

@@ -15,11 +15,11 @@ from fleetrecover.commands.login_shell import (
     SUDO_WITH_PASSWORD,
     LoginShell,
     RootAccess,
-    engine_offer,
-    is_root,
-    not_enough,
-    through_engine,
-    without_root,
+    describe_engine_root_failure,
+    probe_root_access,
+    probe_root_via_engine,
+    root_shell_via_engine,
+    unprivileged_shell,
 )
 from fleetrecover.errors import FormatError, LoginFailed, OddAnswer, OutcomeUnknown
 from fleetrecover.language import _
@@ -54,41 +54,41 @@ class LoginShells:
         self._found: dict[str, LoginShell] = {}
 
     @property
-    def first(self) -> LoginShell:
+    def default_shell(self) -> LoginShell:
         """The shell for a host's first request, if no password is available."""
         return SUDO if self._fleet.ssh.sudo else PLAIN
 
-    def of(self, host: Host) -> LoginShell:
+    def choose_shell(self, host: Host) -> LoginShell:
         """Return the host's shell, detecting it on first use. Raises the RemoteError of that probe."""
         if self._fleet.ssh.sudo:
-            return SUDO_WITH_PASSWORD if self.use_sudo_password(host) else SUDO
-        cli = self._fleet.root_engine(host)
+            return SUDO_WITH_PASSWORD if self.needs_sudo_password(host) else SUDO
+        cli = self._fleet.root_granting_cli(host)
         if cli is None or self._user_of(host) == "root":
-            return self.first
+            return self.default_shell
         with self._lock:
             own = self._each.setdefault(host.name, threading.Lock())
         with own:
             if host.name in self._found:
                 return self._found[host.name]
-            shell, lasting = self._find(host, cli)
+            shell, lasting = self._detect_root_shell(host, cli)
             if lasting:
                 self._found[host.name] = shell
             return shell
 
-    def use_sudo_password(self, host: Host) -> bool:
+    def needs_sudo_password(self, host: Host) -> bool:
         """Return whether to start the sudo that may ask. Some versions count a refused `sudo -n` as a failed login."""
         return self._fleet.ssh.sudo and self._has_password(host)
 
-    def _find(self, host: Host, cli: str) -> tuple[LoginShell, bool]:
+    def _detect_root_shell(self, host: Host, cli: str) -> tuple[LoginShell, bool]:
         """Return the shell and whether to cache it. A container runtime that is down may come back."""
-        offer = self._offer(host, cli)
+        offer = self._probe_root_access(host, cli)
         if offer.root:
             return PLAIN, True
         if offer.problem:
             _LOG.info(_("%s: cannot get root through the container runtime: %s"), host.name, offer.problem)
-            return without_root(offer.problem), not offer.passing
-        shell = through_engine(cli, offer)
-        probe = is_root()
+            return unprivileged_shell(offer.problem), not offer.passing
+        shell = root_shell_via_engine(cli, offer)
+        probe = probe_root_access()
         try:
             if probe.parse(self._ask(host, probe.command, shell)):
                 return shell, True
@@ -96,17 +96,19 @@ class LoginShells:
         except (LoginFailed, OutcomeUnknown) as error:
             problem = error.message
         _LOG.info(_("%s: cannot get root through the container runtime: %s"), host.name, problem)
-        return without_root(not_enough(cli, problem)), False
+        return unprivileged_shell(describe_engine_root_failure(cli, problem)), False
 
-    def _offer(self, host: Host, cli: str) -> RootAccess:
-        probe = engine_offer(cli)
+    def _probe_root_access(self, host: Host, cli: str) -> RootAccess:
+        probe = probe_root_via_engine(cli)
         result = self._ask(host, probe.command, PLAIN)
         if result.exit_code != 0:
             return RootAccess(
-                problem=not_enough(cli, _("the probe failed: {error_text}", error_text=result.error_text[-200:])),
+                problem=describe_engine_root_failure(
+                    cli, _("the probe failed: {error_text}", error_text=result.error_text[-200:])
+                ),
                 passing=True,
             )
         try:
             return probe.parse(result)
         except FormatError as error:
-            raise OddAnswer.of(host.name, error, probe.command.name) from error
+            raise OddAnswer.from_format_error(host.name, error, probe.command.name) from error

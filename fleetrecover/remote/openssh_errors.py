@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, Unreachable
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.remote import failures
 from fleetrecover.remote.config.settings import Target
 from fleetrecover.remote.reach import Reach
@@ -34,12 +34,12 @@ _NOISE = re.compile(r"@{20,}|Pseudo-terminal|Connection closed by UNKNOWN|^\*\* 
 _SESSION = re.compile(r"Session open refused|session request failed", re.IGNORECASE)
 
 
-def is_refused_session(said: str) -> bool:
+def is_refused_session(stderr: str) -> bool:
     """Whether the connection is up but the server refused a session (MaxSessions)."""
-    return _SESSION.search(said) is not None
+    return _SESSION.search(stderr) is not None
 
 
-def reach_of(log: str) -> Reach:
+def parse_connection_stage(log: str) -> Reach:
     """Return how far a connection got before the login, from ssh's log at the level DEBUG1."""
     if re.search(r"Remote protocol version|exchange_identification: banner line", log):
         return Reach.SERVER
@@ -48,50 +48,50 @@ def reach_of(log: str) -> Reach:
     return Reach.NOTHING
 
 
-def without_debug(log: str) -> str:
+def strip_debug_lines(log: str) -> str:
     """Return what ssh would have printed at its usual level."""
     return re.sub(r"(?m)^debug\d: [^\r]*\r\n", "", log)
 
 
-def without_commands(log: str) -> str:
+def redact_commands(log: str) -> str:
     """Return ssh's log without the commands of its configuration, which may have a password in them."""
     return re.sub(r"(Executing [a-z ]*command:).*", r"\1 ***", log)
 
 
-def banner_of(log: str) -> str:
+def parse_server_banner(log: str) -> str:
     """Return the server's messages in ssh's stderr. ssh ends its own lines with a carriage return."""
     __, __, during_login = log.partition("SSH2_MSG_SERVICE_ACCEPT received")
-    return "\n".join(line for line in without_debug(during_login).split("\n") if not line.endswith("\r"))
+    return "\n".join(line for line in strip_debug_lines(during_login).split("\n") if not line.endswith("\r"))
 
 
-def is_host_key(said: str) -> bool:
+def is_host_key_failure(stderr: str) -> bool:
     """Whether ssh did not take the host key."""
-    return _cause(said) == "host key"
+    return _classify_ssh_failure(stderr) == "host key"
 
 
-def offers_password(said: str) -> bool:
+def offers_password(stderr: str) -> bool:
     """Whether the server has refused the login, and lists a method that may take a password."""
-    return re.search(r"Permission denied \([\w,-]*(password|keyboard-interactive)", said) is not None
+    return re.search(r"Permission denied \([\w,-]*(password|keyboard-interactive)", stderr) is not None
 
 
-def is_cut_off(said: str) -> bool:
+def has_too_many_auth_failures(stderr: str) -> bool:
     """Whether the server has hung up after too many attempts."""
-    return "Too many authentication failures" in said
+    return "Too many authentication failures" in stderr
 
 
-def explain(target: Target, said: str, timeout: float) -> RemoteError:
+def parse_ssh_error(target: Target, stderr: str, timeout: float) -> RemoteError:
     """Convert ssh's stderr to an error of the right type."""
-    lines = [line.strip() for line in said.splitlines() if line.strip() and not _NOISE.search(line)]
-    shown = joined("; ", lines[-4:]) or _("no error output")
-    cause = _cause(said)
+    lines = [line.strip() for line in stderr.splitlines() if line.strip() and not _NOISE.search(line)]
+    shown = join_text("; ", lines[-4:]) or _("no error output")
+    cause = _classify_ssh_failure(stderr)
     if cause == "host key":
-        return _host_key(target, shown)
+        return _host_key_error(target, shown)
     if cause == "no match":
-        return _no_match(target, [*_NO_MATCH.finditer(said)][-1])
+        return _algorithm_mismatch_error(target, [*_NO_MATCH.finditer(stderr)][-1])
     if cause == "login":
-        return _login(target, shown)
+        return _login_refused_error(target, shown)
     if cause == "silent":
-        return failures.silent(target, timeout)
+        return failures.no_banner_error(target, timeout)
     if cause == "forward":
         return Unreachable(
             target.label,
@@ -113,13 +113,13 @@ def explain(target: Target, said: str, timeout: float) -> RemoteError:
             "{address} port {port}: {reason}",
             address=target.address,
             port=target.port,
-            reason=_why(said, timeout) or _("ssh reports: {output}", output=shown),
+            reason=_describe_network_failure(stderr, timeout) or _("ssh reports: {output}", output=shown),
         ),
-        hint=failures.after_timeout(target) if "timed out" in said else failures.try_it(target),
+        hint=failures.connect_timeout_advice(target) if "timed out" in stderr else failures.try_ssh_advice(target),
     )
 
 
-def _cause(stderr: str) -> str:
+def _classify_ssh_failure(stderr: str) -> str:
     """Return the cause from the last line that names one. A server's banner comes earlier."""
     for line in reversed(stderr.splitlines()[-40:]):
         for cause, sign in _CAUSES.items():
@@ -128,12 +128,12 @@ def _cause(stderr: str) -> str:
     return ""
 
 
-def _login(target: Target, shown: str) -> LoginFailed:
+def _login_refused_error(target: Target, shown: str) -> LoginFailed:
     keys = ", ".join(str(path) for path in target.keys) or _("ssh's default keys")
     hint = _(
         "`ssh -v {route}` shows more. For a server older than OpenSSH 7.2, use an ed25519 key or add "
         "`PubkeyAcceptedAlgorithms +ssh-rsa` to ~/.ssh/config",
-        route=failures.route(target),
+        route=failures.format_ssh_arguments(target),
     )
     return LoginFailed(
         target.label,
@@ -144,11 +144,11 @@ def _login(target: Target, shown: str) -> LoginFailed:
             keys=keys,
             output=shown,
         ),
-        hint=failures.with_ssh_add(target, hint),
+        hint=failures.prepend_ssh_add_advice(target, hint),
     )
 
 
-def _why(stderr: str, timeout: float) -> str:
+def _describe_network_failure(stderr: str, timeout: float) -> str:
     known = {
         "Connection refused": _("connection refused (sshd is not listening)"),
         "Could not resolve hostname": _("cannot resolve the host name"),
@@ -159,13 +159,13 @@ def _why(stderr: str, timeout: float) -> str:
     return next((words for sign, words in known.items() if sign in stderr), "")
 
 
-def shown_key(said: str) -> failures.ShownKey | None:
+def parse_server_host_key(stderr: str) -> failures.ShownKey | None:
     """Return the host key that `ssh -v` says it was shown."""
-    found = _SHOWN.search(said)
+    found = _SHOWN.search(stderr)
     return failures.ShownKey(found[1], found[2]) if found is not None else None
 
 
-def _host_key(target: Target, shown: str) -> HostKeyProblem:
+def _host_key_error(target: Target, shown: str) -> HostKeyProblem:
     """Return a host key error that quotes ssh, for when the server's key is unknown."""
     files = str(target.known_hosts[0]) if target.known_hosts else "known_hosts"
     return HostKeyProblem(
@@ -173,12 +173,12 @@ def _host_key(target: Target, shown: str) -> HostKeyProblem:
         _("host key verification against {files} failed; ssh reports: {output}", files=files, output=shown),
         hint=_(
             "compare the key's fingerprint with the one on the node's console: `ssh -v {route}`",
-            route=failures.route(target),
+            route=failures.format_ssh_arguments(target),
         ),
     )
 
 
-def _no_match(target: Target, found: re.Match[str]) -> Unreachable:
+def _algorithm_mismatch_error(target: Target, found: re.Match[str]) -> Unreachable:
     option = next((name for word, name in _OPTIONS.items() if word in found["what"].lower()), "KexAlgorithms")
     host = target.asked.host if target.asked is not None else target.address
     return Unreachable(

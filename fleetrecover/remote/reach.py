@@ -41,7 +41,7 @@ class Reach(IntEnum):
     SHELL = 4
 
 
-def is_alive(target: Target, reach: Reach) -> bool:
+def proves_host_is_up(target: Target, reach: Reach) -> bool:
     """Return whether a connection that got this far shows that the host is powered on."""
     # The near end of a tunnel accepts or refuses a connection whatever has become of the host.
     return reach >= (Reach.SERVER if target.is_tunnelled else Reach.PORT)
@@ -59,14 +59,14 @@ _CURRENT: ContextVar[_Attempt | None] = ContextVar("attempt", default=None)
 
 
 @contextmanager
-def attempt(target: Target, report: Report) -> Iterator[None]:
+def track_connection_attempt(target: Target, report: Report) -> Iterator[None]:
     """Enclose a request. Its Unreachable becomes NotReady if the host has answered, wherever that was raised."""
     current = _Attempt(target, report)
     token = _CURRENT.set(current)
     try:
         yield
     except Unreachable as error:
-        if current.reach is not None and is_alive(target, current.reach):
+        if current.reach is not None and proves_host_is_up(target, current.reach):
             kind = NotReady if current.is_certain else _NoGreeting
             raise kind(error.host, error.reason, hint=error.hint) from error
         raise
@@ -76,7 +76,7 @@ def attempt(target: Target, report: Report) -> Iterator[None]:
             report(target.label, "", 0.0)
 
 
-def reached(label: str, reach: Reach, *, is_certain: bool | None = None) -> None:
+def record_connection_stage(label: str, reach: Reach, *, is_certain: bool | None = None) -> None:
     """Note the stage of this thread's connection to a server. That of a jump host says nothing about the host.
 
     `is_certain` says whether the answer is the host's own. By default that holds once data has come back.
@@ -91,7 +91,7 @@ def reached(label: str, reach: Reach, *, is_certain: bool | None = None) -> None
         current.report(label, "", 0.0)
     elif reach is Reach.LOGIN:
         current.report(label, _("logged in, waiting for the session"), target.session_timeout)
-    elif is_alive(target, reach):
+    elif proves_host_is_up(target, reach):
         current.report(label, _("logging in"), target.login_timeout)
     else:
         current.report(label, _("no answer yet: connecting"), target.connect_timeout)

@@ -15,7 +15,7 @@ import tenacity
 from fleetrecover import limits
 from fleetrecover.commands.etcdctl import NOT_IN_SYNC, PASSING
 from fleetrecover.errors import CommandFailed, OutcomeUnknown, RemoteError, SudoHangs, TooMuch, Unreachable
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import WAIT_LONGER
 
 T = TypeVar("T")
@@ -44,16 +44,16 @@ class Policy:
     def run(self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
         """Call `work` until it succeeds or the policy ends; `before_retry` receives the exception and the wait."""
 
-        def tell(state: tenacity.RetryCallState) -> None:
+        def notify_before_retry(state: tenacity.RetryCallState) -> None:
             if before_retry is not None and state.outcome is not None:
-                before_retry(_exception(state), state.upcoming_sleep)
+                before_retry(_last_exception(state), state.upcoming_sleep)
 
         retrying = tenacity.Retrying(
             sleep=self.sleep,
             retry=tenacity.retry_if_exception(self.retry_on),
-            wait=self._wait(),
+            wait=self._build_wait_strategy(),
             stop=tenacity.stop_after_attempt(self.tries.attempts) | _OutOfTime(self.tries.total, self.clock),
-            before_sleep=tell,
+            before_sleep=notify_before_retry,
             reraise=True,
         )
         return retrying(work)
@@ -62,11 +62,11 @@ class Policy:
         """Return the same policy with another sleep, and another clock."""
         return replace(self, sleep=sleep, clock=clock or self.clock)
 
-    def stretched(self, factor: float) -> Policy:
+    def with_scaled_timeouts(self, factor: float) -> Policy:
         """Return the same policy for nodes that are `factor` times as slow."""
-        return replace(self, tries=self.tries.stretched(factor))
+        return replace(self, tries=self.tries.scale(factor))
 
-    def _wait(self) -> Any:
+    def _build_wait_strategy(self) -> Any:
         first, longest = self.tries.first, self.tries.longest
         if first == longest:
             return tenacity.wait_fixed(first)
@@ -84,30 +84,30 @@ class _OutOfTime(tenacity.stop.stop_base):
         return self._clock() + retry_state.upcoming_sleep > self._deadline
 
 
-def _exception(state: tenacity.RetryCallState) -> BaseException:
+def _last_exception(state: tenacity.RetryCallState) -> BaseException:
     assert state.outcome is not None
     error = state.outcome.exception()
     assert error is not None
     return error
 
 
-def _lost(error: BaseException) -> bool:
+def _is_connection_lost(error: BaseException) -> bool:
     return isinstance(error, Unreachable | OutcomeUnknown) and not isinstance(error, TooMuch)
 
 
-READ_POLICY = Policy(_lost, limits.READ)
+READ_POLICY = Policy(_is_connection_lost, limits.READ)
 """For reads: retry if the node was unreachable or the connection was lost."""
 
-LOOK_POLICY = Policy(
-    lambda error: isinstance(error, OutcomeUnknown) and not isinstance(error, SudoHangs | TooMuch), limits.LOOK
+PROBE_POLICY = Policy(
+    lambda error: isinstance(error, OutcomeUnknown) and not isinstance(error, SudoHangs | TooMuch), limits.SURVEY
 )
 """For a survey: retry a connection lost midway. An unreachable node is reported, not retried."""
 
-RECONNECT_POLICY = Policy(_lost, limits.RECONNECT)
+RECONNECT_POLICY = Policy(_is_connection_lost, limits.RECONNECT)
 """During a run: wait for a node that was lost, so that its state can be probed."""
 
 
-def refusal(*texts: str) -> Callable[[BaseException], bool]:
+def build_refusal_predicate(*texts: str) -> Callable[[BaseException], bool]:
     """Return a predicate: the command ran and was refused, with one of these texts in its standard error."""
 
     def matches(error: BaseException) -> bool:
@@ -116,13 +116,13 @@ def refusal(*texts: str) -> Callable[[BaseException], bool]:
     return matches
 
 
-MEMBER_ADD_POLICY = Policy(refusal(*PASSING), limits.MEMBER)
+MEMBER_ADD_POLICY = Policy(build_refusal_predicate(*PASSING), limits.MEMBER)
 """For changes of membership, refused for some 5 s after the last join. Each retry first checks whether it was done."""
 
-FENCE_POLICY = Policy(refusal("Cannot update container"), limits.FENCE)
+FENCE_POLICY = Policy(build_refusal_predicate("Cannot update container"), limits.FENCE)
 """For a restart policy update, which fails if a crash-looping container exits or restarts at that moment."""
 
-PROMOTE_POLICY = Policy(refusal(*PASSING, NOT_IN_SYNC), limits.PROMOTE)
+PROMOTE_POLICY = Policy(build_refusal_predicate(*PASSING, NOT_IN_SYNC), limits.PROMOTE)
 """For `member promote`, refused until the learner has caught up: long, because a database may be large."""
 
 
@@ -175,9 +175,9 @@ def wait_until(
                 + (_("; last seen: {seen}", seen=seen) if seen else ""),
                 hint=_(
                     "check the node's etcd log{logs}, then run the same command again",
-                    logs=formatted(" (`{}`)", logs) if logs else "",
+                    logs=format_text(" (`{}`)", logs) if logs else "",
                 )
-                + formatted("; {}", WAIT_LONGER),
+                + format_text("; {}", WAIT_LONGER),
             )
         if on_poll is not None:
             on_poll(seen)

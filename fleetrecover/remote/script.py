@@ -39,8 +39,8 @@ from io import BytesIO
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, TIMED_OUT
-from fleetrecover.commands.node_programs import SUBSTITUTE, WORKS, Need, programs_in
-from fleetrecover.commands.shell import node_script, quote
+from fleetrecover.commands.node_programs import SUBSTITUTE, WORKS, Need, find_programs_in_script
+from fleetrecover.commands.shell import load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command
 
@@ -63,7 +63,7 @@ NO_PROGRAM_TEXT = "missing or not working on this host:"
 OPENING = (
     WORKS
     + SUBSTITUTE
-    + node_script(
+    + load_node_script(
         "opening.sh",
         _no_program=NO_PROGRAM,
         _no_program_text=NO_PROGRAM_TEXT,
@@ -85,7 +85,7 @@ class Script:
     nonce: bytes
 
 
-def batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin: bool = False) -> Script:
+def build_batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin: bool = False) -> Script:
     """Return the script that runs the commands one after another, whatever each of them returns; OPENING goes before it.
 
     With `stdin`, the commands inherit what comes on standard input after the script, instead of /dev/null. A shell may
@@ -99,21 +99,21 @@ def batch_script(commands: Sequence[Command], *, nonce: str | None = None, stdin
         inner = f"{{ :\n{command.script}\n}} {source}"
         run = "_ask" if command.in_place else "_run"
         guard = ["_then"] if command.after_good and index > 1 else []
-        call = " ".join([*guard, run, str(index), str(seconds(command.timeout)), quote(inner)])
-        lines.append(f"{_uses(index, command)} && {call}")
+        call = " ".join([*guard, run, str(index), str(round_up_timeout(command.timeout)), quote(inner)])
+        lines.append(f"{_build_program_check(index, command)} && {call}")
     lines += [*(["exit 0"] if stdin else []), "}", ""]
     return Script("\n".join(lines).encode("utf-8", "surrogateescape"), nonce.encode())
 
 
-def _uses(index: int, command: Command) -> str:
+def _build_program_check(index: int, command: Command) -> str:
     """Return the call that tests a command's programs. Its timer needs `sleep`."""
-    programs = programs_in(f"sleep\n{command.script}")
+    programs = find_programs_in_script(f"sleep\n{command.script}")
     required = " ".join(each.name for each in programs if each.need is Need.REQUIRED)
     optional = " ".join(each.name for each in programs if each.need is Need.OPTIONAL)
     return f"_uses {index} {quote(required)} {optional}"
 
 
-def seconds(timeout: float) -> int:
+def round_up_timeout(timeout: float) -> int:
     """Return a timeout as whole seconds, at least one: not every `sleep` knows fractions."""
     return max(1, math.ceil(timeout))
 
@@ -162,33 +162,33 @@ class Cutter:
         while True:
             at = data.find(self._nonce, start)
             if at < 0:
-                keep = min(len(data) - start, len(self._nonce) - 1)
-                self._take(data[: len(data) - keep])
-                self._tail = data[len(data) - keep :]
+                tail_size = min(len(data) - start, len(self._nonce) - 1)
+                self._append_output(data[: len(data) - tail_size])
+                self._tail = data[len(data) - tail_size :]
                 return
             after = at + len(self._nonce)
             mark = _MARK.match(data, after)
             if mark is None and len(data) < after + _MARK_SIZE and b"\n" not in data[after:]:
-                self._take(data[:at])
+                self._append_output(data[:at])
                 self._tail = data[at:]
                 return
             if mark is None or int(mark[1]) != self.done:
                 start = after  # the nonce, but no separator: output like any other
                 continue
-            self._take(data[:at])
-            self._cut(int(mark[2]))
+            self._append_output(data[:at])
+            self._finish_command_output(int(mark[2]))
             data, start = data[mark.end() :], 0
 
     @property
-    def size(self) -> int:
+    def current_output_size(self) -> int:
         """The bytes that the running command has printed."""
         return self._size
 
-    def rest(self) -> bytes:
+    def unfinished_output(self) -> bytes:
         """What came after the last separator: the output of a command that did not end, or sh's last words."""
         return self._piece.getvalue() + self._tail
 
-    def _take(self, data: bytes) -> None:
+    def _append_output(self, data: bytes) -> None:
         if not data:
             return
         self._size += len(data)
@@ -201,7 +201,7 @@ class Cutter:
         else:
             self._piece.write(data)
 
-    def _cut(self, code: int) -> None:
+    def _finish_command_output(self, code: int) -> None:
         piece, self._piece = self._piece.getvalue(), BytesIO()
         self._size = 0
         if self.done:

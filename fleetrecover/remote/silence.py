@@ -36,7 +36,7 @@ class SilentHosts:
         self._closed = False
 
     @contextmanager
-    def request(self, host: Host) -> Iterator[None]:
+    def guard_request(self, host: Host) -> Iterator[None]:
         """Enclose a request to a host. Raises the earlier Unreachable instead if the host has been silent ever since."""
         self._raise_if_silent(host)
         begun = self._clock()
@@ -45,10 +45,10 @@ class SilentHosts:
         except Unreachable as error:
             # An attempt that fails at once is cheap to repeat.
             if self._clock() - begun >= limits.SILENT_PAUSE and error.kind != NotReady.kind:
-                self._watch(host, error)
+                self._retry_in_background(host, error)
             raise
 
-    def only_accepts(self, host: Host) -> bool:
+    def accepts_without_banner(self, host: Host) -> bool:
         """Return whether the wait for a host ended with a connection that was accepted, and had no greeting."""
         silence = self._hosts.get(host)
         return silence is not None and isinstance(silence.error, NotReady)
@@ -66,11 +66,11 @@ class SilentHosts:
             return
         # TCP backs off for seconds, so the attempt in the background can miss a host that has only just come up.
         # See test_a_host_that_came_up_during_a_background_attempt_is_reached.
-        threading.Thread(target=self._try, args=(host, silence), name=f"try {host.name}", daemon=True).start()
+        threading.Thread(target=self._probe_once, args=(host, silence), name=f"try {host.name}", daemon=True).start()
         if not silence.ended.wait(limits.SILENT_RECHECK):
             raise type(silence.error)(silence.error.host, silence.error.reason, hint=silence.error.hint)
 
-    def _watch(self, host: Host, error: Unreachable) -> None:
+    def _retry_in_background(self, host: Host, error: Unreachable) -> None:
         silence = _Silence(error)
         with self._lock:
             earlier = self._hosts.get(host)
@@ -78,14 +78,14 @@ class SilentHosts:
                 return
             self._hosts[host] = silence
 
-        def keep_trying() -> None:
+        def probe_until_answered() -> None:
             while not silence.ended.is_set():
-                self._try(host, silence)
+                self._probe_once(host, silence)
                 silence.ended.wait(limits.SILENT_PAUSE)
 
-        threading.Thread(target=keep_trying, name=f"watch {host.name}", daemon=True).start()
+        threading.Thread(target=probe_until_answered, name=f"watch {host.name}", daemon=True).start()
 
-    def _try(self, host: Host, silence: _Silence) -> None:
+    def _probe_once(self, host: Host, silence: _Silence) -> None:
         silent = False  # an attempt that raises proves nothing, so the next request connects itself
         try:
             silent = self._is_silent(host)

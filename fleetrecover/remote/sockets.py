@@ -19,7 +19,7 @@ from fleetrecover.language import _
 if TYPE_CHECKING:
     pass
 
-_SAID = 2048
+_STDERR_BYTES = 2048
 
 
 class LookupTimeout(TimeoutError):
@@ -33,7 +33,7 @@ class QuickSocket(socket.socket):
     set again after each receive.
     """
 
-    def tune(self) -> None:
+    def set_tcp_options(self) -> None:
         """Set the options of a connected socket."""
         self.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         if hasattr(socket, "TCP_USER_TIMEOUT"):  # Linux only; elsewhere SSH's keepalives find a dead peer
@@ -48,7 +48,7 @@ class QuickSocket(socket.socket):
         return data
 
 
-def connect(
+def connect_tcp(
     address: str, port: int, timeout: float, *, family: int = socket.AF_UNSPEC, source: str | None = None
 ) -> QuickSocket:
     """Connect within `timeout` seconds, including the DNS lookup. Raises OSError if no address responds.
@@ -57,7 +57,7 @@ def connect(
     """
     deadline = time.monotonic() + timeout
     failure: OSError = TimeoutError(_("timed out"))
-    for found, __, __, __, where in _lookup(address, port, timeout, family):
+    for found, __, __, __, where in _resolve_address(address, port, timeout, family):
         left = deadline - time.monotonic()
         if left <= 0:
             break
@@ -67,7 +67,7 @@ def connect(
             if source:
                 sock.bind((source, 0))
             sock.connect(where)
-            sock.tune()
+            sock.set_tcp_options()
         except OSError as error:
             sock.close()
             failure = error
@@ -84,7 +84,7 @@ class ProxySocket:
 
     def __init__(self, command: str, environment: Mapping[str, str] | None = None) -> None:
         self._sock, theirs = socket.socketpair()
-        self._said = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the connection
+        self._stderr_file = tempfile.TemporaryFile()  # noqa: SIM115 - it lives as long as the connection
         with theirs:
             try:
                 self._process = subprocess.Popen(
@@ -92,19 +92,23 @@ class ProxySocket:
                     env=environment,
                     stdin=theirs.fileno(),
                     stdout=theirs.fileno(),
-                    stderr=self._said.fileno(),
+                    stderr=self._stderr_file.fileno(),
                     start_new_session=True,  # Ctrl-C is ours to handle
                 )
             except OSError:
                 self._sock.close()
-                self._said.close()
+                self._stderr_file.close()
                 raise
 
-    def said(self) -> str:
+    def read_stderr(self) -> str:
         """Return the last lines of the command's standard error."""
-        file = self._said.fileno()
+        file = self._stderr_file.fileno()
         # Never seek: the command writes at the same place of the same open file.
-        return os.pread(file, _SAID, max(0, os.fstat(file).st_size - _SAID)).decode("utf-8", "replace").strip()
+        return (
+            os.pread(file, _STDERR_BYTES, max(0, os.fstat(file).st_size - _STDERR_BYTES))
+            .decode("utf-8", "replace")
+            .strip()
+        )
 
     def close(self) -> None:
         """End the command, and whatever it has started."""
@@ -123,12 +127,12 @@ class ProxySocket:
         return getattr(self._sock, name)
 
 
-def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
+def _resolve_address(address: str, port: int, timeout: float, family: int) -> list[Any]:
     """getaddrinfo, bounded: the C library's own limit is half a minute for each name server."""
     found: list[Any] = []
     failed: list[OSError] = []
 
-    def ask() -> None:
+    def call_getaddrinfo() -> None:
         try:
             found.extend(socket.getaddrinfo(address, port, family, socket.SOCK_STREAM))
         except UnicodeError as error:
@@ -136,10 +140,10 @@ def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
         except OSError as error:
             failed.append(error)
 
-    if _is_number(address):
-        ask()
+    if _is_ip_address(address):
+        call_getaddrinfo()
     else:
-        thread = threading.Thread(target=ask, daemon=True, name=f"lookup {address}")
+        thread = threading.Thread(target=call_getaddrinfo, daemon=True, name=f"lookup {address}")
         thread.start()
         thread.join(timeout)
     if failed:
@@ -151,7 +155,7 @@ def _lookup(address: str, port: int, timeout: float, family: int) -> list[Any]:
     return list(found)
 
 
-def _is_number(address: str) -> bool:
+def _is_ip_address(address: str) -> bool:
     for family in (socket.AF_INET, socket.AF_INET6):
         with suppress(OSError):
             socket.inet_pton(family, address)

@@ -19,12 +19,12 @@ from typing import Protocol, TypeVar
 from fleetrecover import bounds, limits
 from fleetrecover.commands.login_shell import SUDO_PID, SUDO_PROMPT, SUDO_READY, SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import Unreachable
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.model import WAIT_LONGER
 from fleetrecover.remote import failures
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire
 from fleetrecover.remote.config.settings import Target
-from fleetrecover.remote.conversation import Wire, sudo_failed
+from fleetrecover.remote.conversation import Wire, sudo_failed_error
 from fleetrecover.remote.credentials import Credentials, Dialogue
 
 _LOG = logging.getLogger(__name__)
@@ -41,22 +41,24 @@ class _Session(Wire, Protocol):
 _S = TypeVar("_S", bound=_Session)
 
 
-def start_process(
+def start_ssh_shell(
     argv: list[str], shell: LoginShell, target: Target, credentials: Credentials, timeout: float
 ) -> ProcessWire:
-    """Run an ssh(1) that starts `shell`, and return it when the shell waits for a script. Raises like `start_with_password`."""
+    """Run an ssh(1) that starts `shell`, and return it when the shell waits for a script. Raises like `start_sudo_with_password`."""
     if shell != SUDO_WITH_PASSWORD:
         return ProcessWire(argv, timeout)
 
-    def run(line: str) -> None:
+    def run_as_login_user(line: str) -> None:
         ssh = argv[: -len(shell.words)]
         quiet = subprocess.DEVNULL
         subprocess.run([*ssh, line], stdin=quiet, stdout=quiet, stderr=quiet, timeout=timeout, check=True)
 
-    return start_with_password(lambda: ProcessWire(argv, timeout, greet=False), target, credentials, timeout, run=run)
+    return start_sudo_with_password(
+        lambda: ProcessWire(argv, timeout, greet=False), target, credentials, timeout, run=run_as_login_user
+    )
 
 
-def start_with_password(
+def start_sudo_with_password(
     start: Callable[[], _S],
     target: Target,
     credentials: Credentials,
@@ -69,20 +71,20 @@ def start_with_password(
     `run` runs a command line as the login user, in another session. Raises a RemoteError, or BulkUnavailable if sudo
     neither asked nor started the shell. In both cases nothing was run.
     """
-    with credentials.dialogue(batch_mode=target.batch_mode) as dialogue:
+    with credentials.open_dialogue(batch_mode=target.batch_mode) as dialogue:
         while True:
             session = start()
             sudo = _Sudo(session, timeout)
             try:
-                if _authenticate(sudo, dialogue, target):
+                if _answer_sudo_prompts(sudo, dialogue, target):
                     return session
             except BaseException:
-                sudo.end(run)
+                sudo.kill_session(run)
                 raise
             may_start_again = session.closed and dialogue.can_answer(target.sudo_account)
-            sudo.end(run)
+            sudo.kill_session(run)
             if not may_start_again:
-                raise failures.no_sudo_password(target, credentials)
+                raise failures.no_sudo_password_error(target, credentials)
 
 
 class _Sudo:
@@ -99,7 +101,7 @@ class _Sudo:
         return SUDO_READY in self._heard[1]
 
     @property
-    def asks(self) -> bool:
+    def is_prompting(self) -> bool:
         return SUDO_PROMPT in self._heard[2] and not self.session.closed
 
     @property
@@ -107,11 +109,11 @@ class _Sudo:
         return any(sign in self._heard[2] for sign in _WRONG)
 
     @property
-    def said(self) -> str:
+    def output(self) -> str:
         text = SUDO_PID.sub(b"", self._heard[1]) + self._heard[2].replace(SUDO_PROMPT, b"")
         return text[-_SHOWN:].decode("utf-8", "replace").strip()
 
-    def listen(self) -> None:
+    def read_until_prompt(self) -> None:
         """Read until sudo asks, starts the shell, exits or times out."""
         until = time.monotonic() + self._timeout
         while time.monotonic() < until and max(map(len, self._heard.values())) <= bounds.NOISE:
@@ -120,20 +122,20 @@ class _Sudo:
                 self._heard[stream] += data
             if received:
                 continue
-            if self.is_ready or self.asks or self.session.closed:
+            if self.is_ready or self.is_prompting or self.session.closed:
                 break
             self.session.wait(limits.WAKE, to_write=False)
         if found := SUDO_PID.search(self._heard[1]):
             self._pid = int(found[1])
 
-    def answer(self, password: str) -> None:
+    def send_password(self, password: str) -> None:
         self._heard = {1: b"", 2: b""}
         self.session.write(os.fsencode(password) + b"\n")
-        self.listen()
+        self.read_until_prompt()
 
-    def end(self, run: Callable[[str], None]) -> None:
+    def kill_session(self, run: Callable[[str], None]) -> None:
         """End the session. See test_a_prompt_of_sudo_that_gets_no_password_costs_no_failure."""
-        if self.asks and self._pid:
+        if self.is_prompting and self._pid:
             try:
                 run(f"kill -9 {self._pid}")
             except (OSError, subprocess.SubprocessError) as error:
@@ -141,34 +143,34 @@ class _Sudo:
         self.session.kill()
 
 
-def _authenticate(sudo: _Sudo, dialogue: Dialogue, target: Target) -> bool:
+def _answer_sudo_prompts(sudo: _Sudo, dialogue: Dialogue, target: Target) -> bool:
     """Answer sudo's prompts. Return whether the shell runs, or False if sudo got no password that it accepts."""
-    sudo.listen()
+    sudo.read_until_prompt()
     # After an expired password, the prompts are those for changing it.
-    while sudo.asks and not failures.is_expired(sudo.said):
-        password = dialogue.secret(target.sudo_account)
-        sudo.listen()  # it may have stopped waiting for the operator
-        if password is None or not sudo.asks:
-            dialogue.withdrawn()
+    while sudo.is_prompting and not failures.is_password_expired(sudo.output):
+        password = dialogue.obtain_secret(target.sudo_account)
+        sudo.read_until_prompt()  # it may have stopped waiting for the operator
+        if password is None or not sudo.is_prompting:
+            dialogue.mark_unsent()
             return False
-        sudo.answer(password)
+        sudo.send_password(password)
     if sudo.is_ready:
-        dialogue.accepted()
+        dialogue.mark_accepted()
         return True
-    if failures.is_expired(sudo.said):
-        dialogue.accepted()
-        raise failures.expired_password(target.label, target.user, sudo.said)
+    if failures.is_password_expired(sudo.output):
+        dialogue.mark_accepted()
+        raise failures.expired_password_error(target.label, target.user, sudo.output)
     status = sudo.session.status() if sudo.session.closed else None
-    if dialogue.pending is None:
+    if dialogue.pending_account is None:
         if status is None and sudo.session.closed:
             status = CONNECTION_LOST
-        raise BulkUnavailable(sudo.said or _("sudo did not start the shell"), status=status, err=sudo.said)
+        raise BulkUnavailable(sudo.output or _("sudo did not start the shell"), status=status, err=sudo.output)
     if status is None:
         hint = _("log in and try `time sudo true`. sudo may be waiting for DNS or LDAP")
         reason = _("sudo did not respond to the password. Nothing was run")
-        raise Unreachable(target.label, reason, hint=joined("; ", [hint, WAIT_LONGER]))
+        raise Unreachable(target.label, reason, hint=join_text("; ", [hint, WAIT_LONGER]))
     if sudo.has_given_up:
-        dialogue.refused()
+        dialogue.mark_refused()
         return False
-    dialogue.accepted()  # sudo checks the password before its rules
-    raise sudo_failed(target.label, target.user, sudo.said)
+    dialogue.mark_accepted()  # sudo checks the password before its rules
+    raise sudo_failed_error(target.label, target.user, sudo.output)

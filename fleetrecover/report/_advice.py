@@ -19,15 +19,15 @@ _BARE_IN_A_HINT = rf"(?:^|(?<=: )|(?<=：))fleetrecover (?:{_ON_A_CLUSTER}){_ARG
 _COMMAND = re.compile(f"{_IN_BACKQUOTES}|{_BARE_IN_A_HINT}")
 
 
-def with_inventory(text: str, inventory: Path | str | None) -> str:
+def add_inventory_option(text: str, inventory: Path | str | None) -> str:
     """Add `--inventory` to each command in a translated text that reads an inventory and names none."""
     if not inventory:
         return text
 
-    def complete(found: re.Match[str]) -> str:
+    def add_option(found: re.Match[str]) -> str:
         command = found[0]
         if {"--inventory", "--help"} & set(command.split()):
             return command
         return f"{command} --inventory {quote(str(inventory))}"
 
-    return _COMMAND.sub(complete, text)
+    return _COMMAND.sub(add_option, text)

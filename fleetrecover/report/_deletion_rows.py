@@ -5,11 +5,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.cluster._short_names import short_kind
+from fleetrecover.cluster._short_names import kubectl_short_name
 from fleetrecover.cluster.deletions import Deletion
-from fleetrecover.cluster.objects import DEFINITIONS, DERIVED, NAMESPACES, WORKLOADS, kind_of, name_of, namespace_of
-from fleetrecover.language import _, counted, formatted, joined, ngettext
-from fleetrecover.planning.undelete import key_name
+from fleetrecover.cluster.objects import (
+    DEFINITIONS,
+    DERIVED,
+    NAMESPACES,
+    WORKLOADS,
+    namespace_of,
+    object_kind_of,
+    object_name_of,
+)
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
+from fleetrecover.planning.undelete import format_key_name
 
 _MOST = 4
 """How many namespaces and objects a row names, if they fit."""
@@ -25,44 +33,46 @@ _IMPORTANT = (
 """The kinds that a row names first, after definitions."""
 
 
-def short_name(key: bytes, *, with_namespace: bool = True) -> str:
+def format_short_object_name(key: bytes, *, with_namespace: bool = True) -> str:
     """Return an object's name with its short kind, or else the key."""
-    name = name_of(key)
+    name = object_name_of(key)
     if name is None:
-        return key_name(key)
-    return "/".join(filter(None, (short_kind(name.kind), name.namespace if with_namespace else "", name.name)))
+        return format_key_name(key)
+    return "/".join(filter(None, (kubectl_short_name(name.kind), name.namespace if with_namespace else "", name.name)))
 
 
-def wordings(deletion: Deletion, needs: Sequence[int]) -> Iterator[str]:
+def list_deletion_row_texts(deletion: Deletion, needs: Sequence[int]) -> Iterator[str]:
     """Yield ever shorter texts for a row. Each begins with its namespaces, and has all remarks."""
     whole = {namespace_of(key) for key in deletion.keys if key.startswith(NAMESPACES)}
     keys = {key for key in deletion.keys if not key.startswith(NAMESPACES)}
     counts = Counter(dict.fromkeys(sorted(whole), 0))
     counts.update(filter(None, map(namespace_of, sorted(keys))))
-    important = _by_importance(keys, deletion.roots)
-    remarks = _remarks(deletion, needs)
+    important = _sort_keys_by_importance(keys, deletion.roots)
+    remarks = _format_deletion_remarks(deletion, needs)
 
-    def row(places: int, contents: str) -> str:
-        return joined(": ", filter(None, (_places(counts, whole, places), contents))) + remarks
+    def format_row(places: int, contents: str) -> str:
+        return join_text(": ", filter(None, (_format_namespaces(counts, whole, places), contents))) + remarks
 
     for most in range(_MOST, 0, -1):
-        names = [short_name(key, with_namespace=len(counts) > 1) for key in important[:most]]
-        yield row(_MOST, _and_more(names, len(keys)) if keys else _("empty"))
-    kinds = Counter(short_kind(kind_of(key)) or "keys" for key in important)
+        names = [format_short_object_name(key, with_namespace=len(counts) > 1) for key in important[:most]]
+        yield format_row(_MOST, _format_names_and_more(names, len(keys)) if keys else _("empty"))
+    kinds = Counter(kubectl_short_name(object_kind_of(key)) or "keys" for key in important)
     for most in range(_MOST, 0, -1):
         first = list(kinds.items())[:most]
         rest = len(keys) - sum(count for __, count in first)
-        yield row(most, _and_more([f"{count:,} {kind}" for kind, count in first], len(first) + rest))
-    yield row(1, counted(len(keys), "object"))
-    yield row(0, counted(len(keys), "object"))
+        yield format_row(
+            most, _format_names_and_more([f"{count:,} {kind}" for kind, count in first], len(first) + rest)
+        )
+    yield format_row(1, pluralize(len(keys), "object"))
+    yield format_row(0, pluralize(len(keys), "object"))
 
 
-def _and_more(names: Sequence[str], total: int) -> str:
-    listing = joined(", ", names)
+def _format_names_and_more(names: Sequence[str], total: int) -> str:
+    listing = join_text(", ", names)
     return _("{names} and {more:,} more", names=listing, more=total - len(names)) if total > len(names) else listing
 
 
-def _places(counts: Counter[str], whole: set[str], most: int) -> str:
+def _format_namespaces(counts: Counter[str], whole: set[str], most: int) -> str:
     """Name the namespaces that went themselves, then those that lost objects. Several get a count of objects each."""
     texts = []
     for is_whole in (True, False):
@@ -76,13 +86,15 @@ def _places(counts: Counter[str], whole: set[str], most: int) -> str:
         elif not most:
             texts.append(ngettext("in {count:,} namespace", "in {count:,} namespaces", count, count=count))
         elif is_whole:
-            texts.append(ngettext("namespace {names}", "namespaces {names}", count, names=_and_more(shown, count)))
+            texts.append(
+                ngettext("namespace {names}", "namespaces {names}", count, names=_format_names_and_more(shown, count))
+            )
         else:
-            texts.append(_and_more(shown, count))
-    return joined("; ", texts)
+            texts.append(_format_names_and_more(shown, count))
+    return join_text("; ", texts)
 
 
-def _remarks(deletion: Deletion, needs: Sequence[int]) -> str:
+def _format_deletion_remarks(deletion: Deletion, needs: Sequence[int]) -> str:
     states = []
     if deletion.deleted_again:
         states.append(_("came back, and was deleted again"))
@@ -94,23 +106,23 @@ def _remarks(deletion: Deletion, needs: Sequence[int]) -> str:
         states.append(_("exists again"))
     if count := len(deletion.erased):
         states.append(ngettext("{count:,} volume erased", "{count:,} volumes erased", count, count=count))
-    remarks = [formatted(" ({})", joined(", ", states))] if states else []
+    remarks = [format_text(" ({})", join_text(", ", states))] if states else []
     if deletion.outside:
         remarks.append(_("; {count:,} outside the filter", count=deletion.outside))
     if needs:
-        revisions = _and_more([str(each) for each in needs[:2]], len(needs))
+        revisions = _format_names_and_more([str(each) for each in needs[:2]], len(needs))
         remarks.append(_("; needs the row of revision {revisions}", revisions=revisions))
     elif deletion.follows:
         remarks.append(_("; right after revision {revision}", revision=deletion.follows))
-    return joined("", remarks)
+    return join_text("", remarks)
 
 
-def _by_importance(keys: set[bytes], roots: frozenset[bytes]) -> list[bytes]:
+def _sort_keys_by_importance(keys: set[bytes], roots: frozenset[bytes]) -> list[bytes]:
     """Sort keys: what was asked to go, then what went with it. Each kind has one before any has two."""
     seen = Counter[str]()
     ranks = {}
     for key in sorted(keys, key=lambda key: (key not in roots, key)):
-        kind = kind_of(key)
+        kind = object_kind_of(key)
         seen[kind] += 1
         rank = _IMPORTANT.index(kind) if kind in _IMPORTANT else len(_IMPORTANT)
         if key.startswith(DEFINITIONS):

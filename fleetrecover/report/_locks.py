@@ -6,18 +6,18 @@ from rich.console import Console
 
 from fleetrecover import bounds
 from fleetrecover.etcd._leases import LeasedKeys
-from fleetrecover.language import _, joined, ngettext
-from fleetrecover.report.tables import prose
+from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.report.tables import print_wrapped
 
 _NAMED = 4
 """The number of keys that the summary names."""
 
 
-def lock_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
+def leased_key_warning_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
     """Return the labelled line for a prompt; none if the data is known to have no leased key."""
     if leased is None or not (leased.keys or leased.problem):
         return []
-    names = _names(leased)
+    names = _list_leased_key_names(leased)
     shown = ", ".join(names[:_NAMED])
     if len(names) > _NAMED:
         shown = _("{keys} and {more:,} more (-v lists them)", keys=shown, more=len(names) - _NAMED)
@@ -33,16 +33,20 @@ def lock_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:
     )
     if leased.ttl and not leased.problem:
         sentences.append(_("The longest TTL is {seconds:,} s.", seconds=leased.ttl))
-    return [(_("Locks"), joined(" ", sentences))]
+    return [(_("Locks"), join_text(" ", sentences))]
 
 
-def print_leased(out: Console, leased: LeasedKeys | None) -> None:
+def print_leased_keys(out: Console, leased: LeasedKeys | None) -> None:
     """Print the leased keys by name."""
     if leased is not None and leased.keys:
-        prose(out, _("Leased keys: {keys}", keys=", ".join(_names(leased)[: bounds.LOSS_NAMES])), then="  ")
+        print_wrapped(
+            out,
+            _("Leased keys: {keys}", keys=", ".join(_list_leased_key_names(leased)[: bounds.LOSS_NAMES])),
+            then="  ",
+        )
 
 
-def _names(leased: LeasedKeys) -> list[str]:
+def _list_leased_key_names(leased: LeasedKeys) -> list[str]:
     """Return printable names, the shallowest first: a leader's key tends to lie above the many keys of its members."""
     keys = sorted(leased.keys, key=lambda key: (key.count(b"/"), key))
     texts = (key[: bounds.KEY_NAME].decode("utf-8", "backslashreplace") for key in keys)

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 from fleetrecover.language import _
 
-LOOK = _("`fleetrecover diagnose` says what to do")
+DIAGNOSE_ADVICE = _("`fleetrecover diagnose` says what to do")
 
 _BY_RECOVER: Mapping[str, str] = {
     "members": _("`fleetrecover recover` adds the missing members; `fleetrecover diagnose` shows details"),
@@ -23,19 +23,19 @@ _BY_CHECK: Mapping[str, str] = {
 }
 
 
-def advice_for(check: str) -> str:
+def failed_check_advice(check: str) -> str:
     """Return the advice for the check of that name.
 
-    >>> advice_for("no force flag")
+    >>> failed_check_advice("no force flag")
     '`fleetrecover recover` removes the flag'
     """
-    return _BY_CHECK.get(check, LOOK)
+    return _BY_CHECK.get(check, DIAGNOSE_ADVICE)
 
 
-def without_recover(check: str) -> str:
+def advice_without_recover(check: str) -> str:
     """Return the advice for a check when `recover` would do nothing or would refuse.
 
-    >>> without_recover("members")
+    >>> advice_without_recover("members")
     '`fleetrecover diagnose` says what to do'
     """
-    return LOOK if check in _BY_RECOVER else advice_for(check)
+    return DIAGNOSE_ADVICE if check in _BY_RECOVER else failed_check_advice(check)

@@ -12,12 +12,12 @@ from rich.console import Console
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.flows.check import ClusterRow
-from fleetrecover.language import _, counted, formatted, joined, padded, term
+from fleetrecover.language import _, code_to_message, format_text, join_text, pad_text, pluralize
 from fleetrecover.records.documents import finding_document
-from fleetrecover.report.diagnosis import merged
-from fleetrecover.report.fit import Cut, fitting
+from fleetrecover.report.diagnosis import merge_similar_findings
+from fleetrecover.report.fit import Cut, print_to_fit_screen
 from fleetrecover.report.outcomes import MARKS
-from fleetrecover.report.tables import Column, Row, print_table, prose
+from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
 
 _MARK = {
     Severity.ERROR: (_("error"), "red"),
@@ -26,10 +26,10 @@ _MARK = {
 }
 
 
-def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> None:
+def print_check_report(out: Console, report: CheckReport, *, verbose: bool = False) -> None:
     """Print one line per check with its findings below, and the summary last, just above the prompt.
 
-    Unless `whole` is set, passed checks share a line if the screen is too short.
+    Unless `verbose` is set, passed checks share a line if the screen is too short.
     """
 
     seen = any(node.reachable for node in report.observed.survey.nodes)
@@ -38,47 +38,47 @@ def print_check(out: Console, report: CheckReport, *, whole: bool = False) -> No
         together = cut.nodes or not seen
         for each in report.checked:
             if each.findings or not together:
-                _print_checked(to, each)
+                _print_check_result(to, each)
         quiet = [each for each in report.checked if not each.findings]
         if quiet and not seen:
-            titles = joined(", ", (each.check.title for each in quiet))
-            prose(to, _("Unknown, because no host was reachable: {titles}", titles=titles), then=" " * 4)
+            titles = join_text(", ", (each.check.title for each in quiet))
+            print_wrapped(to, _("Unknown, because no host was reachable: {titles}", titles=titles), then=" " * 4)
         for status in (_("unknown"), _("ok")) if seen and together else ():
-            if titles := joined(", ", (each.check.title for each in quiet if each.status == status)):
-                prose(to, titles, first=formatted("{:4} ", term(status)), then=" " * 5)
+            if titles := join_text(", ", (each.check.title for each in quiet if each.status == status)):
+                print_wrapped(to, titles, first=format_text("{:4} ", code_to_message(status)), then=" " * 5)
         if report.without is not None:
-            prose(to, report.without.sentence, style="" if report.without.allowed else "bold red")
-        prose(to, summary(report), style="" if report.ok else "bold")
+            print_wrapped(to, report.without.answer_text, style="" if report.without.allowed else "bold red")
+        print_wrapped(to, summarize_check_report(report), style="" if report.ok else "bold")
 
-    fitting(out, show, iter(()) if whole else iter((Cut(nodes=True),)))
+    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
 
 
-def _print_checked(out: Console, each: Checked) -> None:
+def _print_check_result(out: Console, result: Checked) -> None:
     unseen = (
-        _(" (not checked on {unseen})", unseen=", ".join(each.unseen))
-        if each.status == "unknown" and not each.blind
+        _(" (not checked on {unseen})", unseen=", ".join(result.unseen))
+        if result.status == "unknown" and not result.blind
         else ""
     )
-    prose(
+    print_wrapped(
         out,
-        formatted("{}{}", each.check.title, unseen),
-        first=padded(MARKS[each.status], 4) + " ",
+        format_text("{}{}", result.check.title, unseen),
+        first=pad_text(MARKS[result.status], 4) + " ",
         then=" " * 5,
-        style="bold" if each.bad else "",
+        style="bold" if result.has_problems else "",
     )
-    findings = merged(each.findings)
+    findings = merge_similar_findings(result.findings)
     for found, after in zip_longest(findings, findings[1:]):
         mark, style = _MARK[found.severity]
-        prose(out, found.message, first=formatted("  {:7} ", mark), then=" " * 10, style=style)
+        print_wrapped(out, found.message, first=format_text("  {:7} ", mark), then=" " * 10, style=style)
         if found.advice and found.severity is not Severity.INFO and (after is None or after.advice != found.advice):
-            prose(out, found.advice, first=" " * 10 + "→ ", then=" " * 12)
+            print_wrapped(out, found.advice, first=" " * 10 + "→ ", then=" " * 12)
 
 
-def summary(report: CheckReport) -> str:
+def summarize_check_report(report: CheckReport) -> str:
     """Return the result in one line."""
     failed = sum(1 for each in report.checked if not each.ok)
     if not failed:
-        return _("Cluster is {verdict}. No check failed.", verdict=term(report.verdict.value))
+        return _("Cluster is {verdict}. No check failed.", verdict=code_to_message(report.verdict.value))
     return _(
         "Cluster is {verdict}. {failed} of {count} checks failed.",
         verdict=report.observed.conclusion.diagnosis.verdict_word,
@@ -109,11 +109,12 @@ def check_document(report: CheckReport) -> dict[str, Any]:
         ],
         "without": None
         if asked is None
-        else asdict(asked) | {"recoverable": asked.recoverable, "provable": asked.provable, "why": asked.sentence},
+        else asdict(asked)
+        | {"recoverable": asked.is_recoverable, "provable": asked.is_provably_complete, "why": asked.answer_text},
     }
 
 
-def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
+def print_cluster_table(out: Console, rows: Sequence[ClusterRow]) -> None:
     """Print one row per cluster, and the number that passed."""
     columns = (
         Column(_("cluster")),
@@ -131,7 +132,7 @@ def print_clusters(out: Console, rows: Sequence[ClusterRow]) -> None:
     ]
     print_table(out, columns, table)
     well = sum(row.exit_code == 0 for row in rows)
-    prose(out, _("{healthy} of {clusters} passed", healthy=well, clusters=counted(len(rows), "cluster")))
+    print_wrapped(out, _("{healthy} of {clusters} passed", healthy=well, clusters=pluralize(len(rows), "cluster")))
 
 
 def clusters_document(rows: Sequence[ClusterRow]) -> dict[str, Any]:

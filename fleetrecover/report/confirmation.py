@@ -6,22 +6,22 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from fleetrecover.cluster._revisions import revisions_since
+from fleetrecover.cluster._revisions import count_revisions_since
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
-from fleetrecover.errors import without_host
+from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import RESEED, Survey
-from fleetrecover.language import _, counted, formatted, joined, term
+from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestorePlan
 from fleetrecover.planning.undo import UndoPlan
-from fleetrecover.report._locks import lock_rows
-from fleetrecover.report.data_loss import data_loss
-from fleetrecover.report.losses import prompt_rows
+from fleetrecover.report._locks import leased_key_warning_rows
+from fleetrecover.report.data_loss import describe_data_loss
+from fleetrecover.report.losses import loss_rows_for_prompt
 from fleetrecover.report.overview import COLOURS, print_labelled
-from fleetrecover.report.revision import revision_summary
-from fleetrecover.report.tables import prose
-from fleetrecover.runtime import named_by_unit
+from fleetrecover.report.revision import summarize_revision_change
+from fleetrecover.report.tables import print_wrapped
+from fleetrecover.runtime import uses_systemd_unit
 from fleetrecover.steps import (
     ROLLING,
     AddMember,
@@ -38,8 +38,8 @@ from fleetrecover.steps import (
     StopUnit,
     UpdateMember,
 )
-from fleetrecover.util.run_names import short_id
-from fleetrecover.util.timestamps import iso
+from fleetrecover.util.run_names import short_run_id
+from fleetrecover.util.timestamps import format_utc_timestamp
 
 NAMED = 3
 """The maximum number of names listed. For more, only the count is shown."""
@@ -49,65 +49,78 @@ _LEAVES_OUT = _("a host that fails is left out, if that can lose no write")
 _STOPS = _("the run stops, because it never deviates from a saved plan")
 
 
-def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = False) -> None:
-    """Print the plan in one line, and then its consequences. `whole` adds what happens if a host fails."""
+def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = False) -> None:
+    """Print the plan in one line, and then its consequences. `verbose` adds what happens if a host fails."""
     verdict = diagnosis.verdict
     headline = _(
         "Cluster {cluster}: {verdict}. Plan {run}: {goal}.",
         cluster=survey.fleet.cluster,
-        verdict=term(verdict.value),
-        run=short_id(plan.run),
-        goal=_goal(plan),
+        verdict=code_to_message(verdict.value),
+        run=short_run_id(plan.run),
+        goal=_describe_plan_goal(plan),
     )
-    prose(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
-    for label, lines in consequences(survey, diagnosis, plan, whole=whole):
+    print_wrapped(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
+    for label, lines in build_consequence_rows(survey, diagnosis, plan, verbose=verbose):
         print_labelled(out, label, lines)
 
 
 def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """Print the summary's lines on data loss and rollback."""
-    print_labelled(out, _("Data loss"), data_loss(survey, diagnosis, plan.lost_objects))
-    print_labelled(out, _("Rollback"), [_rollback(plan)])
+    print_labelled(out, _("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects))
+    print_labelled(out, _("Rollback"), [_describe_rollback(plan)])
 
 
-def consequences(
-    survey: Survey, diagnosis: Diagnosis, plan: Plan, *, whole: bool = True
+def build_consequence_rows(
+    survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = True
 ) -> list[tuple[str, list[str]]]:
-    """Return the labelled lines of the summary. Only the `whole` one says what happens if a host fails."""
-    shows_failure = whole and _has_other_hosts(survey, plan)
+    """Return the labelled lines of the summary. Only the `verbose` one says what happens if a host fails."""
+    shows_failure = verbose and _has_other_hosts(survey, plan)
     return [
-        (_("Data loss"), data_loss(survey, diagnosis, plan.lost_objects)),
-        *((label, [text]) for label, text in (*prompt_rows(plan.lost_objects), *lock_rows(plan.leased))),
-        *([("Revision", [revision_summary(plan.revision, whole=whole)])] if plan.revision is not None else []),
-        (_("Downtime"), [downtime(survey, plan)]),
-        *_salvage(survey, plan),
-        (_("Changes"), [joined("; ", [_changes(plan), *_installations(survey, plan)])]),
+        (_("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects)),
+        *(
+            (label, [text])
+            for label, text in (*loss_rows_for_prompt(plan.lost_objects), *leased_key_warning_rows(plan.leased))
+        ),
+        *(
+            [("Revision", [summarize_revision_change(plan.revision, verbose=verbose)])]
+            if plan.revision is not None
+            else []
+        ),
+        (_("Downtime"), [describe_downtime(survey, plan)]),
+        *_salvage_rows(survey, plan),
+        (_("Changes"), [join_text("; ", [_describe_plan_changes(plan), *_describe_etcd_installs(survey, plan)])]),
         *([(_("On failure"), [_STOPS if plan.exact else _LEAVES_OUT])] if shows_failure else []),
-        *((_("Left out"), [formatted("{}: {}", hosts, why)]) for hosts, why in left_out_rows(plan)),
+        *((_("Left out"), [format_text("{}: {}", hosts, why)]) for hosts, why in list_left_out_hosts(plan)),
         *((_("Note"), [note]) for note in plan.notes),
-        (_("Rollback"), [_rollback(plan)]),
+        (_("Rollback"), [_describe_rollback(plan)]),
     ]
 
 
-def left_out_rows(plan: Plan) -> list[tuple[str, str]]:
+def list_left_out_hosts(plan: Plan) -> list[tuple[str, str]]:
     """Return the hosts that are left out, and why. Hosts with the same reason share a row."""
     hosts: dict[str, list[str]] = {}
     for name, why in plan.left_out.items():
-        hosts.setdefault(without_host(name, why), []).append(name)
+        hosts.setdefault(strip_host_prefix(name, why), []).append(name)
     return [(", ".join(names), why) for why, names in hosts.items()]
 
 
-def _goal(plan: Plan) -> str:
+def _describe_plan_goal(plan: Plan) -> str:
     if plan.resumed:
         return _("resume the unfinished run")
     if plan.method is not None and plan.method.name == RESEED:
         hosts = sorted({step.node for step in plan.steps if isinstance(step, AdoptSeed)})
         if hosts == [plan.survivor]:
             return _("make {survivor} a one-member cluster", survivor=plan.survivor)
-        return _("reseed {hosts} from {survivor}", hosts=_names(hosts, "member"), survivor=plan.survivor)
+        return _(
+            "reseed {hosts} from {survivor}", hosts=_format_names_or_count(hosts, "member"), survivor=plan.survivor
+        )
     if plan.method is not None:
         return (
-            _("reset {survivor}, then add {joins}", survivor=plan.survivor, joins=_names(plan.joins, "member"))
+            _(
+                "reset {survivor}, then add {joins}",
+                survivor=plan.survivor,
+                joins=_format_names_or_count(plan.joins, "member"),
+            )
             if plan.joins
             else _("reset {survivor} to a one-member cluster", survivor=plan.survivor)
         )
@@ -116,26 +129,30 @@ def _goal(plan: Plan) -> str:
     )
 
 
-def _salvage(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
+def _salvage_rows(survey: Survey, plan: Plan) -> list[tuple[str, list[str]]]:
     if plan.method is None or plan.survivor is None or survey.node(plan.survivor).pair is None:
         return []
     return [(_("Salvage"), [plan.method.why])]
 
 
-def _changes(plan: Plan) -> str:
+def _describe_plan_changes(plan: Plan) -> str:
     if plan.method is None or plan.resumed:
         changing = [stage for stage in plan.stages if stage.name not in _NO_CHANGE]
-        return joined("; ", (stage.title for stage in changing or (*plan.stages, *filter(None, [plan.closing]))))
+        return join_text("; ", (stage.title for stage in changing or (*plan.stages, *filter(None, [plan.closing]))))
     if plan.method.name == RESEED:
         return _("stop etcd, back up its data, install the data of {survivor}, start etcd", survivor=plan.survivor)
     return _("stop etcd, back up its data, reset a copy on {survivor}, start etcd", survivor=plan.survivor)
 
 
-def _installations(survey: Survey, plan: Plan | RestorePlan) -> list[str]:
+def _describe_etcd_installs(survey: Survey, plan: Plan | RestorePlan) -> list[str]:
     """Say on which hosts etcd's programs are installed. A container's image is no part of its host."""
     nodes = [survey.node(step.node) for step in plan.steps if isinstance(step, EnsureImage)]
-    hosts = [node.name for node in nodes if node.lacks_image and named_by_unit(survey.fleet, node.host)]
-    return [_("install etcd's programs on {hosts}", hosts=_names(list(dict.fromkeys(hosts)), "host"))] if hosts else []
+    hosts = [node.name for node in nodes if node.lacks_image and uses_systemd_unit(survey.fleet, node.host)]
+    return (
+        [_("install etcd's programs on {hosts}", hosts=_format_names_or_count(list(dict.fromkeys(hosts)), "host"))]
+        if hosts
+        else []
+    )
 
 
 def _has_other_hosts(survey: Survey, plan: Plan | RestorePlan) -> bool:
@@ -143,9 +160,9 @@ def _has_other_hosts(survey: Survey, plan: Plan | RestorePlan) -> bool:
     return bool(plan.steps) and len(survey.nodes) - len(plan.left_out) > 1
 
 
-def _pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
+def _describe_write_pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
     """Say when an available cluster has to wait for a member, because it is one of only two voters."""
-    voters = {node.name for node in survey.healthy}
+    voters = {node.name for node in survey.healthy_nodes}
     waited_for = []
     for step in steps:
         if isinstance(step, Fence | StopUnit):
@@ -158,12 +175,12 @@ def _pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
             voters.add(step.node)
         if len(voters) == 2 and (is_added or is_restarted or is_remade):
             waited_for.append(step.node)
-    if not survey.healthy or not waited_for:
+    if not survey.healthy_nodes or not waited_for:
         return []
     return [_("writes pause while {host} starts as the second voter", host=waited_for[0])]
 
 
-def _rollback(plan: Plan) -> str:
+def _describe_rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
         if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
             return _("not needed")
@@ -172,68 +189,78 @@ def _rollback(plan: Plan) -> str:
         return _("not possible, because etcd never takes a removed member back")
     if not plan.undoable:
         return _("not possible once there is a quorum (no data is deleted)")
-    return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_id(plan.run))
+    return _("`fleetrecover undo {run}` (discards writes made after the recovery)", run=short_run_id(plan.run))
 
 
-def downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
+def describe_downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> str:
     """Describe what a plan stops."""
     steps = [step for part in plan.stages for step in part.steps]
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
     # A member with an old CA cannot be queried, but may still serve the clients that are connected.
-    serving = [node.name for node in survey.nodes if node.name in fenced and (node.healthy or node.runs_with_old_ca)]
+    serving = [node.name for node in survey.nodes if node.name in fenced and (node.is_healthy or node.runs_with_old_ca)]
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names} - {ROLLING})
-    stopped = [_("etcd is stopped on {serving}", serving=_names(serving, "host"))] if serving else []
+    stopped = [_("etcd is stopped on {serving}", serving=_format_names_or_count(serving, "host"))] if serving else []
     if dependents:  # An undo's plan names them whether they exist or not.
-        names = _("etcd's dependents") if isinstance(plan, UndoPlan) else _names(dependents, _("container"))
+        names = (
+            _("etcd's dependents") if isinstance(plan, UndoPlan) else _format_names_or_count(dependents, _("container"))
+        )
         stopped.append(_("{dependents} will be restarted", dependents=names))
-    stopped += [] if serving else _pauses(survey, steps)
+    stopped += [] if serving else _describe_write_pauses(survey, steps)
     if stopped:
-        return joined("; ", stopped)
-    return _("none (the cluster stays available)") if survey.healthy else _("none added (the cluster is already down)")
+        return join_text("; ", stopped)
+    return (
+        _("none (the cluster stays available)")
+        if survey.healthy_nodes
+        else _("none added (the cluster is already down)")
+    )
 
 
-def restore_word(survey: Survey, plan: RestorePlan, *, whole: bool = True) -> tuple[tuple[str, str], ...]:
+def build_restore_summary(survey: Survey, plan: RestorePlan, *, verbose: bool = True) -> tuple[tuple[str, str], ...]:
     """Return a restore's summary: what is restored, the data loss and the downtime."""
     chosen = plan.chosen
     known = [(node.status.revision, node.status.commit) for node in survey.nodes if node.status is not None]
     known += [(node.db.revision, node.db.consistent_index) for node in survey.nodes if node.db is not None]
     revision, index = max(known, default=(0, 0))
     # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
-    behind = 0 if plan.resumed else revisions_since(chosen.revision, revision, index - chosen.index)
+    behind = 0 if plan.resumed else count_revisions_since(chosen.revision, revision, index - chosen.index)
     lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (
             _("Snapshot"),
             _(
                 "{snapshot} from {source}, revision {revision}, on {targets}",
-                snapshot=chosen.called,
+                snapshot=chosen.display_name,
                 source=chosen.source,
                 revision=chosen.revision,
-                targets=_names(plan.targets, "host"),
+                targets=_format_names_or_count(plan.targets, "host"),
             ),
         ),
-        (_("Taken"), _taken(chosen)),
+        (_("Taken"), _format_snapshot_time(chosen)),
         (
             _("Data loss"),
-            lost + (_(" (at least {revisions})", revisions=counted(behind, "revision")) if behind > 0 else ""),
+            lost + (_(" (at least {revisions})", revisions=pluralize(behind, "revision")) if behind > 0 else ""),
         ),
-        *prompt_rows(plan.lost_objects),
-        *lock_rows(plan.leased),
-        (_("Downtime"), downtime(survey, plan)),
-        *((_("Changes"), text) for text in _installations(survey, plan)),
-        *([(_("On failure"), _LEAVES_OUT)] if whole and _has_other_hosts(survey, plan) else []),
+        *loss_rows_for_prompt(plan.lost_objects),
+        *leased_key_warning_rows(plan.leased),
+        (_("Downtime"), describe_downtime(survey, plan)),
+        *((_("Changes"), text) for text in _describe_etcd_installs(survey, plan)),
+        *([(_("On failure"), _LEAVES_OUT)] if verbose and _has_other_hosts(survey, plan) else []),
         (
             _("Rollback"),
-            _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_id(plan.run)),
+            _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_run_id(plan.run)),
         ),
     )
 
 
-def _taken(chosen: ChosenSnapshot) -> str:
+def _format_snapshot_time(chosen: ChosenSnapshot) -> str:
     if chosen.taken is None:
         return _("unknown")
-    return _("{time} (the file's time)", time=iso(chosen.taken)) if chosen.by_file_time else iso(chosen.taken)
+    return (
+        _("{time} (the file's time)", time=format_utc_timestamp(chosen.taken))
+        if chosen.by_file_time
+        else format_utc_timestamp(chosen.taken)
+    )
 
 
-def _names(names: Sequence[str], noun: str) -> str:
-    return ", ".join(names) if len(names) <= NAMED else counted(len(names), noun)
+def _format_names_or_count(names: Sequence[str], noun: str) -> str:
+    return ", ".join(names) if len(names) <= NAMED else pluralize(len(names), noun)

@@ -9,41 +9,47 @@ from dataclasses import replace
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.cluster.instances import called, own_container, own_name
+from fleetrecover.cluster.instances import describe_instance, own_container, own_instance_name
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.supervisors import supervised_elsewhere
-from fleetrecover.diagnosis.advice import missing_permission, permission_advice
+from fleetrecover.cluster.supervisors import find_supervised_instances
+from fleetrecover.diagnosis.advice import describe_missing_permission, permission_advice
 from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.supervisors import unit_findings
+from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings
 from fleetrecover.diagnosis.verification import Verification
-from fleetrecover.errors import without_host
+from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
-from fleetrecover.language import Translated, _, counted, formatted, joined, padded, term
-from fleetrecover.language.message import with_line_breaks
+from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
+from fleetrecover.language.message import expand_line_breaks
 from fleetrecover.model import Fleet
-from fleetrecover.planning.conclusion import Conclusion, blocked_by, blocking_cause, non_voters, what_next
+from fleetrecover.planning.conclusion import (
+    Conclusion,
+    describe_blocking_cause,
+    find_blocking_cause,
+    next_step_advice,
+    non_voter_hosts,
+)
 from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.report._locks import print_leased
-from fleetrecover.report.advice import advice_for, without_recover
-from fleetrecover.report.confirmation import left_out_rows, print_risks
-from fleetrecover.report.data_loss import after_recovery
-from fleetrecover.report.fit import Cut, fitting
-from fleetrecover.report.losses import print_all, print_objects
-from fleetrecover.report.outcomes import MARKS, check_mark, outcome_name, shortfall
+from fleetrecover.report._locks import print_leased_keys
+from fleetrecover.report.advice import advice_without_recover, failed_check_advice
+from fleetrecover.report.confirmation import list_left_out_hosts, print_risks
+from fleetrecover.report.data_loss import describe_loss_after_recovery
+from fleetrecover.report.fit import Cut, print_to_fit_screen
+from fleetrecover.report.losses import print_lost_objects, print_plan_losses
+from fleetrecover.report.outcomes import MARKS, format_check_status, format_member_shortfall, format_outcome
 from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, print_labelled, reason_for_verdict
 from fleetrecover.report.progress import StageProgress
-from fleetrecover.report.revision import revision_details, revision_warning
-from fleetrecover.report.tables import Column, Row, print_table, prose
-from fleetrecover.report.terminal import escaped
+from fleetrecover.report.revision import explain_revision_change, format_revision_warning
+from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
+from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.report.waits import Waits
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Stage, Step
-from fleetrecover.steps.labels import headline, limit_of, limit_text, name_of
-from fleetrecover.util.run_names import short_id
+from fleetrecover.steps.labels import format_time_limit, headline_and_explanation, step_display_name, step_time_limit
+from fleetrecover.util.run_names import short_run_id
 
 _COLUMNS = (
     Column(_("node")),
@@ -59,32 +65,35 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     """Print one row per node. `full` adds the details that otherwise only findings show; `narrow` keeps a row to one
     line.
     """
-    out.print(_("Cluster {cluster}", cluster=escaped(survey.fleet.cluster)), soft_wrap=True)
-    rows = [Row(_row(survey, node), note=_more(survey, node) if full else "") for node in survey.nodes]
+    out.print(_("Cluster {cluster}", cluster=translate_and_escape(survey.fleet.cluster)), soft_wrap=True)
+    rows = [
+        Row(_build_survey_row(survey, node), note=_describe_node_details(survey, node) if full else "")
+        for node in survey.nodes
+    ]
     nouns = {runtime_of(survey.fleet, host).hand.noun for host in survey.fleet.hosts}
     runs = nouns.pop() if len(nouns) == 1 else _("container")
     columns = [replace(each, title=runs) if each.title == "container" else each for each in _COLUMNS]
     print_table(out, [replace(each, droppable=True) for each in columns] if narrow else columns, rows)
     lacks: dict[tuple[str, str], list[str]] = {}
     for node in survey.nodes:
-        if full and node.data is not None and missing_permission(node.data):
+        if full and node.data is not None and describe_missing_permission(node.data):
             lacks.setdefault((node.data.who, node.data.no_engine), []).append(node.name)
     for (who, engine), names in lacks.items():
-        prose(out, formatted("→ {}", permission_advice(who, ", ".join(names), engine)))
+        print_wrapped(out, format_text("→ {}", permission_advice(who, ", ".join(names), engine)))
 
 
 _UNREAD = {"missing": _("none"), "corrupt": _("damaged"), **WAL_UNSEEN}
 
 
-def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
+def _build_survey_row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     if not node.reachable:
         return (node.name, UNREACHABLE.get(node.problem.kind if node.problem else "", _("unreachable")), "", "", "", "")
     status, revision = node.status, node.status.revision if node.status else node.db.revision if node.db else None
     etcd = _("not running")
     if status is not None:
-        role = "leader" if status.leader else "learner" if status.is_learner else "follower"
-        etcd = formatted("{}, {}", status.version, role if node.healthy else _("no leader"))
-    elif node.up:
+        role = "leader" if status.is_leader else "learner" if status.is_learner else "follower"
+        etcd = format_text("{}, {}", status.version, role if node.is_healthy else _("no leader"))
+    elif node.running_containers:
         etcd = _("not responding")
     log = "" if node.log_problem is None else _UNREAD.get(node.log_problem.kind, _("unknown"))
     if node.log is not None:
@@ -93,21 +102,28 @@ def _row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
     if node.data is not None:
         free = _("{free:,.1f} GB free", free=node.data.free / 1e9)
         data = (
-            formatted("{:,.0f} MB, {}", node.data.size / 1e6, free)
+            format_text("{:,.0f} MB, {}", node.data.size / 1e6, free)
             if node.data.has_member
             else _("none, {free}", free=free)
         )
         data = _("no permission, {free}", free=free) if node.data.forbidden else data
         data = WAL_UNSEEN[UNMOUNTED] if node.data.absent is not None else data
-    return (node.name, _container(survey, node), etcd, log, "" if revision is None else str(revision), data)
+    return (
+        node.name,
+        _describe_container_state(survey, node),
+        etcd,
+        log,
+        "" if revision is None else str(revision),
+        data,
+    )
 
 
-def _container(survey: Survey, node: NodeFacts) -> str:
+def _describe_container_state(survey: Survey, node: NodeFacts) -> str:
     """Describe the state and restart policy of the node's own container, with its name if it was renamed."""
     if node.cli_version is None:
         return _("runtime not responding")
-    name = own_name(survey, node)
-    found = node.named(name) or own_container(survey, node)
+    name = own_instance_name(survey, node)
+    found = node.find_container(name) or own_container(survey, node)
     if found is None:
         return _("none")
     called = "" if found.name == name else f"{found.name}: "
@@ -119,7 +135,7 @@ def _container(survey: Survey, node: NodeFacts) -> str:
     )
 
 
-def _more(survey: Survey, node: NodeFacts) -> str:
+def _describe_node_details(survey: Survey, node: NodeFacts) -> str:
     """Return the details that have no column: errors, supervisors, clock, certificates, peer ports and backups."""
     if not node.reachable:
         return node.problem.message if node.problem else ""
@@ -127,29 +143,29 @@ def _more(survey: Survey, node: NodeFacts) -> str:
         problem.message for problem in (node.cli_problem, node.log_problem) if problem and problem.kind != "missing"
     ]
     words += [
-        formatted("{} {}", called(survey, node, container), manager.what)
-        for container, manager in supervised_elsewhere(node)
+        format_text("{} {}", describe_instance(survey, node, container), manager.what)
+        for container, manager in find_supervised_instances(node)
     ]
-    words += [without_host(node.name, finding.message) for finding in unit_findings(survey, node)]
-    words += _stands_on(node)
-    kept = [(run_dir.run if run_dir.closed else _("{run} (open)", run=run_dir.run)) for run_dir in node.keeps]
-    return joined("; ", [*words, *([_("backups of {runs}", runs=joined(", ", kept))] if kept else [])])
+    words += [strip_host_prefix(node.name, finding.message) for finding in other_etcd_unit_findings(survey, node)]
+    words += _describe_clock_certs_ports(node)
+    kept = [(run_dir.run if run_dir.is_closed else _("{run} (open)", run=run_dir.run)) for run_dir in node.run_dirs]
+    return join_text("; ", [*words, *([_("backups of {runs}", runs=join_text(", ", kept))] if kept else [])])
 
 
-def _stands_on(node: NodeFacts) -> list[str]:
+def _describe_clock_certs_ports(node: NodeFacts) -> list[str]:
     """Summarize the clock, certificates and peer ports. Findings report their problems in full."""
     words = [_("root through {through}", through=node.through)] if node.through else []
     words += [_("clock {clock_offset:+.1f} s", clock_offset=node.clock_offset)] if node.clock_offset else []
     ends = [found.not_after for found in node.certificates if found.not_after]
-    bad = sum(1 for c in node.certificates if _bad(c))
+    bad = sum(1 for c in node.certificates if _is_certificate_bad(c))
     hidden = sum(1 for c in node.certificates if c.hidden)
     if hidden:
-        words.append(_("{certificates} not readable", certificates=counted(hidden, "certificate")))
+        words.append(_("{certificates} not readable", certificates=pluralize(hidden, "certificate")))
     if node.supplied_files:  # the certificates are those of another host
         words.append(_("missing: {paths}", paths=", ".join(node.supplied_files)))
     elif bad:
         words.append(
-            _("{bad} of {certificates} bad", bad=bad, certificates=counted(len(node.certificates), "certificate"))
+            _("{bad} of {certificates} bad", bad=bad, certificates=pluralize(len(node.certificates), "certificate"))
         )
     elif ends:
         words.append(_("certificates valid until {date}", date=min(ends)[:10]))
@@ -159,7 +175,7 @@ def _stands_on(node: NodeFacts) -> list[str]:
     return words
 
 
-def _bad(found: Certificate) -> bool:
+def _is_certificate_bad(found: Certificate) -> bool:
     wrong = found.key_matches is False or found.ca_matches is False
     return bool((found.problem and not found.hidden) or found.faults) or found.expired or wrong
 
@@ -167,14 +183,14 @@ def _bad(found: Certificate) -> bool:
 def print_plan_heading(out: Console, plan: Plan) -> None:
     """Print a plan's id, its method and what becomes of the revision."""
     out.print(
-        _("\n[bold]Plan {run}[/] (resumes that run)", run=escaped(plan.run))
+        _("\n[bold]Plan {run}[/] (resumes that run)", run=translate_and_escape(plan.run))
         if plan.resumed
-        else _("\n[bold]Plan {run}[/]", run=escaped(plan.run))
+        else _("\n[bold]Plan {run}[/]", run=translate_and_escape(plan.run))
     )
     if plan.method is not None:
-        prose(out, _("Method: {method}: {reason}.", method=plan.method.name, reason=plan.method.why))
+        print_wrapped(out, _("Method: {method}: {reason}.", method=plan.method.name, reason=plan.method.why))
     if plan.revision is not None:
-        prose(out, _("Revision: {details}", details=revision_details(plan.revision)))
+        print_wrapped(out, _("Revision: {details}", details=explain_revision_change(plan.revision)))
 
 
 def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, commands: bool = True) -> None:
@@ -186,12 +202,12 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
         print_stages(out, stages)
         out.print(_("\n[bold]The commands[/]"))
     number = 0
-    for part in stages:
-        print_stage_title(out, part)
-        for step in part.steps:
+    for stage in stages:
+        print_stage_title(out, stage)
+        for step in stage.steps:
             number += 1
-            title, explained = headline(step, survey.fleet)
-            prose(out, formatted("{}: {}", step.node, title), first=f" {number:3}. ", then=" " * 6)
+            title, explained = headline_and_explanation(step, survey.fleet)
+            print_wrapped(out, format_text("{}: {}", step.node, title), first=f" {number:3}. ", then=" " * 6)
             if not commands:
                 continue
             for command in explained.commands:
@@ -203,45 +219,47 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
                 (_("undo"), explained.undo),
             ):
                 if text:
-                    prose(out, text, first=formatted("        {:7} ", word + ":"), then=" " * 16)
+                    print_wrapped(out, text, first=format_text("        {:7} ", word + ":"), then=" " * 16)
     print_plan_notes(out, plan)
 
 
 def print_plan_notes(out: Console, plan: Plan) -> None:
     """Print the hosts that a plan leaves out, its notes and the objects that it gives up."""
-    for name, why in left_out_rows(plan):
-        prose(out, _("Left out: {name}: {reason}", name=name, reason=why))
+    for name, why in list_left_out_hosts(plan):
+        print_wrapped(out, _("Left out: {name}: {reason}", name=name, reason=why))
     for note in plan.notes:
-        prose(out, _("Note: {note}", note=note))
-    print_all(out, plan.lost_objects)
-    print_leased(out, plan.leased)
+        print_wrapped(out, _("Note: {note}", note=note))
+    print_plan_losses(out, plan.lost_objects)
+    print_leased_keys(out, plan.leased)
 
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
-    prose(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
+    print_wrapped(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
-        print_next(out, diagnosis, what_next(diagnosis, non_voters(survey), len(survey.nodes)))
+        print_next_step(out, diagnosis, next_step_advice(diagnosis, non_voter_hosts(survey), len(survey.nodes)))
 
 
-def print_next(out: Console, diagnosis: Diagnosis, text: str) -> None:
+def print_next_step(out: Console, diagnosis: Diagnosis, text: str) -> None:
     """Print `text`, which says what to type next. The advice for a blocked recovery gets a line of its own."""
-    cause = blocking_cause(diagnosis)
+    cause = find_blocking_cause(diagnosis)
     if cause is None:
-        prose(out, text, then="  ")
+        print_wrapped(out, text, then="  ")
         return
-    prose(out, _("Recovery is blocked.") if cause.headline else blocked_by(cause), then="  ", style="bold")
+    print_wrapped(
+        out, _("Recovery is blocked.") if cause.headline else describe_blocking_cause(cause), then="  ", style="bold"
+    )
     if cause.advice:
-        prose(out, cause.advice, first="  → ", then=" " * 4)
+        print_wrapped(out, cause.advice, first="  → ", then=" " * 4)
 
 
-def print_stage_title(out: Console, part: Stage) -> None:
+def print_stage_title(out: Console, stage: Stage) -> None:
     """Print the heading above a stage's steps."""
     out.print()
-    prose(out, part.title + (_(" (at the same time)") if len(part.lanes) > 1 else ""), style="bold")
+    print_wrapped(out, stage.title + (_(" (at the same time)") if len(stage.lanes) > 1 else ""), style="bold")
 
 
-def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
+def print_labelled_rows(out: Console, words: Sequence[tuple[str, str]]) -> None:
     """Print labelled lines above a confirmation prompt."""
     out.print()
     for label, text in words:
@@ -250,87 +268,95 @@ def print_lines(out: Console, words: Sequence[tuple[str, str]]) -> None:
 
 def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
     """Print some steps of a plan, each with its description."""
-    out.print(formatted("\n[bold]{}[/]", escaped(title)))
+    out.print(format_text("\n[bold]{}[/]", translate_and_escape(title)))
     for step in steps:
-        prose(out, formatted("{}: {}", step.node, headline(step, fleet)[0]), first="   ", then=" " * 7)
+        print_wrapped(
+            out, format_text("{}: {}", step.node, headline_and_explanation(step, fleet)[0]), first="   ", then=" " * 7
+        )
 
 
 def print_stages(
     out: Console, stages: Sequence[Stage], *, steps: bool = True, commands_of: Fleet | None = None
 ) -> None:
     """Print one line per stage, with its hosts if `steps` is set. With `commands_of`, add each step's commands."""
-    for number, part in enumerate(stages, 1):
+    for number, stage in enumerate(stages, 1):
         if steps:
-            print_stage(out, part, f" {number}. ")
+            print_stage(out, stage, f" {number}. ")
         else:
-            prose(out, part.title, first=f" {number}. ", then=" " * 6)
+            print_wrapped(out, stage.title, first=f" {number}. ", then=" " * 6)
         if commands_of is not None:
-            _print_commands(out, part.steps, commands_of)
+            _print_commands(out, stage.steps, commands_of)
 
 
 def _print_commands(out: Console, steps: Sequence[Step], fleet: Fleet) -> None:
     """Print each step with its commands."""
     for step in steps:
-        title, explained = headline(step, fleet)
-        prose(out, formatted("{}: {}", step.node, title), first="   ", then=" " * 7)
+        title, explained = headline_and_explanation(step, fleet)
+        print_wrapped(out, format_text("{}: {}", step.node, title), first="   ", then=" " * 7)
         for line in (line for command in explained.commands for line in command.splitlines()):
             out.print(Translated(f"      [dim]{escape(line)}[/]"), soft_wrap=True)
 
 
-def print_stage(out: Console, part: Stage, first: str) -> None:
+def print_stage(out: Console, stage: Stage, first: str) -> None:
     """Print a stage's title, and the hosts that it runs on unless the title names them all."""
-    hosts = sorted({step.node for step in part.steps})
-    named = set(hosts) <= set(part.title.replace(",", " ").split())
-    text = part.title if named else formatted("{} ({})", part.title, ", ".join(hosts))
-    prose(out, text, first=first, then=" " * (len(first) + 2))
+    hosts = sorted({step.node for step in stage.steps})
+    named = set(hosts) <= set(stage.title.replace(",", " ").split())
+    text = stage.title if named else format_text("{} ({})", stage.title, ", ".join(hosts))
+    print_wrapped(out, text, first=first, then=" " * (len(first) + 2))
 
 
-def print_judgement(out: Console, judgement: Verification, *, brief: bool = False, recovers: bool = True) -> None:
+def print_verification_checks(
+    out: Console, verification: Verification, *, brief: bool = False, recovers: bool = True
+) -> None:
     """Print one row per check, with advice for each failure. `brief` groups the unknown and the passed checks at the
     end.
 
     `recover` is suggested only if `recovers` says that it has something to do.
     """
     given = set()
-    for check in judgement.checks:
+    for check in verification.checks:
         if not (brief and check.ok):
-            usual = advice_for(check.name) if recovers else without_recover(check.name)
-            cure = "" if check.ok else check.cure or (usual if check.status == "failed" else "")
-            _print_check(out, MARKS[check.status], check.name, check.detail, "" if cure in given else cure)
-            given.add(cure)
+            usual = failed_check_advice(check.name) if recovers else advice_without_recover(check.name)
+            hint = "" if check.ok else check.hint or (usual if check.status == "failed" else "")
+            _print_check(out, MARKS[check.status], check.name, check.detail, "" if hint in given else hint)
+            given.add(hint)
     for status in (_("unknown"), _("ok")) if brief else ():
-        if names := [term(check.name) for check in judgement.checks if check.ok and check.status == status]:
-            prose(out, joined(", ", names), first=formatted("{:>7} ", term(status)), then=" " * 8)
+        if names := [
+            code_to_message(check.name) for check in verification.checks if check.ok and check.status == status
+        ]:
+            print_wrapped(
+                out, join_text(", ", names), first=format_text("{:>7} ", code_to_message(status)), then=" " * 8
+            )
 
 
-def print_verified(out: Console, told: Conclusion, *, whole: bool = False) -> None:
-    """Print the result of `verify`, shortened to fit the screen unless `whole` is set."""
-    recovers = told.diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
+def print_verify_result(out: Console, conclusion: Conclusion, *, verbose: bool = False) -> None:
+    """Print the result of `verify`, shortened to fit the screen unless `verbose` is set."""
+    recovers = conclusion.diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
 
     def show(to: Console, cut: Cut) -> None:
-        print_judgement(to, told.judgement, brief=cut.nodes, recovers=recovers)
-        reason = reason_for_verdict(told.diagnosis)
-        prose(to, told.diagnosis.verdict_word + (formatted(": {}", reason) if reason else ""))
-        print_next(to, told.diagnosis, told.next)
+        print_verification_checks(to, conclusion.verification, brief=cut.nodes, recovers=recovers)
+        reason = reason_for_verdict(conclusion.diagnosis)
+        print_wrapped(to, conclusion.diagnosis.verdict_word + (format_text(": {}", reason) if reason else ""))
+        print_next_step(to, conclusion.diagnosis, conclusion.next)
 
-    fitting(out, show, iter(()) if whole else iter((Cut(nodes=True),)))
+    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
 
 
-def _print_check(out: Console, mark: str, name: str, detail: str, cure: str) -> None:
+def _print_check(out: Console, mark: str, name: str, detail: str, hint: str) -> None:
     style = {"ok": "", "unknown": "yellow"}.get(mark, "red")
-    prose(
+    print_wrapped(
         out,
-        formatted("{:19} {}", term(name), detail),
-        first=formatted("{:>7} ", term(mark)),
+        format_text("{:19} {}", code_to_message(name), detail),
+        first=format_text("{:>7} ", code_to_message(mark)),
         then=" " * 28,
         style=style,
     )
-    if cure:
-        prose(out, cure, first=" " * 26 + "→ ", then=" " * 28)
+    if hint:
+        print_wrapped(out, hint, first=" " * 26 + "→ ", then=" " * 28)
 
 
-def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -> None:
-    """Print the result of a recovery. `whole` lists the checks that passed, too."""
+def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool = False) -> None:
+    """Print the result of a recovery. `verbose` lists the checks that passed, too."""
     if report.outcome == "healthy":
         out.print(
             _(
@@ -339,22 +365,24 @@ def print_report(out: Console, report: RecoveryReport, *, whole: bool = False) -
             )
         )
         return
-    if report.judgement is not None:
-        print_verification(out, report.judgement, whole=whole, dead=report.dead)
+    if report.verification is not None:
+        print_verification(out, report.verification, verbose=verbose, dead=report.dead)
     can_clean = report.outcome == "recovered" and not report.left_out
-    print_follow_up(out, report.run, backups=report.keeps, complete=can_clean, cleaning=report.cleaning)
-    prose(out, _result(report), then="  ", style="bold")
-    if whole:
-        print_times(out, report.seconds_to_writable, report.seconds_to_whole)
-    for line in after_recovery(report.survivor if report.remedy is Remedy.RESET else None, report.loss_window):
-        prose(out, line, then="  ")
-    if warning := revision_warning(report.revision):
-        prose(out, warning, then="  ", style="bold yellow")
+    print_follow_up(out, report.run, backups=report.leaves_backups, complete=can_clean, cleaning=report.cleaning)
+    print_wrapped(out, _describe_recovery_result(report), then="  ", style="bold")
+    if verbose:
+        print_run_durations(out, report.seconds_to_writable, report.seconds_to_whole)
+    for line in describe_loss_after_recovery(
+        report.survivor if report.remedy is Remedy.RESET else None, report.loss_window
+    ):
+        print_wrapped(out, line, then="  ")
+    if warning := format_revision_warning(report.revision):
+        print_wrapped(out, warning, then="  ", style="bold yellow")
     if report.next:
-        prose(out, with_line_breaks(report.next), then="")
+        print_wrapped(out, expand_line_breaks(report.next), then="")
 
 
-def print_times(out: Console, writable: float | None, complete: float | None) -> None:
+def print_run_durations(out: Console, writable: float | None, complete: float | None) -> None:
     """Print how many seconds a run took until the cluster accepted writes, and until it ended."""
     if writable is not None:
         out.print(_("Writable after {writable} s, complete after {seconds} s.", writable=writable, seconds=complete))
@@ -364,17 +392,19 @@ def print_follow_up(
     out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "", cleaning: str = CLEAN_FINISHED
 ) -> None:
     """Print the commands for after a run: its report, the `cleaning` of its `backups`, and the `remaining` work."""
-    short = short_id(run)
-    prose(out, f"`fleetrecover report {short} --html report.html`", first=padded(_("Report:"), 17), then=" " * 17)
+    short = short_run_id(run)
+    print_wrapped(
+        out, f"`fleetrecover report {short} --html report.html`", first=pad_text(_("Report:"), 17), then=" " * 17
+    )
     if backups and complete and cleaning:  # `clean` refuses until every host is a member
-        prose(out, padded(_("Delete backups:"), 17) + cleaning, then=" " * 17)
+        print_wrapped(out, pad_text(_("Delete backups:"), 17) + cleaning, then=" " * 17)
     if remaining:
         out.print()
-        prose(out, with_line_breaks(remaining), then="")
+        print_wrapped(out, expand_line_breaks(remaining), then="")
 
 
-def print_verification(out: Console, verification: Verification, *, whole: bool, dead: Sequence[str] = ()) -> None:
-    """Print how many checks passed, and the others. `whole` lists every check. `dead` hosts share one line."""
+def print_verification(out: Console, verification: Verification, *, verbose: bool, dead: Sequence[str] = ()) -> None:
+    """Print how many checks passed, and the others. `verbose` lists every check. `dead` hosts share one line."""
     # A check that lacks only the dead hosts has nothing to say.
     checks = [
         check
@@ -390,22 +420,22 @@ def print_verification(out: Console, verification: Verification, *, whole: bool,
     if unknown := statuses.count("unknown"):
         line += _(", {count} unknown", count=unknown)
     if dead:
-        line = joined(". ", [line, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead))])
-    prose(out, line, then="  ")
-    shown = verification.checks if whole else tuple(check for check in checks if check.status != "ok")
-    print_judgement(out, replace(verification, checks=shown))
+        line = join_text(". ", [line, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead))])
+    print_wrapped(out, line, then="  ")
+    shown = verification.checks if verbose else tuple(check for check in checks if check.status != "ok")
+    print_verification_checks(out, replace(verification, checks=shown))
     for check in checks:
         if check.name == READY and check not in shown:
-            prose(out, _("Kubernetes: the API server is ready {on_hosts}", on_hosts=check.detail), then="  ")
+            print_wrapped(out, _("Kubernetes: the API server is ready {on_hosts}", on_hosts=check.detail), then="  ")
 
 
-def _result(report: RecoveryReport) -> str:
-    if report.outcome != "recovered" or report.judgement is None:
+def _describe_recovery_result(report: RecoveryReport) -> str:
+    if report.outcome != "recovered" or report.verification is None:
         return _(
             "Run {run}: {outcome}{shortfall}",
             run=report.run,
-            outcome=outcome_name(report.outcome),
-            shortfall=shortfall(report.hosts - len(report.missing), len(report.missing)),
+            outcome=format_outcome(report.outcome),
+            shortfall=format_member_shortfall(report.hosts - len(report.missing), len(report.missing)),
         )
     members, total = report.hosts - len({*report.missing, *report.unhealthy}), report.hosts + len(report.outside)
     if report.cause_remains:
@@ -418,7 +448,7 @@ def _result(report: RecoveryReport) -> str:
             members=members,
             hosts=total,
         )
-    hashes = _(", hashes match") if report.judgement.hash_equal and members > 1 else ""
+    hashes = _(", hashes match") if report.verification.hash_equal and members > 1 else ""
     raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
     return _(
         "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}{hashes}.",
@@ -430,12 +460,12 @@ def _result(report: RecoveryReport) -> str:
     )
 
 
-def print_facts(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
+def print_name_value_pairs(out: Console, title: str, rows: Sequence[tuple[str, str]]) -> None:
     """Print names and values, one pair per line."""
     width = max((len(name) for name, _ in rows), default=0)
-    out.print(formatted("\n[bold]{}[/]", escaped(title)))
+    out.print(format_text("\n[bold]{}[/]", translate_and_escape(title)))
     for name, value in rows:
-        prose(out, formatted("{}  {}", padded(name, width), value), first="  ", then=" " * (width + 4))
+        print_wrapped(out, format_text("{}  {}", pad_text(name, width), value), first="  ", then=" " * (width + 4))
 
 
 class ConsoleEvents:
@@ -451,7 +481,7 @@ class ConsoleEvents:
         self._stage: StageProgress | None = None
         self._finished: StageProgress | None = None
 
-    def _say(self, text: str) -> None:
+    def _print_line(self, text: str) -> None:
         with self._lock:
             self.console.print(text, soft_wrap=True, highlight=False)
 
@@ -459,64 +489,68 @@ class ConsoleEvents:
         """Start counting the steps of a stage."""
         self._waits.stage_begins(stage)
         if self.verbose:
-            self._say(formatted("[bold]{}[/]", escaped(stage.title)))
+            self._print_line(format_text("[bold]{}[/]", translate_and_escape(stage.title)))
         else:
             self._stage = StageProgress(stage, self._waits.plan, self._finished)
 
     def step_begins(self, step: Step) -> None:
         """Note that a step has started. Without `verbose` it is shown only if it takes long."""
-        name = text = name_of(step)
+        name = text = step_display_name(step)
         most = None
         if self.verbose:  # otherwise a timeout would be read as an estimate
-            most = limit_of(step, self.fleet)
-            text = formatted("{}, {}", name, limit_text(most))
+            most = step_time_limit(step, self.fleet)
+            text = format_text("{}, {}", name, format_time_limit(most))
         key = self._waits.begin(step.node, text, step=name, run=step.paths.run, limit=most)
         with self._lock:
             self._keys[id(step)] = key
         if self.verbose:
-            self._say(formatted("   … {}: {}", escaped(step.node), text))
+            self._print_line(format_text("   … {}: {}", translate_and_escape(step.node), text))
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Print a failure at once, and a stage's line when its last step has finished."""
         with self._lock:
             key, stage = self._keys.pop(id(step), None), self._stage
-            counted_in_stage = stage is not None and stage.record(step, outcome)
+            counted_in_stage = stage is not None and stage.record_step_result(step, outcome)
             finished = stage if counted_in_stage and stage is not None and stage.is_finished else None
             if finished is not None:
                 self._stage, self._finished = None, finished
         if key is not None:
             self._waits.end(key, failed=outcome.error is not None)
-        name = name_of(step)
+        name = step_display_name(step)
         if outcome.error is not None:
-            self._tell(
-                "✗", formatted("{}: {}: {}", step.node, name, without_host(step.node, outcome.error.message)), "red"
+            self._print_marked_line(
+                "✗",
+                format_text("{}: {}: {}", step.node, name, strip_host_prefix(step.node, outcome.error.message)),
+                "red",
             )
         elif not counted_in_stage:
-            detail = formatted(": {}", outcome.detail) if outcome.detail else ""
-            self._tell("✓", formatted("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green")
+            detail = format_text(": {}", outcome.detail) if outcome.detail else ""
+            self._print_marked_line(
+                "✓", format_text("{}: {} ({:.1f} s){}", step.node, name, outcome.seconds, detail), "green"
+            )
         if finished is not None and finished.has_line:
-            self._say(escaped(finished.line()))
+            self._print_line(translate_and_escape(finished.format_line()))
 
     def note(self, message: str) -> None:
         """Print a message."""
-        self._tell("·", message)
+        self._print_marked_line("·", message)
 
-    def _tell(self, sign: str, text: str, style: str = "") -> None:
+    def _print_marked_line(self, sign: str, text: str, style: str = "") -> None:
         with self._lock:
-            prose(self.console, text, first=f"   {sign} ", then=" " * 7, sign=(sign, style) if style else None)
+            print_wrapped(self.console, text, first=f"   {sign} ", then=" " * 7, sign=(sign, style) if style else None)
 
     def moved(self, what: str, done: int, *, ended: bool = False) -> None:
         """Do nothing: the live view counts transferred bytes itself."""
 
 
-def print_story(out: Console, story: Timeline) -> None:
+def print_run_timeline(out: Console, story: Timeline) -> None:
     """Print a past run, step by step."""
-    outcome = escaped(outcome_name(story.outcome) + story.shortfall)
+    outcome = translate_and_escape(format_outcome(story.outcome) + story.member_shortfall_text)
     out.print(
         _(
             "[bold]Run {run}[/] of cluster {cluster}: {outcome}",
-            run=escaped(story.run),
-            cluster=escaped(story.cluster),
+            run=translate_and_escape(story.run),
+            cluster=translate_and_escape(story.cluster),
             outcome=outcome,
         )
     )
@@ -529,43 +563,47 @@ def _print_session(out: Console, session: Session) -> None:
     out.print(
         _(
             "\n[bold]{command}[/], {begun} to {ended}",
-            command=escaped(command),
+            command=translate_and_escape(command),
             begun=session.begun,
             ended=session.ended or "…",
         )
     )
     found = session.diagnosis
     if found:
-        prose(
+        print_wrapped(
             out,
-            _("found: {verdict}: {reason}", verdict=term(found.get("verdict")), reason=found.get("why")),
+            _("found: {verdict}: {reason}", verdict=code_to_message(found.get("verdict")), reason=found.get("why")),
             first="  ",
         )
         choice = found.get("survivor") or {}
         if choice:
-            prose(out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  ")
+            print_wrapped(
+                out, _("survivor: {name}: {reason}", name=choice.get("name"), reason=choice.get("why")), first="  "
+            )
             read = _(
                 "readable WALs: {logs_read}, needed: {logs_needed}",
                 logs_read=choice.get("logs_read"),
                 logs_needed=choice.get("logs_needed"),
             )
-            prose(out, _("proof: {proof}, {read}", proof=term(choice.get("proof")), read=read), first="  ")
-    print_objects(out, session.losses)
-    stage = None
+            print_wrapped(
+                out, _("proof: {proof}, {read}", proof=code_to_message(choice.get("proof")), read=read), first="  "
+            )
+    print_lost_objects(out, session.losses)
+    stage_title = None
     for act in session.acts:
-        if act.stage != stage:
-            stage = act.stage
-            out.print(f"  [bold]{escaped(act.stage)}[/]")
-        sign = ("✓", "green") if act.ended and act.error is None else ("✗", "red")
-        took = "" if act.own_seconds is None else formatted(" ({:.1f} s)", act.own_seconds)
-        line = formatted("{}: {}{}: {}", act.node, name_of(act.step), took, act.result)
-        prose(out, line, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
+        if act.stage != stage_title:
+            stage_title = act.stage
+            out.print(f"  [bold]{translate_and_escape(act.stage)}[/]")
+        sign = ("✓", "green") if act.has_result and act.error is None else ("✗", "red")
+        took = "" if act.own_seconds is None else format_text(" ({:.1f} s)", act.own_seconds)
+        line = format_text("{}: {}{}: {}", act.node, step_display_name(act.step), took, act.result_text)
+        print_wrapped(out, line, first=f"   {sign[0]} ", then=" " * 7, sign=sign)
         for doubt in act.doubts:
-            prose(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
+            print_wrapped(out, _("result was temporarily unknown: {doubt}", doubt=doubt), first=" " * 7, then=" " * 9)
     for check in session.report.get("checks") or ():
         name = str(check.get("name"))
-        cure = "" if check.get("ok") else advice_for(name)
-        _print_check(out, check_mark(check), name, str(check.get("detail")), cure)
+        hint = "" if check.get("ok") else failed_check_advice(name)
+        _print_check(out, format_check_status(check), name, str(check.get("detail")), hint)
     if session.error:
-        prose(out, _("ended with: {error}", error=session.error), first="  ")
-    out.print(_("  outcome: {outcome}", outcome=escaped(outcome_name(session.told))))
+        print_wrapped(out, _("ended with: {error}", error=session.error), first="  ")
+    out.print(_("  outcome: {outcome}", outcome=translate_and_escape(format_outcome(session.outcome_text))))

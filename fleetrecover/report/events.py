@@ -18,8 +18,8 @@ from typing import TYPE_CHECKING, Any
 from fleetrecover import limits
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
-from fleetrecover.util._secrets import without_secrets
-from fleetrecover.util.text import dumps
+from fleetrecover.util._secrets import redact_secrets
+from fleetrecover.util.text import dump_safe_json
 
 if TYPE_CHECKING:
     from fleetrecover.apply.events import Events
@@ -38,11 +38,11 @@ class Lines:
         self._lock = threading.Lock()
 
     @property
-    def heard(self) -> bool:
+    def has_destination(self) -> bool:
         """Whether there is any destination."""
         return bool(self._targets)
 
-    def to_file(self, path: Path, *, option: str = "--log", private: bool = False) -> None:
+    def add_file(self, path: Path, *, option: str = "--log", private: bool = False) -> None:
         """Append to a file, which is created with mode 0600. With `private`, an existing one gets it too. Raises InputError."""
         try:
             fd = os.open(path, os.O_WRONLY | os.O_APPEND | os.O_CREAT | os.O_CLOEXEC, 0o600)
@@ -52,7 +52,7 @@ class Lines:
             raise InputError(f"{option} {path}: {error.strerror}", hint=_("name a file that you may write")) from error
         self._targets[fd] = f"{option} {path}"
 
-    def to_descriptor(self, fd: int) -> None:
+    def add_descriptor(self, fd: int) -> None:
         """Write to an inherited descriptor, which is made non-blocking. Raises UsageError."""
         hint = _("open one for it: fleetrecover --events 3 … 3>events.jsonl")
         if fd < 3:
@@ -69,13 +69,16 @@ class Lines:
         """Write one event. `fields` must be JSON-serializable."""
         if not self._targets:
             return
-        from fleetrecover.util.clock import now  # noqa: PLC0415 - few write lines
+        from fleetrecover.util.clock import utc_now_iso  # noqa: PLC0415 - few write lines
 
-        line = dumps({"schema": SCHEMA, "at": now(), "event": event, **without_secrets(fields)}).encode() + b"\n"
+        line = (
+            dump_safe_json({"schema": SCHEMA, "at": utc_now_iso(), "event": event, **redact_secrets(fields)}).encode()
+            + b"\n"
+        )
         lost: list[str] = []
         with self._lock:
             for fd, name in tuple(self._targets.items()):
-                problem = _write(fd, line)
+                problem = _write_with_timeout(fd, line)
                 if problem:
                     del self._targets[fd]
                     os.close(fd)
@@ -91,7 +94,7 @@ class Lines:
             self._targets.clear()
 
 
-def _write(fd: int, data: bytes) -> str:
+def _write_with_timeout(fd: int, data: bytes) -> str:
     """Write all of the data. Return the error as text, or "" on success."""
     deadline = time.monotonic() + limits.READER
     while data:
@@ -124,9 +127,9 @@ class LinedEvents:
 
     def step_ends(self, step: Step, outcome: StepResult) -> None:
         """Write and forward the result of a step."""
-        from fleetrecover.records.documents import outcome_document  # noqa: PLC0415 - the same
+        from fleetrecover.records.documents import step_result_document  # noqa: PLC0415 - the same
 
-        self._lines.write("step-end", **(outcome_document(outcome) | {"run": step.paths.run}))
+        self._lines.write("step-end", **(step_result_document(outcome) | {"run": step.paths.run}))
         self._onlooker.step_ends(step, outcome)
 
     def note(self, message: str) -> None:

@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.text import Text
 
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.language import counted, joined, told
+from fleetrecover.language import join_text, pluralize, translate
 
 BESIDES = 3
 """Screen rows reserved for the "asking" line before the output and the prompt after it."""
@@ -32,12 +32,12 @@ class Cut:
 WHOLE = Cut()
 
 
-def fitting(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[Cut]) -> None:
+def print_to_fit_screen(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[Cut]) -> None:
     """Print the first form that fits the screen, or else the shortest. A file or pipe gets the full form."""
     cut = WHOLE
     if out.is_terminal:
         room = out.height - BESIDES
-        while _rows(out, lambda to, cut=cut: show(to, cut)) > room:  # type: ignore[misc]
+        while _count_screen_rows(out, lambda to, cut=cut: show(to, cut)) > room:  # type: ignore[misc]
             shorter = next(cuts, None)
             if shorter is None:
                 break
@@ -45,19 +45,19 @@ def fitting(out: Console, show: Callable[[Console, Cut], None], cuts: Iterator[C
     show(out, cut)
 
 
-def _rows(out: Console, show: Callable[[Console], None]) -> int:
+def _count_screen_rows(out: Console, show: Callable[[Console], None]) -> int:
     """Return the number of screen rows that the output takes."""
     with out.capture() as captured:
         show(out)
     # A command can be longer than a line, and the terminal wraps it.
-    return sum(max(-(-cell_len(line) // out.width), 1) for line in _bare(captured.get()).splitlines())
+    return sum(max(-(-cell_len(line) // out.width), 1) for line in _strip_ansi(captured.get()).splitlines())
 
 
-def _bare(text: str) -> str:
+def _strip_ansi(text: str) -> str:
     return Text.from_ansi(text).plain
 
 
-def of_findings(findings: Sequence[Finding], cut: Cut, least: Severity = Severity.WARNING) -> Iterator[Cut]:
+def list_finding_cuts(findings: Sequence[Finding], cut: Cut, least: Severity = Severity.WARNING) -> Iterator[Cut]:
     """Yield cuts that omit one more finding each, starting from the last, up to and including the severity `least`."""
     order = (Severity.INFO, Severity.WARNING, Severity.ERROR)
     gone = sum(order.index(finding.severity) <= order.index(least) for finding in findings)
@@ -65,11 +65,11 @@ def of_findings(findings: Sequence[Finding], cut: Cut, least: Severity = Severit
         yield replace(cut, findings=count)
 
 
-def left_out(findings: Sequence[Finding]) -> str:
+def format_severity_counts(findings: Sequence[Finding]) -> str:
     """Count the findings by severity, as text.
 
-    >>> left_out([Finding(Severity.INFO, None, "a", "b"), Finding(Severity.WARNING, None, "a", "b")])
+    >>> format_severity_counts([Finding(Severity.INFO, None, "a", "b"), Finding(Severity.WARNING, None, "a", "b")])
     '1 warning, 1 note'
     """
     kinds = Counter(finding.severity for finding in findings)
-    return told(joined(", ", (counted(kinds[kind], noun) for kind, noun in _NOUNS.items() if kinds[kind])))
+    return translate(join_text(", ", (pluralize(kinds[kind], noun) for kind, noun in _NOUNS.items() if kinds[kind])))

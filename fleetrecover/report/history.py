@@ -12,24 +12,24 @@ from rich.console import Console
 
 from fleetrecover.cluster._changes import Overwrite
 from fleetrecover.cluster._content import OPAQUE
-from fleetrecover.cluster._erased import erased_volume
+from fleetrecover.cluster._erased import find_erased_volume_key
 from fleetrecover.cluster.deletions import Deletion, Scope
 from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.object_lookup import ObjectVersion
-from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, kind_of
+from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
-from fleetrecover.language import _, counted, formatted, joined
-from fleetrecover.planning._cautions import MAYBE_TOKEN, erased_caution
-from fleetrecover.planning.history_listing import Listing, list_deletions
-from fleetrecover.planning.undelete import Conflict, UndeletePlan, key_name
+from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.planning._cautions import MAYBE_TOKEN, erased_volume_warning
+from fleetrecover.planning.history_listing import Listing, build_deletion_listing
+from fleetrecover.planning.undelete import Conflict, UndeletePlan, format_key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
-from fleetrecover.report._deletion_rows import short_name, wordings
-from fleetrecover.report.losses import object_rows
+from fleetrecover.report._deletion_rows import format_short_object_name, list_deletion_row_texts
+from fleetrecover.report.losses import lost_object_rows
 from fleetrecover.report.overview import LABEL, print_labelled
-from fleetrecover.report.tables import INDENT, prose, terminal_lines
-from fleetrecover.util.moments import zoned
+from fleetrecover.report.tables import INDENT, print_wrapped, wrap_for_terminal
+from fleetrecover.util.moments import format_time_with_zone
 
 if TYPE_CHECKING:
     from fleetrecover.flows.history import OpenHistory
@@ -56,12 +56,18 @@ _CHANGES = {
 _STATES = {"made-again": _("made again"), "overwritten": _("overwritten")}
 
 
-def _print_reach(out: Console, cluster: str, history: OpenHistory) -> None:
-    prose(out, _("Cluster {cluster}: history from {source}", cluster=cluster, source=history.source), style="bold")
-    print_labelled(out, _("From"), [history.dated(history.keys.first)])
-    print_labelled(out, _("To"), [history.dated(history.keys.last)])
+def _print_history_range(out: Console, cluster: str, history: OpenHistory) -> None:
+    print_wrapped(
+        out,
+        _("Cluster {cluster}: history from {source}", cluster=cluster, source=history.source_description),
+        style="bold",
+    )
+    print_labelled(out, _("From"), [history.format_revision_with_time(history.keys.first)])
+    print_labelled(out, _("To"), [history.format_revision_with_time(history.keys.last)])
     if history.unpaired:
-        names = _some([_with_time(history, name) for name in reversed(list(history.unpaired))], whole=False)
+        names = _format_first_names(
+            [_format_snapshot_with_time(history, name) for name in reversed(list(history.unpaired))], verbose=False
+        )
         name, reason = list(history.unpaired.items())[-1]
         earlier = _("only in single snapshots, with `undelete --from`: {names}", names=names)
         why = _("{name} does not pair with the WAL: {reason}", name=name, reason=reason)
@@ -71,9 +77,9 @@ def _print_reach(out: Console, cluster: str, history: OpenHistory) -> None:
     out.print()
 
 
-def _with_time(history: OpenHistory, snapshot: str) -> str:
+def _format_snapshot_with_time(history: OpenHistory, snapshot: str) -> str:
     taken = history.taken.get(snapshot)
-    return snapshot if taken is None else formatted("{} ({})", snapshot, zoned(taken.astimezone()))
+    return snapshot if taken is None else format_text("{} ({})", snapshot, format_time_with_zone(taken.astimezone()))
 
 
 def print_history(
@@ -82,7 +88,7 @@ def print_history(
     history: OpenHistory,
     found: Sequence[Deletion],
     *,
-    whole: bool,
+    verbose: bool,
     begun: Sequence[Terminating] = (),
     scope: Scope = _EVERYTHING,
     overwrites: Sequence[Overwrite] | None = None,
@@ -91,36 +97,44 @@ def print_history(
 
     `overwrites` is None if they were not searched for.
     """
-    _print_reach(out, cluster, history)
+    _print_history_range(out, cluster, history)
     if overwrites is not None:
-        _print_overwrites(out, history, overwrites, whole=whole)
-        prose(out, _("Objects that were created in that time are not listed, and `undelete` leaves them in place."))
+        _print_overwrites(out, history, overwrites, verbose=verbose)
+        print_wrapped(
+            out, _("Objects that were created in that time are not listed, and `undelete` leaves them in place.")
+        )
         out.print()
     if begun:
-        _print_terminating(out, history, begun, whole=whole)
+        _print_terminating(out, history, begun, verbose=verbose)
     if found:
-        listing = list_deletions(history.keys, found, begun, scope)
-        _print_deletions(out, history, found, listing, whole=whole)
-        _print_offer(out, history, listing, scope)
+        listing = build_deletion_listing(history.keys, found, begun, scope)
+        _print_deletions(out, history, found, listing, verbose=verbose)
+        _print_undelete_advice(out, history, listing, scope)
     elif not begun:
         _print_no_deletions(out, history, scope)
         if overwrites is None:
-            prose(out, _("With --since TIME, `history` also lists the objects that were overwritten."))
+            print_wrapped(out, _("With --since TIME, `history` also lists the objects that were overwritten."))
 
 
 def _print_no_deletions(out: Console, history: OpenHistory, scope: Scope) -> None:
-    first, last = history.dated(max(history.keys.first, scope.since)), history.dated(history.keys.last)
+    first, last = (
+        history.format_revision_with_time(max(history.keys.first, scope.since)),
+        history.format_revision_with_time(history.keys.last),
+    )
     if scope.since < history.keys.first and history.keys.first > 1:
-        prose(out, joined(" ", (_("The history only begins at {first}.", first=first), _why_no_earlier(history))))
+        print_wrapped(
+            out,
+            join_text(" ", (_("The history only begins at {first}.", first=first), _explain_history_start(history))),
+        )
     none = _(
         "No deletions from {first} to {last}, apart from objects that expired or were replaced.", first=first, last=last
     )
     if scope.namespaces or scope.prefix:
         none = _("No deletions from {first} to {last} match the filter.", first=first, last=last)
-    prose(out, none)
+    print_wrapped(out, none)
 
 
-def _why_no_earlier(history: OpenHistory) -> str:
+def _explain_history_start(history: OpenHistory) -> str:
     if history.unpaired:
         return _("Earlier deletions are unknown. `undelete` searches the earlier snapshots for a namespace or object.")
     if history.replayed:
@@ -128,82 +142,94 @@ def _why_no_earlier(history: OpenHistory) -> str:
     return _("Earlier deletions are unknown, because no snapshot pairs with the WAL.")
 
 
-def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwrite], *, whole: bool) -> None:
+def _print_overwrites(out: Console, history: OpenHistory, found: Sequence[Overwrite], *, verbose: bool) -> None:
     if not found:
-        prose(out, _("No object was overwritten in that time, as far as the history reaches."))
+        print_wrapped(out, _("No object was overwritten in that time, as far as the history reaches."))
         return
-    prose(out, _with_zone(history, _("Changes, newest first, each with the last moment before it")), style="bold")
-    shown = found if whole else found[:_OVERWRITES]
+    print_wrapped(
+        out, _append_time_zone(history, _("Changes, newest first, each with the last moment before it")), style="bold"
+    )
+    shown = found if verbose else found[:_OVERWRITES]
     for each in shown:
-        text = formatted("{}: {}", short_name(each.key), _part_names(each.key, each.parts))
+        text = format_text("{}: {}", format_short_object_name(each.key), _format_changed_parts(each.key, each.parts))
         if each.count > 1:
             text += _(" ({count:,} changes)", count=each.count)
-        _print_row(out, history, each.before, text)
+        _print_revision_row(out, history, each.before, text)
     if len(shown) < len(found):
-        prose(out, _("{count:,} more changed objects are hidden; -v shows them.", count=len(found) - len(shown)))
-    prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+        print_wrapped(
+            out, _("{count:,} more changed objects are hidden; -v shows them.", count=len(found) - len(shown))
+        )
+    print_wrapped(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
 
 
-def _part_names(key: bytes, parts: Sequence[str]) -> str:
-    return _("encrypted content") if kind_of(key) and list(parts) == [OPAQUE] else ", ".join(parts)
+def _format_changed_parts(key: bytes, parts: Sequence[str]) -> str:
+    return _("encrypted content") if object_kind_of(key) and list(parts) == [OPAQUE] else ", ".join(parts)
 
 
-def _with_zone(history: OpenHistory, title: str) -> str:
-    return formatted("{} ({})", title, datetime.now().astimezone().tzname()) if history.clock else title
+def _append_time_zone(history: OpenHistory, title: str) -> str:
+    return format_text("{} ({})", title, datetime.now().astimezone().tzname()) if history.clock else title
 
 
-def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Terminating], *, whole: bool) -> None:
-    prose(out, _("Still terminating"), style="bold")
+def _print_terminating(out: Console, history: OpenHistory, begun: Sequence[Terminating], *, verbose: bool) -> None:
+    print_wrapped(out, _("Still terminating"), style="bold")
     for each in begun:
-        text = _("{name} waits for {others}", name=key_name(each.key), others=_some(each.waits_for, whole=whole))
-        _print_row(out, history, each.before, text)
+        text = _(
+            "{name} waits for {others}",
+            name=format_key_name(each.key),
+            others=_format_first_names(each.waits_for, verbose=verbose),
+        )
+        _print_revision_row(out, history, each.before, text)
         if each.caution:
-            prose(out, each.caution, first=INDENT, then=INDENT)
-        _print_steps(out, each.steps)
+            print_wrapped(out, each.caution, first=INDENT, then=INDENT)
+        _print_numbered_steps(out, each.steps)
     if not any(each.caution for each in begun):
-        prose(out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back."))
+        print_wrapped(
+            out, _("Once such an object is gone, `fleetrecover history` prints the command that brings it back.")
+        )
     out.print()
 
 
 def _print_deletions(
-    out: Console, history: OpenHistory, found: Sequence[Deletion], listing: Listing, *, whole: bool
+    out: Console, history: OpenHistory, found: Sequence[Deletion], listing: Listing, *, verbose: bool
 ) -> None:
-    prose(out, _with_zone(history, _("Deletions, newest first, each with the last moment before it")), style="bold")
-    for each in found if whole else listing.rows:
-        prose(out, _deletion_row(history, each, listing.needs.get(each.before, ())))
-        if whole:
-            _print_objects(out, each.objects, whole=True)
-    if whole:
+    print_wrapped(
+        out, _append_time_zone(history, _("Deletions, newest first, each with the last moment before it")), style="bold"
+    )
+    for each in found if verbose else listing.rows:
+        print_wrapped(out, _format_deletion_row(history, each, listing.needs.get(each.revision_before, ())))
+        if verbose:
+            _print_object_groups(out, each.objects, verbose=True)
+    if verbose:
         return
     series = list(listing.series.items())
     for pattern, rows in series[:_SERIES]:
         text = _("{pattern}: recurring, the latest of {count:,} (-v lists them)", pattern=pattern, count=len(rows))
-        _print_row(out, history, rows[0].before, text)
+        _print_revision_row(out, history, rows[0].revision_before, text)
     if hidden := listing.hidden + sum(len(rows) for __, rows in series[_SERIES:]):
-        prose(out, _("{count:,} more deletions are hidden; -v shows them.", count=hidden))
+        print_wrapped(out, _("{count:,} more deletions are hidden; -v shows them.", count=hidden))
     elif any(len(each.keys) > 1 for each in listing.rows):
-        prose(out, _("-v lists every object of a row."))
+        print_wrapped(out, _("-v lists every object of a row."))
 
 
-def _deletion_row(history: OpenHistory, deletion: Deletion, needs: Sequence[int]) -> str:
+def _format_deletion_row(history: OpenHistory, deletion: Deletion, needs: Sequence[int]) -> str:
     """Return the fullest wording that fits the lines of a row, or else the shortest."""
-    for text in wordings(deletion, needs):
-        row = _row(history, deletion.before, text)
-        lines = terminal_lines(row, _ROW_COLUMNS, "", INDENT)
+    for text in list_deletion_row_texts(deletion, needs):
+        row = _format_revision_row(history, deletion.revision_before, text)
+        lines = wrap_for_terminal(row, _ROW_COLUMNS, "", INDENT)
         if len(lines) <= _ROW_LINES and all(cell_len(line) <= _ROW_COLUMNS for line in lines):
             break
     return row
 
 
-def _print_offer(out: Console, history: OpenHistory, listing: Listing, scope: Scope) -> None:
+def _print_undelete_advice(out: Console, history: OpenHistory, listing: Listing, scope: Scope) -> None:
     if listing.command is None and not listing.undecided:
         return
     out.print()
     if listing.command is not None:
-        print_labelled(out, _("Next"), [formatted("`{}`", listing.command)])
+        print_labelled(out, _("Next"), [format_text("`{}`", listing.command)])
     else:
         keys = [key for rows in (listing.rows, *listing.series.values()) for row in rows for key in row.keys]
-        template = Rerun(("undelete", "--deletion", "REVISION", *scope.options(keys)))
+        template = Rerun(("undelete", "--deletion", "REVISION", *scope.to_undelete_options(keys)))
         how = _(
             "Give the revision of your row to `{undelete}`. Repeat --deletion for several rows, or add --namespace or "
             "--object for a part of one.",
@@ -224,94 +250,102 @@ def _print_offer(out: Console, history: OpenHistory, listing: Listing, scope: Sc
 
 
 def print_versions(
-    out: Console, cluster: str, history: OpenHistory, versions: Mapping[bytes, Sequence[ObjectVersion]], *, whole: bool
+    out: Console,
+    cluster: str,
+    history: OpenHistory,
+    versions: Mapping[bytes, Sequence[ObjectVersion]],
+    *,
+    verbose: bool,
 ) -> None:
     """Print the versions of objects. Updates of the status alone need `-v`."""
-    _print_reach(out, cluster, history)
+    _print_history_range(out, cluster, history)
     for key, found in versions.items():
-        prose(out, _("Versions of {name}", name=key_name(key)), style="bold")
-        shown = [each for each in found if whole or each.change != "status"]
+        print_wrapped(out, _("Versions of {name}", name=format_key_name(key)), style="bold")
+        shown = [each for each in found if verbose or each.change != "status"]
         for each in shown:
             parts: list[str] = [_CHANGES[each.change]]
             if each.parts:
-                parts[0] = formatted("{} ({})", parts[0], _part_names(key, each.parts))
+                parts[0] = format_text("{} ({})", parts[0], _format_changed_parts(key, each.parts))
             if each.size:
                 parts.append(_("{size:,} bytes", size=each.size))
             if each.uid:
                 parts.append(f"UID {each.uid[:8]}")
             # A version from before the history's start can be had at that start.
-            _print_row(out, history, max(each.revision, history.keys.first), joined(", ", parts))
+            _print_revision_row(out, history, max(each.revision, history.keys.first), join_text(", ", parts))
         if len(shown) < len(found):
-            prose(out, _("{count:,} status updates are hidden; -v shows them.", count=len(found) - len(shown)))
-        for caution in _erased_cautions(history, key):
+            print_wrapped(out, _("{count:,} status updates are hidden; -v shows them.", count=len(found) - len(shown)))
+        for caution in _list_erased_volume_warnings(history, key):
             print_labelled(out, _("Check"), [caution])
         out.print()
-    prose(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
+    print_wrapped(out, _("To put a version back, give its revision to `undelete --object NAME --replace --at`."))
 
 
-def _erased_cautions(history: OpenHistory, key: bytes) -> list[str]:
-    volumes = {erased_volume(history.keys, write) for write in history.keys.versions(key)} - {b""}
-    return [erased_caution(volume) for volume in sorted(volumes)]
+def _list_erased_volume_warnings(history: OpenHistory, key: bytes) -> list[str]:
+    volumes = {find_erased_volume_key(history.keys, write) for write in history.keys.iter_key_versions(key)} - {b""}
+    return [erased_volume_warning(volume) for volume in sorted(volumes)]
 
 
-def _row(history: OpenHistory, revision: int, text: str) -> str:
+def _format_revision_row(history: OpenHistory, revision: int, text: str) -> str:
     """Return a line whose time and revision `--at` takes as they stand."""
     parts = [_("revision {revision}", revision=revision), text]
-    if (second := history.clock.second_for(revision)) is not None:
+    if (second := history.clock.whole_second_for_revision(revision)) is not None:
         local = datetime.fromtimestamp(second)
         parts.insert(0, f"{local:%H:%M:%S}" if local.date() == datetime.now().date() else local.isoformat())
-    return joined("  ", parts)
+    return join_text("  ", parts)
 
 
-def _print_row(out: Console, history: OpenHistory, revision: int, text: str) -> None:
-    prose(out, _row(history, revision, text))
+def _print_revision_row(out: Console, history: OpenHistory, revision: int, text: str) -> None:
+    print_wrapped(out, _format_revision_row(history, revision, text))
 
 
-def _print_list(out: Console, label: str, lines: Sequence[str]) -> None:
+def _print_labelled_list(out: Console, label: str, lines: Sequence[str]) -> None:
     """Print a label once, and each item on a line of its own."""
     if lines:
         print_labelled(out, label, lines[:1])
     for line in lines[1:]:
-        prose(out, line, first=" " * LABEL, then=" " * LABEL)
+        print_wrapped(out, line, first=" " * LABEL, then=" " * LABEL)
 
 
-def _print_steps(out: Console, steps: Sequence[str]) -> None:
+def _print_numbered_steps(out: Console, steps: Sequence[str]) -> None:
     for number, step in enumerate(steps, 1):
-        prose(out, step, first=f"  {number}. ", then=" " * 5)
+        print_wrapped(out, step, first=f"  {number}. ", then=" " * 5)
 
 
-def _some(names: Sequence[str], *, whole: bool, most: int = _NAMES) -> str:
-    if whole or len(names) <= most + 1:  # one more name is no longer than its count
-        return joined(", ", names)
-    return joined(", ", [*names[:most], _("{more:,} not named", more=len(names) - most)])
+def _format_first_names(names: Sequence[str], *, verbose: bool, most: int = _NAMES) -> str:
+    if verbose or len(names) <= most + 1:  # one more name is no longer than its count
+        return join_text(", ", names)
+    return join_text(", ", [*names[:most], _("{more:,} not named", more=len(names) - most)])
 
 
-def _print_objects(out: Console, objects: Losses, *, whole: bool) -> None:
+def _print_object_groups(out: Console, objects: Losses, *, verbose: bool) -> None:
     everything = losses_document(objects)["groups"]
     everything.sort(key=lambda each: (each["kind"] not in _FIRST, each["kind"] in DERIVED))
     groups = everything
-    if not whole:
+    if not verbose:
         groups = groups[:_GROUPS]
         for each in groups:
             if each["count"] > _NAMES + 1:
                 each["names"] = each["names"][:_NAMES]
-    for __, kind, place, names in object_rows({"groups": groups}):
+    for __, kind, place, names in lost_object_rows({"groups": groups}):
         where = _(" in {place}", place=place) if place else ""
-        prose(out, formatted("{}{}: {}", kind, where, names), first="  ", then=" " * 6)
+        print_wrapped(out, format_text("{}{}: {}", kind, where, names), first="  ", then=" " * 6)
     if hidden := sum(each["count"] for each in everything[len(groups) :]):
-        prose(out, _("{objects} of other kinds; -v lists all", objects=counted(hidden, "object")), first="  ")
+        print_wrapped(out, _("{objects} of other kinds; -v lists all", objects=pluralize(hidden, "object")), first="  ")
 
 
-def _iso(moment: float | None) -> str | None:
+def _format_optional_utc_time(moment: float | None) -> str | None:
     return None if moment is None else f"{datetime.fromtimestamp(moment, UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
-def _groups(objects: Losses) -> list[dict[str, Any]]:
+def _object_groups_document(objects: Losses) -> list[dict[str, Any]]:
     return [{key: each[key] for key in each if key != "effect"} for each in losses_document(objects)["groups"]]
 
 
-def _moment(history: OpenHistory, revision: int) -> dict[str, Any]:
-    return {"revision": revision, "approximate_time": _iso(history.clock.second_for(revision))}
+def _revision_time_document(history: OpenHistory, revision: int) -> dict[str, Any]:
+    return {
+        "revision": revision,
+        "approximate_time": _format_optional_utc_time(history.clock.whole_second_for_revision(revision)),
+    }
 
 
 def versions_document(
@@ -321,10 +355,14 @@ def versions_document(
     rows = []
     for key, found in versions.items():
         for each in found:
-            facts = {"name": key_name(key), "change": each.change, "uid": each.uid or None, "size": each.size}
-            rows.append(_moment(history, max(each.revision, history.keys.first)) | facts | {"parts": list(each.parts)})
+            facts = {"name": format_key_name(key), "change": each.change, "uid": each.uid or None, "size": each.size}
+            rows.append(
+                _revision_time_document(history, max(each.revision, history.keys.first))
+                | facts
+                | {"parts": list(each.parts)}
+            )
     document = history_document(cluster, history, ())
-    document["cautions"] += [caution for key in versions for caution in _erased_cautions(history, key)]
+    document["cautions"] += [caution for key in versions for caution in _list_erased_volume_warnings(history, key)]
     return document | {"versions": rows}
 
 
@@ -338,8 +376,8 @@ def history_document(
     overwrites: Sequence[Overwrite] | None = None,
 ) -> dict[str, Any]:
     """Return the document of `history --json`."""
-    moment = partial(_moment, history)
-    listing = list_deletions(history.keys, found, begun, scope)
+    moment = partial(_revision_time_document, history)
+    listing = build_deletion_listing(history.keys, found, begun, scope)
     document: dict[str, Any] = {
         "schema": SCHEMA,
         "cluster": cluster,
@@ -350,17 +388,17 @@ def history_document(
         "unpaired": [{"snapshot": name, "reason": reason} for name, reason in history.unpaired.items()],
         "deletions": [
             {
-                **moment(each.before),
+                **moment(each.revision_before),
                 "last_revision": each.ended,
                 "namespace": each.namespace or None,
                 "whole_namespace": each.whole,
                 "exists_again": each.exists,
                 "made_again": each.made_again,
-                "erased": [key_name(key) for key in sorted(each.erased)],
+                "erased": [format_key_name(key) for key in sorted(each.erased)],
                 "follows": each.follows or None,
                 "recurring": each.series or None,
-                "needs": list(listing.needs.get(each.before, ())),
-                "objects": _groups(each.objects),
+                "needs": list(listing.needs.get(each.revision_before, ())),
+                "objects": _object_groups_document(each.objects),
                 "command": str(Rerun(("undelete", *each.undelete))) if each.undelete else None,
             }
             for each in found
@@ -368,7 +406,7 @@ def history_document(
         "terminating": [
             {
                 **moment(each.before),
-                "name": key_name(each.key),
+                "name": format_key_name(each.key),
                 "waits_for": list(each.waits_for),
                 "steps": list(each.steps),
             }
@@ -382,7 +420,7 @@ def history_document(
             {
                 **moment(each.before),
                 "last_revision": each.last,
-                "name": key_name(each.key),
+                "name": format_key_name(each.key),
                 "count": each.count,
                 "parts": list(each.parts),
             }
@@ -391,22 +429,22 @@ def history_document(
     return document
 
 
-def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, whole: bool) -> None:
+def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, verbose: bool) -> None:
     """Print the objects that come back, those that do not, and the warnings."""
     plan = report.plan
-    keys = counted(len(plan.writes), "key")
-    prose(out, _("Cluster {cluster}: bring back {keys}", cluster=cluster, keys=keys), style="bold")
-    _print_objects(out, plan.objects, whole=whole)
+    keys = pluralize(len(plan.writes), "key")
+    print_wrapped(out, _("Cluster {cluster}: bring back {keys}", cluster=cluster, keys=keys), style="bold")
+    _print_object_groups(out, plan.restored_objects, verbose=verbose)
     print_labelled(out, _("As of"), [report.moment])
     print_labelled(out, _("Source"), [report.source])
-    if unchanged := _unchanged(report):
-        print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=counted(unchanged, "key"))])
-    _print_list(out, _("Replaces"), [_named(each) for each in plan.replaces.values()])
-    if any(map(kind_of, plan.replaces)):
+    if unchanged := _count_unchanged_keys(report):
+        print_labelled(out, _("Unchanged"), [_("{keys} that the cluster has", keys=pluralize(unchanged, "key"))])
+    _print_labelled_list(out, _("Replaces"), [_describe_conflict(each) for each in plan.replaces.values()])
+    if any(map(object_kind_of, plan.replaces)):
         unchecked = _("the API server checks none of these writes: no validation, admission policy or webhook runs")
         print_labelled(out, _("Check"), [unchecked])
-    _print_grants(out, plan.grants)
-    _print_remarks(out, report, whole=whole)
+    _print_access_grants(out, plan.grants)
+    _print_undelete_caveats(out, report, verbose=verbose)
     if report.pauses:
         pause = _(
             "kube-controller-manager on {hosts}, until the keys are written and one is elected again. "
@@ -421,12 +459,14 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
             reason=report.unpaused,
         )
         print_labelled(out, _("Can race"), [race])
-        _print_steps(out, report.pause_steps)
+        _print_numbered_steps(out, report.pause_steps)
     downtime = _("none (the cluster stays available)")
-    if rolling := [key for key, each in plan.replaces.items() if kind_of(key) in _ROLLING and "spec" in each.parts]:
+    if rolling := [
+        key for key, each in plan.replaces.items() if object_kind_of(key) in _ROLLING and "spec" in each.parts
+    ]:
         downtime = _(
             "the pods of {names} roll to the earlier spec, as after kubectl apply. The cluster stays available.",
-            names=_some([key_name(key) for key in rolling], whole=whole, most=_MISSING),
+            names=_format_first_names([format_key_name(key) for key in rolling], verbose=verbose, most=_MISSING),
         )
     print_labelled(out, _("Downtime"), [downtime])
     rollback = _("delete the objects again (`undo` does not cover this run)")
@@ -435,49 +475,57 @@ def print_undelete_plan(out: Console, cluster: str, report: UndeleteReport, *, w
     print_labelled(out, _("Rollback"), [rollback])
 
 
-def _print_grants(out: Console, grants: Mapping[bytes, str]) -> None:
+def _print_access_grants(out: Console, grants: Mapping[bytes, str]) -> None:
     """Name each one, however many there are. Encrypted Secrets come last and together, so that they hide no binding."""
-    encrypted = [key_name(key) for key, detail in grants.items() if detail is MAYBE_TOKEN]
+    encrypted = [format_key_name(key) for key, detail in grants.items() if detail is MAYBE_TOKEN]
     for key, detail in grants.items():
         if detail is not MAYBE_TOKEN:
-            print_labelled(out, _("Access"), [formatted("{} ({})", key_name(key), detail) if detail else key_name(key)])
+            print_labelled(
+                out,
+                _("Access"),
+                [format_text("{} ({})", format_key_name(key), detail) if detail else format_key_name(key)],
+            )
     if encrypted:
         print_labelled(out, _("Access"), [_("encrypted, so they may be tokens: {names}", names=", ".join(encrypted))])
 
 
-def _unchanged(report: UndeleteReport) -> int:
+def _count_unchanged_keys(report: UndeleteReport) -> int:
     return report.plan.existing - len(report.plan.conflicts) - len(report.plan.replaces)
 
 
-def _named(conflict: Conflict) -> str:
+def _describe_conflict(conflict: Conflict) -> str:
     key = conflict.earlier.key
-    named = formatted("{} ({})", key_name(key), _STATES[conflict.state])
-    if not conflict.parts or not kind_of(key):
+    named = format_text("{} ({})", format_key_name(key), _STATES[conflict.state])
+    if not conflict.parts or not object_kind_of(key):
         return named
     if conflict.parts == (OPAQUE,):
         return _("{name} is encrypted, and may differ", name=named)
     return _("{name} differs in {parts}", name=named, parts=", ".join(conflict.parts))
 
 
-def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None:
+def _print_undelete_caveats(out: Console, report: UndeleteReport, *, verbose: bool) -> None:
     plan = report.plan
     for obstacle, keys in plan.left_out.items():
-        most = _MISSING if obstacle in plan.missing else _NAMES
-        names = _some([key_name(key) for key in keys], whole=whole, most=most)
-        print_labelled(out, _("Left out"), [formatted("{}: {}", names, obstacle.reason)])
+        most = _MISSING if obstacle in plan.unrecovered_keys else _NAMES
+        names = _format_first_names([format_key_name(key) for key in keys], verbose=verbose, most=most)
+        print_labelled(out, _("Left out"), [format_text("{}: {}", names, obstacle.reason)])
     for conflict in plan.conflicts:
         if conflict.protected:
-            print_labelled(out, _("Not back"), [formatted("{}: {}", _named(conflict), conflict.protected)])
-            _print_steps(out, conflict.steps)
+            print_labelled(
+                out, _("Not back"), [format_text("{}: {}", _describe_conflict(conflict), conflict.protected)]
+            )
+            _print_numbered_steps(out, conflict.steps)
     # Last, because that command covers none of the objects above, and its exit code says nothing about them.
-    if replaceable := [_named(each) for each in plan.conflicts if not each.protected]:
-        _print_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
+    if replaceable := [_describe_conflict(each) for each in plan.conflicts if not each.protected]:
+        _print_labelled_list(out, _("Not back"), [*replaceable, *_replace_advice(plan)])
     if plan.kept:
-        kept = [formatted("{} ({})", key_name(key), joined(", ", details)) for key, details in plan.kept.items()]
-        line = _("the live values of {names}", names=_some(kept, whole=whole, most=_MISSING))
+        kept = [
+            format_text("{} ({})", format_key_name(key), join_text(", ", details)) for key, details in plan.kept.items()
+        ]
+        line = _("the live values of {names}", names=_format_first_names(kept, verbose=verbose, most=_MISSING))
         print_labelled(out, _("Kept"), [line])
     if plan.retained:
-        names = _some([key_name(key) for key in sorted(plan.retained)], whole=whole)
+        names = _format_first_names([format_key_name(key) for key in sorted(plan.retained)], verbose=verbose)
         retained = _("{names}: written with the reclaim policy Retain, so that Kubernetes erases nothing.", names=names)
         print_labelled(out, _("Retain"), [retained])
     for caution in plan.cautions:
@@ -485,7 +533,7 @@ def _print_remarks(out: Console, report: UndeleteReport, *, whole: bool) -> None
 
 
 def _replace_advice(plan: UndeletePlan) -> list[str]:
-    if not any(kind_of(each.earlier.key) for each in plan.conflicts):  # --object names only Kubernetes' keys
+    if not any(object_kind_of(each.earlier.key) for each in plan.conflicts):  # --object names only Kubernetes' keys
         return [_("The same command with --replace puts the earlier versions back.")]
     advice: list[str] = [
         _("`{undelete}` puts the earlier versions back. Leave out each object that is right as it is.", undelete=each)
@@ -496,20 +544,20 @@ def _replace_advice(plan: UndeletePlan) -> list[str]:
     return advice
 
 
-def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> None:
+def print_undelete_result(out: Console, report: UndeleteReport, *, verbose: bool) -> None:
     """Print the result, and repeat the warnings."""
-    if report.run and (report.created or report.replaced or not report.plan.is_partial):
-        keys = counted(report.created + len(report.replaced), "key")
-        prose(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
+    if report.run and (report.created_count or report.replaced or not report.plan.is_partial):
+        keys = pluralize(report.created_count + len(report.replaced), "key")
+        print_wrapped(out, _("Brought back {keys} as of {moment}.", keys=keys, moment=report.moment), style="bold")
     elif report.plan.is_partial:
-        prose(out, _("Nothing was brought back as of {moment}.", moment=report.moment))
+        print_wrapped(out, _("Nothing was brought back as of {moment}.", moment=report.moment))
     else:
-        keys = counted(_unchanged(report), "key")
-        prose(out, _("Nothing to create: the cluster has {keys} of {moment}.", keys=keys, moment=report.moment))
+        keys = pluralize(_count_unchanged_keys(report), "key")
+        print_wrapped(out, _("Nothing to create: the cluster has {keys} of {moment}.", keys=keys, moment=report.moment))
     if report.overtaken:
-        prose(out, _("Another client was first with {keys}.", keys=counted(report.overtaken, "key")))
+        print_wrapped(out, _("Another client was first with {keys}.", keys=pluralize(report.overtaken, "key")))
     if report.pause_seconds is not None:
-        prose(
+        print_wrapped(
             out,
             _(
                 "The controllers run again after {seconds:.0f} s, and have kept the objects.",
@@ -517,11 +565,11 @@ def print_undeleted(out: Console, report: UndeleteReport, *, whole: bool) -> Non
             ),
         )
     replaced = [
-        _("the replaced {name} is at revision {revision}", name=key_name(key), revision=revision)
+        _("the replaced {name} is at revision {revision}", name=format_key_name(key), revision=revision)
         for key, revision in report.replaced.items()
     ]
-    _print_list(out, _("Rollback"), replaced)
-    _print_remarks(out, report, whole=whole)
+    _print_labelled_list(out, _("Rollback"), replaced)
+    _print_undelete_caveats(out, report, verbose=verbose)
 
 
 def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
@@ -534,17 +582,17 @@ def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
         "outcome": report.outcome,
         "revision": plan.revision,
         "source": report.source,
-        "objects": _groups(plan.objects),
-        "created": report.created,
+        "objects": _object_groups_document(plan.restored_objects),
+        "created": report.created_count,
         "existing": plan.existing + report.overtaken,
         "left_out": [
-            {"code": obstacle.code, "reason": obstacle.reason, "names": [key_name(key) for key in keys]}
+            {"code": obstacle.code, "reason": obstacle.reason, "names": [format_key_name(key) for key in keys]}
             for obstacle, keys in plan.left_out.items()
         ],
         "cautions": list(plan.cautions),
         "not_back": [
             {
-                "name": key_name(each.earlier.key),
+                "name": format_key_name(each.earlier.key),
                 "state": each.state,
                 "parts": list(each.parts),
                 "reason": each.protected or None,
@@ -553,11 +601,11 @@ def undelete_document(cluster: str, report: UndeleteReport) -> dict[str, Any]:
             }
             for each in plan.conflicts
         ],
-        "replaced": [{"name": key_name(key), "revision": report.replaced.get(key)} for key in plan.replaces],
+        "replaced": [{"name": format_key_name(key), "revision": report.replaced.get(key)} for key in plan.replaces],
         "replace_with": [str(each) for each in plan.next_commands],
-        "kept": [{"name": key_name(key), "details": list(details)} for key, details in plan.kept.items()],
-        "retained": [key_name(key) for key in sorted(plan.retained)],
-        "access": [key_name(key) for key in plan.grants],
+        "kept": [{"name": format_key_name(key), "details": list(details)} for key, details in plan.kept.items()],
+        "retained": [format_key_name(key) for key in sorted(plan.retained)],
+        "access": [format_key_name(key) for key in plan.grants],
         "pause": {
             "hosts": list(report.pauses),
             "seconds": report.pause_seconds,

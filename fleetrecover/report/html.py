@@ -9,15 +9,15 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 from xml.etree.ElementTree import Element, SubElement, tostring
 
-from fleetrecover.language import _, counted, formatted, joined, term
-from fleetrecover.language.pages import told_page
+from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
+from fleetrecover.language.pages import translate_page
 from fleetrecover.report import losses
-from fleetrecover.report.outcomes import check_mark, outcome_name
-from fleetrecover.report.summary import kept, sentences, summary
-from fleetrecover.report.svg import before_and_after, timeline
+from fleetrecover.report.outcomes import format_check_status, format_outcome
+from fleetrecover.report.summary import build_run_summary, join_sentences, list_remaining_backups
+from fleetrecover.report.svg import draw_members_before_after, draw_timeline
 from fleetrecover.report.timeline import Session, StepRecord, Timeline
-from fleetrecover.steps.labels import name_of
-from fleetrecover.util.text import visible
+from fleetrecover.steps.labels import step_display_name
+from fleetrecover.util.text import escape_control_chars
 
 STYLE = """
 :root { color-scheme: light dark; --ink: #1c2024; --paper: #ffffff; --soft: #545b64; --rule: #dde1e6; --good: #1a7f37;
@@ -55,7 +55,7 @@ _LONGEST_WORD = 24
 GOOD = ("recovered", "healthy", "undone", "cleaned", "restored", "tried", _("step done"))
 
 
-def render(story: Timeline) -> str:
+def render_html(story: Timeline) -> str:
     """Return the HTML document."""
     page = Element("html", lang="en")
     head = SubElement(page, "head")
@@ -67,21 +67,25 @@ def render(story: Timeline) -> str:
     SubElement(body, "h1").text = _("Cluster {cluster}, run {run}", cluster=story.cluster, run=story.run)
     lead = SubElement(body, "p", {"class": "lead"})
     lead.text = "Outcome: "
-    style = "bad" if story.outcome not in GOOD else "doubt" if story.shortfall else "ok"
-    SubElement(lead, "span", {"class": style}).text = outcome_name(story.outcome) + story.shortfall
-    _summary(body, story)
+    style = "bad" if story.outcome not in GOOD else "doubt" if story.member_shortfall_text else "ok"
+    SubElement(lead, "span", {"class": style}).text = format_outcome(story.outcome) + story.member_shortfall_text
+    _add_summary(body, story)
     for number, session in enumerate(story.sessions, 1):
-        _session(body, session, number, len(story.sessions))
+        _add_session(body, session, number, len(story.sessions))
     for cell in page.iter("td"):  # only a cell with a path or an id may become narrower than its words
         if any(len(word) > _LONGEST_WORD for text in cell.itertext() for word in text.split()):
             cell.set("class", f"{cell.get('class', '')} long".strip())
-    return "<!doctype html>\n" + visible(tostring(told_page(page), encoding="unicode", method="html")) + "\n"
+    return (
+        "<!doctype html>\n"
+        + escape_control_chars(tostring(translate_page(page), encoding="unicode", method="html"))
+        + "\n"
+    )
 
 
-def _summary(body: Element, story: Timeline) -> None:
+def _add_summary(body: Element, story: Timeline) -> None:
     """Add the summary, the diagrams and the list of backups."""
-    _facts(body, [(title, text) for title, text in summary(story) if title != "outcome"])
-    before_and_after(body, story)
+    _add_name_value_table(body, [(title, text) for title, text in build_run_summary(story) if title != "outcome"])
+    draw_members_before_after(body, story)
     if any(session.acts for session in story.sessions):
         SubElement(body, "h2").text = _("Timeline")
         key = SubElement(body, "p")
@@ -90,47 +94,47 @@ def _summary(body: Element, story: Timeline) -> None:
         )
         if len(story.sessions) > 1:
             key.text += _(" A dashed line begins each further session; the pauses between them are cut.")
-        timeline(body, story)
-    lying = kept(story)
+        draw_timeline(body, story)
+    lying = list_remaining_backups(story)
     if lying:
         SubElement(body, "h2").text = _("Backups")
-        _table(body, (_("node"), _("what")), lying)
+        _add_table(body, (_("node"), _("what")), lying)
 
 
-def _session(body: Element, session: Session, number: int, of: int) -> None:
+def _add_session(body: Element, session: Session, number: int, total: int) -> None:
     title = f"fleetrecover {session.command}" if session.command else _("Incomplete session")
     SubElement(body, "h2").text = title + (
-        _(" (session {number} of {total})", number=number, total=of) if of > 1 else ""
+        _(" (session {number} of {total})", number=number, total=total) if total > 1 else ""
     )
-    _facts(
+    _add_name_value_table(
         body,
         [
             (_("started"), session.begun),
-            (_("ended"), session.ended or session.told),
-            (_("outcome"), outcome_name(session.outcome or "")),
+            (_("ended"), session.ended or session.outcome_text),
+            (_("outcome"), format_outcome(session.outcome or "")),
             (_("declared dead"), ", ".join(session.dead)),
             (_("survivor"), session.survivor or ""),
             (_("error"), session.error or ""),
-            *_figures(session.report),
+            *_build_result_rows(session.report),
         ],
     )
     if session.diagnosis:
-        _diagnosis(body, session.diagnosis)
+        _add_diagnosis(body, session.diagnosis)
     if session.losses:
-        SubElement(body, "h3").text = losses.heading(session.losses)
-        _facts(body, losses.summary_rows(session.losses))
-        if objects := losses.object_rows(session.losses):
-            _table(body, losses.COLUMNS, objects)
+        SubElement(body, "h3").text = losses.format_losses_heading(session.losses)
+        _add_name_value_table(body, losses.loss_summary_rows(session.losses))
+        if objects := losses.lost_object_rows(session.losses):
+            _add_table(body, losses.COLUMNS, objects)
     if session.report.get("checks"):
         SubElement(body, "h3").text = _("The final check")
-        rows = [(check_mark(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
-        _table(body, ("", _("check"), _("result")), rows)
+        rows = [(format_check_status(c), c.get("name"), c.get("detail")) for c in session.report["checks"]]
+        _add_table(body, ("", _("check"), _("result")), rows)
     if session.acts:
         SubElement(body, "h3").text = _("What was done")
-        _acts(body, session.acts)
+        _add_steps_table(body, session.acts)
 
 
-def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
+def _build_result_rows(report: Mapping[str, Any]) -> list[tuple[str, str]]:
     if not report:
         return []
     named = {
@@ -148,12 +152,12 @@ def _figures(report: Mapping[str, Any]) -> list[tuple[str, str]]:
     return rows + [(_("left out: {name}", name=name), str(why)) for name, why in (report.get("left_out") or {}).items()]
 
 
-def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
+def _add_diagnosis(body: Element, diagnosis: Mapping[str, Any]) -> None:
     SubElement(body, "h3").text = _("State before the first change")
-    SubElement(body, "p").text = formatted("{}: {}", term(found.get("verdict")), found.get("why"))
-    choice = found.get("survivor")
+    SubElement(body, "p").text = format_text("{}: {}", code_to_message(diagnosis.get("verdict")), diagnosis.get("why"))
+    choice = diagnosis.get("survivor")
     if choice:
-        _facts(
+        _add_name_value_table(
             body,
             [
                 (_("survivor"), choice.get("name")),
@@ -168,23 +172,23 @@ def _diagnosis(body: Element, found: Mapping[str, Any]) -> None:
                     ),
                 ),
                 (_("WALs missing"), ", ".join(choice.get("missing") or ())),
-                (_("may be missing"), sentences(choice.get("may_miss") or ())),
-                (_("reasons"), joined("; ", choice.get("doubts") or ())),
+                (_("may be missing"), join_sentences(choice.get("may_miss") or ())),
+                (_("reasons"), join_text("; ", choice.get("doubts") or ())),
                 (_("what this choice loses"), choice.get("loses") or ""),
             ],
         )
-    _table(
+    _add_table(
         body,
         (_("node"), _("reached"), _("container"), "etcd", _("WAL: term, index (commit)"), "revision"),
-        [_node(node) for node in found.get("nodes") or ()],
+        [_build_node_cells(node) for node in diagnosis.get("nodes") or ()],
     )
-    findings = found.get("findings") or ()
+    findings = diagnosis.get("findings") or ()
     if findings:
         rows = [(f.get("severity"), f.get("node") or "", f.get("message"), f.get("advice") or "") for f in findings]
-        _table(body, ("", _("node"), _("finding"), _("what to do")), rows)
+        _add_table(body, ("", _("node"), _("finding"), _("what to do")), rows)
 
 
-def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
+def _build_node_cells(node: Mapping[str, Any]) -> tuple[str, ...]:
     container, etcd, log = node.get("container") or {}, node.get("etcd") or {}, node.get("log") or {}
     is_seen = bool(node.get("reachable")) and not node.get("error")
     no_container = _("none") if is_seen else _("unknown")
@@ -192,13 +196,13 @@ def _node(node: Mapping[str, Any]) -> tuple[str, ...]:
         str(node.get("name")),
         _("yes") if node.get("reachable") else _("no: {error}", error=node.get("error")),
         f"{container.get('name')}: {container.get('state')}" if container else no_container,
-        _etcd_state(etcd, container, is_seen=is_seen),
+        _format_etcd_cell(etcd, container, is_seen=is_seen),
         f"{log.get('term')}, {log.get('index')} ({log.get('commit')})" if log else str(node.get("log_error") or ""),
         str(node.get("revision") if node.get("revision") is not None else ""),
     )
 
 
-def _etcd_state(etcd: Mapping[str, Any], container: Mapping[str, Any], *, is_seen: bool) -> str:
+def _format_etcd_cell(etcd: Mapping[str, Any], container: Mapping[str, Any], *, is_seen: bool) -> str:
     if etcd.get("version") and etcd.get("healthy"):
         return _("{etcd}, healthy", etcd=etcd["version"])
     if etcd.get("version"):
@@ -208,30 +212,30 @@ def _etcd_state(etcd: Mapping[str, Any], container: Mapping[str, Any], *, is_see
     return _("not responding") if container.get("state") == "running" else _("not running")
 
 
-def _acts(body: Element, acts: Sequence[StepRecord]) -> None:
-    table = _head(body, (_("started"), _("stage"), _("node"), _("step"), _("seconds"), _("result")))
+def _add_steps_table(body: Element, acts: Sequence[StepRecord]) -> None:
+    table = _add_empty_table(body, (_("started"), _("stage"), _("node"), _("step"), _("seconds"), _("result")))
     stage = None
     for act in acts:
         row = SubElement(table, "tr")
         SubElement(row, "td", {"class": "time"}).text = act.at
-        for cell in (act.stage if act.stage != stage else "", act.node, name_of(act.step)):
+        for cell in (act.stage if act.stage != stage else "", act.node, step_display_name(act.step)):
             SubElement(row, "td").text = cell
         stage = act.stage
         SubElement(row, "td").text = "" if act.own_seconds is None else f"{act.own_seconds:.1f}"
-        result_cell = SubElement(row, "td", {"class": "ok" if act.ended and act.error is None else "bad"})
-        result_cell.text = act.result
+        result_cell = SubElement(row, "td", {"class": "ok" if act.has_result and act.error is None else "bad"})
+        result_cell.text = act.result_text
         for doubt in act.doubts:
             SubElement(result_cell, "div", {"class": "doubt"}).text = _(
                 "result was temporarily unknown: {doubt}", doubt=doubt
             )
         if act.commands:
             more = SubElement(result_cell, "details")
-            SubElement(more, "summary").text = counted(len(act.commands), "command")
+            SubElement(more, "summary").text = pluralize(len(act.commands), "command")
             for command in act.commands:
                 SubElement(more, "pre").text = command
 
 
-def _facts(body: Element, rows: Sequence[tuple[str, Any]]) -> None:
+def _add_name_value_table(body: Element, rows: Sequence[tuple[str, Any]]) -> None:
     table = SubElement(body, "table")
     for name, value in rows:
         if value in ("", None):
@@ -241,7 +245,7 @@ def _facts(body: Element, rows: Sequence[tuple[str, Any]]) -> None:
         SubElement(row, "td").text = str(value)
 
 
-def _head(body: Element, names: Sequence[str]) -> Element:
+def _add_empty_table(body: Element, names: Sequence[str]) -> Element:
     table = SubElement(body, "table")
     row = SubElement(SubElement(table, "thead"), "tr")
     for name in names:
@@ -249,8 +253,8 @@ def _head(body: Element, names: Sequence[str]) -> Element:
     return SubElement(table, "tbody")
 
 
-def _table(body: Element, names: Sequence[str], rows: Sequence[Sequence[Any]]) -> None:
-    table = _head(body, names)
+def _add_table(body: Element, names: Sequence[str], rows: Sequence[Sequence[Any]]) -> None:
+    table = _add_empty_table(body, names)
     for cells in rows:
         row = SubElement(table, "tr")
         for cell in cells:

@@ -19,12 +19,12 @@ from typing import IO, Any
 from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
-from fleetrecover.language import _, counted, formatted, told as heard
-from fleetrecover.report.progress import place_of
-from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, seconds_left
+from fleetrecover.language import _, format_text, pluralize, translate as heard
+from fleetrecover.report.progress import find_stage_position
+from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, estimate_seconds_left
 from fleetrecover.steps import Stage
-from fleetrecover.steps.labels import limit_text, name_of
-from fleetrecover.util.text import visible
+from fleetrecover.steps.labels import format_time_limit, step_display_name
+from fleetrecover.util.text import escape_control_chars
 
 BELOW = "\x1b[J"
 """Clears the screen from the cursor down."""
@@ -39,7 +39,7 @@ LEAST_WORDS = 16
 """The minimum columns for a node's activity. The timing next to it is shortened to make room."""
 
 
-def wanted(environment: Mapping[str, str]) -> bool:
+def supports_live_view(environment: Mapping[str, str]) -> bool:
     """Return whether stderr is an interactive terminal that supports the two escape sequences used here."""
     if environment.get("TERM", "dumb") in ("dumb", "unknown") or environment.get("CI"):
         return False
@@ -59,7 +59,7 @@ class Line:
     busy: float = 0.0
 
 
-def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int]) -> list[str]:
+def render_frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int]) -> list[str]:
     """Return the view's lines for a terminal of `size` (columns, rows); empty if nothing is running or there is no
     room.
 
@@ -70,48 +70,60 @@ def frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[int, int
         return []
     stepping = any(wait.step for wait in found.open)
     lines = [
-        _line(name, found, now, stepping=stepping) for name in dict.fromkeys([*hosts, *(w.node for w in found.open)])
+        _build_node_line(name, found, now, stepping=stepping)
+        for name in dict.fromkeys([*hosts, *(w.node for w in found.open)])
     ]
-    head = [_cut(heard(_headline(found, found.stage)), width)] if found.stage is not None and stepping else []
+    head = (
+        [_truncate_to_width(heard(_format_stage_progress(found, found.stage)), width)]
+        if found.stage is not None and stepping
+        else []
+    )
     room = height - len(head)
     if len(lines) > room:  # show the nodes that have been busy longest, and count the others
         shown = {line.node for line in sorted(lines, key=lambda line: -line.busy)[: room - 1]}
         busy = sum(line.busy > 0 and line.node not in shown for line in lines)
-        rest = _("  and {hosts}, {busy} of them busy", hosts=counted(len(lines) - len(shown), "more host"), busy=busy)
-        return [*head, *_table([line for line in lines if line.node in shown], width), _cut(heard(rest), width)]
-    return [*head, *_table(lines, width)]
+        rest = _("  and {hosts}, {busy} of them busy", hosts=pluralize(len(lines) - len(shown), "more host"), busy=busy)
+        return [
+            *head,
+            *_lay_out_node_lines([line for line in lines if line.node in shown], width),
+            _truncate_to_width(heard(rest), width),
+        ]
+    return [*head, *_lay_out_node_lines(lines, width)]
 
 
-def _headline(found: Picture, stage: Stage) -> str:
+def _format_stage_progress(found: Picture, stage: Stage) -> str:
     """Return the stage's title and progress, with the number of the line that it will leave."""
-    place = place_of(stage.name, found.plan)
+    place = find_stage_position(stage.name, found.plan)
     where = _("{index} of {count}: ", index=place[0], count=place[1]) if place else ""
     return _(
         "{location}{title}: {count} of {steps} done",
         location=where,
         title=stage.title,
         count=sum(found.ended.values()),
-        steps=counted(len(stage.steps), "step"),
+        steps=pluralize(len(stage.steps), "step"),
     )
 
 
-def _line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
+def _build_node_line(node: str, found: Picture, now: float, *, stepping: bool) -> Line:
     own = [wait for wait in found.open if wait.node == node]
     step = next((wait for wait in own if wait.step), None)
-    moving = next((wait for wait in own if wait.moving), None)
+    moving = next((wait for wait in own if wait.is_transferring), None)
     first = step or moving or next((wait for wait in own if not stepping), None)
     if first is None:
-        return Line(node, _idle(node, found, stepping=stepping))
+        return Line(node, _describe_idle_node(node, found, stepping=stepping))
     since = now - first.begun
     if moving is None and 0 < since <= first.connect:
-        return Line(node, _("no answer yet: connecting"), _since(since, first.connect), since)
+        return Line(node, _("no answer yet: connecting"), _list_elapsed_time_texts(since, first.connect), since)
     does = first.step or first.asked
     return Line(
-        node, does, _since(since, first.limit) if moving is None else _bytes(moving, since, now), max(since, 0.001)
+        node,
+        does,
+        _list_elapsed_time_texts(since, first.limit) if moving is None else _list_transfer_texts(moving, since, now),
+        max(since, 0.001),
     )
 
 
-def _idle(node: str, found: Picture, *, stepping: bool) -> str:
+def _describe_idle_node(node: str, found: Picture, *, stepping: bool) -> str:
     """Describe an idle node: its last response, or its progress in the current stage."""
     last = found.last.get(node, "")
     if not stepping or found.stage is None:
@@ -120,45 +132,51 @@ def _idle(node: str, found: Picture, *, stepping: bool) -> str:
         return _("failed: see above")
     left = [step for step in found.stage.steps if step.node == node][found.ended.get(node, 0) :]
     if left:
-        return _("queued: {name}", name=name_of(left[0]))
+        return _("queued: {name}", name=step_display_name(left[0]))
     if node in found.ended:
         return _("done")
     return "" if last == ANSWERED else last
 
 
-def _since(seconds: float, limit: float | None) -> tuple[str, ...]:
+def _list_elapsed_time_texts(seconds: float, limit: float | None) -> tuple[str, ...]:
     """Return the forms of the elapsed time and its limit, longest first."""
-    most = "" if limit is None else _(" of {limit}", limit=limit_text(limit))
-    return (formatted("{}{}", _duration(seconds), most), _duration(seconds), "")
+    most = "" if limit is None else _(" of {limit}", limit=format_time_limit(limit))
+    return (format_text("{}{}", _format_elapsed_time(seconds), most), _format_elapsed_time(seconds), "")
 
 
-def _bytes(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
+def _list_transfer_texts(wait: Wait, seconds: float, now: float) -> tuple[str, ...]:
     """Return the forms of a transfer's progress, longest first. `seconds` have passed since its step began."""
     if not wait.whole:
-        return (formatted("{}, {}", _size(wait.moved), _duration(seconds)), _size(wait.moved), "")
+        return (
+            format_text("{}, {}", _format_megabytes(wait.moved), _format_elapsed_time(seconds)),
+            _format_megabytes(wait.moved),
+            "",
+        )
     done = min(wait.moved, wait.whole)
-    of = _("{done} of {total}", done=_size(done), total=_size(wait.whole))
-    if not wait.has_speed(now):
-        return (formatted("{}, {}", of, _duration(seconds)), of, _size(done), "")
-    timed = _("{progress}, {duration} left", progress=of, duration=_duration(seconds_left(wait, now)))
-    return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _size(done), "")
+    of = _("{done} of {total}", done=_format_megabytes(done), total=_format_megabytes(wait.whole))
+    if not wait.can_estimate_speed(now):
+        return (format_text("{}, {}", of, _format_elapsed_time(seconds)), of, _format_megabytes(done), "")
+    timed = _(
+        "{progress}, {duration} left", progress=of, duration=_format_elapsed_time(estimate_seconds_left(wait, now))
+    )
+    return (f"[{'#' * (BAR * done // wait.whole):{BAR}}] " + timed, timed, of, _format_megabytes(done), "")
 
 
-def _duration(seconds: float) -> str:
+def _format_elapsed_time(seconds: float) -> str:
     """Format an elapsed time in whole seconds.
 
-    >>> _duration(7.9), _duration(185)
+    >>> _format_elapsed_time(7.9), _format_elapsed_time(185)
     ('7 s', '3 min 5 s')
     """
     minutes, rest = divmod(int(seconds), 60)
     return _("{minutes} min {seconds} s", minutes=minutes, seconds=rest) if minutes else f"{rest} s"
 
 
-def _size(count: int) -> str:
+def _format_megabytes(count: int) -> str:
     return f"{count / 1e6:,.0f} MB" if count >= 1e7 else f"{count / 1e6:,.1f} MB"
 
 
-def _table(lines: Sequence[Line], width: int) -> list[str]:
+def _lay_out_node_lines(lines: Sequence[Line], width: int) -> list[str]:
     """Lay out the lines in columns. The timing is shortened before the activity, and no word is split."""
     if not lines:
         return []
@@ -168,12 +186,12 @@ def _table(lines: Sequence[Line], width: int) -> list[str]:
         room = width - 4 - names - max(map(cell_len, beside)) - (len(GAP) if any(beside) else 0)
         if room >= LEAST_WORDS:
             break
-    words = [_cut(visible(heard(line.does)), max(room, 0)) for line in lines]
+    words = [_truncate_to_width(escape_control_chars(heard(line.does)), max(room, 0)) for line in lines]
     column = max(map(cell_len, words))
     rows = zip(lines, words, beside, strict=True)
     return [
-        _cut(
-            formatted(
+        _truncate_to_width(
+            format_text(
                 "  {}{}{}{}{}", set_cell_size(line.node, names), GAP, set_cell_size(does, column), GAP, timing
             ).rstrip(),
             width,
@@ -182,7 +200,7 @@ def _table(lines: Sequence[Line], width: int) -> list[str]:
     ]
 
 
-def _cut(text: str, width: int) -> str:
+def _truncate_to_width(text: str, width: int) -> str:
     """Truncate text to the whole words that fit."""
     if cell_len(text) <= width:
         return text
@@ -215,9 +233,9 @@ class Above:
 
 
 @contextmanager
-def shown(waits: Waits, hosts: Sequence[str]) -> Iterator[None]:
+def show_live_view(waits: Waits, hosts: Sequence[str]) -> Iterator[None]:
     """Show the live view inside the context, if the terminal supports it and no view is active."""
-    if not wanted(os.environ) or waits.view is not None:
+    if not supports_live_view(os.environ) or waits.view is not None:
         yield
         return
     view = LiveView(waits, hosts)
@@ -248,7 +266,7 @@ class LiveView:
         if sys.stdout.isatty():
             sys.stdout = Above(sys.stdout, self)
         self.shown, self.waits.view = True, self
-        threading.Thread(target=self._watch, name="view", daemon=True).start()
+        threading.Thread(target=self._redraw_until_stopped, name="view", daemon=True).start()
 
     def stop(self) -> None:
         """Clear the view and restore the original streams."""
@@ -288,7 +306,7 @@ class LiveView:
                 size = os.get_terminal_size(self._terminal.fileno())
             except OSError:  # the terminal was hung up
                 return
-            lines = frame(self.hosts, self.waits.picture(), self.waits.clock(), (size.columns, size.lines))
+            lines = render_frame(self.hosts, self.waits.copy_state(), self.waits.clock(), (size.columns, size.lines))
             if not lines or self.waits.question_open:
                 self._clear()
                 return
@@ -303,6 +321,6 @@ class LiveView:
             self._terminal.flush()
         self._drawn = False
 
-    def _watch(self) -> None:
+    def _redraw_until_stopped(self) -> None:
         while not self._end.wait(limits.REDRAW):
             self.draw()

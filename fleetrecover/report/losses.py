@@ -8,9 +8,9 @@ from typing import Any
 from rich.console import Console
 
 from fleetrecover.cluster.losses import OTHER, Losses
-from fleetrecover.language import _, counted, formatted, joined, ngettext, term
+from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext, pluralize
 from fleetrecover.records.documents import losses_document
-from fleetrecover.report.tables import prose
+from fleetrecover.report.tables import print_wrapped
 
 TITLES = {"removed": _("Removed"), "reverted": _("Reverted"), "restored": _("Comes back")}
 _IN_BACKUP = {"removed": _("can come back:"), "reverted": _("another version:")}
@@ -27,7 +27,7 @@ COLUMNS = (_("effect"), _("kind"), _("namespace or prefix"), _("names"))
 Document = Mapping[str, Any]
 
 
-def summary_rows(losses: Document) -> list[tuple[str, str]]:
+def loss_summary_rows(losses: Document) -> list[tuple[str, str]]:
     """Return a title and a line for each effect, such as ("Removed", "3 deployments, 1 secret in shop")."""
     rows = []
     if losses["problem"]:
@@ -37,7 +37,7 @@ def summary_rows(losses: Document) -> list[tuple[str, str]]:
         if not total:
             continue
         groups = [group for group in losses["groups"] if group["effect"] == effect]
-        amount = group_summary(groups) or counted(total, "object")  # a support archive has only the totals
+        amount = summarize_object_groups(groups) or pluralize(total, "object")  # a support archive has only the totals
         if losses["problem"]:
             amount = _("at least {amount}", amount=amount)
         rows.append((title, amount))
@@ -45,28 +45,31 @@ def summary_rows(losses: Document) -> list[tuple[str, str]]:
     return rows + [(_("Note"), note) for note in losses["notes"]]
 
 
-def object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
+def lost_object_rows(losses: Document) -> list[tuple[str, str, str, str]]:
     """Return effect, kind, namespace or prefix, and names for each group."""
     rows = []
     for group in losses["groups"]:
         more = group["count"] - len(group["names"])
-        names = joined(", ", [*group["names"], *([_("{more:,} not named", more=more)] if more else [])])
-        rows.append((term(group["effect"]), group["kind"], group["namespace"] or group["prefix"] or "", names))
+        names = join_text(", ", [*group["names"], *([_("{more:,} not named", more=more)] if more else [])])
+        rows.append(
+            (code_to_message(group["effect"]), group["kind"], group["namespace"] or group["prefix"] or "", names)
+        )
     return rows
 
 
-def prompt_rows(losses: Losses | None) -> list[tuple[str, str]]:
+def loss_rows_for_prompt(losses: Losses | None) -> list[tuple[str, str]]:
     """Return the summary for a prompt, which is empty if no data is given up."""
     if losses is None:
         return []
     document = losses_document(losses)
-    return _backup_rows(document) if losses.backed_up else summary_rows(document)
+    return _backed_up_loss_rows(document) if losses.backed_up else loss_summary_rows(document)
 
 
-def _backup_rows(losses: Document) -> list[tuple[str, str]]:
+def _backed_up_loss_rows(losses: Document) -> list[tuple[str, str]]:
     """Return the summary of lost writes that a repair backs up. The running cluster never had them."""
     missing, different = (
-        group_summary([group for group in losses["groups"] if group["effect"] == effect]) for effect in _IN_BACKUP
+        summarize_object_groups([group for group in losses["groups"] if group["effect"] == effect])
+        for effect in _IN_BACKUP
     )
     rows = []
     if missing:
@@ -76,37 +79,39 @@ def _backup_rows(losses: Document) -> list[tuple[str, str]]:
     return rows + [(_("Note"), note) for note in losses["notes"]]
 
 
-def print_objects(out: Console, losses: Document | None) -> None:
+def print_lost_objects(out: Console, losses: Document | None) -> None:
     """Print every object by name."""
     if losses and losses["groups"]:
-        _print_rows(out, heading(losses), object_rows(losses))
+        _print_object_rows(out, format_losses_heading(losses), lost_object_rows(losses))
 
 
-def _print_rows(out: Console, title: str, rows: Sequence[tuple[str, str, str, str]]) -> None:
+def _print_object_rows(out: Console, title: str, rows: Sequence[tuple[str, str, str, str]]) -> None:
     out.print()
-    prose(out, title, style="bold")
+    print_wrapped(out, title, style="bold")
     for effect, kind, place, names in rows:
-        prose(
+        print_wrapped(
             out,
-            formatted("{} {}{}: {}", effect, kind, _(" in {place}", place=place) if place else "", names),
+            format_text("{} {}{}: {}", effect, kind, _(" in {place}", place=place) if place else "", names),
             first="  ",
             then=" " * 6,
         )
 
 
-def print_all(out: Console, losses: Losses | None) -> None:
+def print_plan_losses(out: Console, losses: Losses | None) -> None:
     """Print every object that a plan gives up."""
     if losses is None:
         return
     document = losses_document(losses)
     if losses.backed_up and losses.counts:
-        rows = [(_IN_BACKUP[effect], kind, place, names) for effect, kind, place, names in object_rows(document)]
-        _print_rows(out, _("Lost writes that `undelete` finds in the backup of {host}", host=losses.source), rows)
+        rows = [(_IN_BACKUP[effect], kind, place, names) for effect, kind, place, names in lost_object_rows(document)]
+        _print_object_rows(
+            out, _("Lost writes that `undelete` finds in the backup of {host}", host=losses.source), rows
+        )
     else:
-        print_objects(out, document)
+        print_lost_objects(out, document)
 
 
-def heading(losses: Document) -> str:
+def format_losses_heading(losses: Document) -> str:
     """Return the title of the full list."""
     if not losses["source"]:
         return _("Objects that come back as of {target}", target=losses["target"])
@@ -117,7 +122,7 @@ def heading(losses: Document) -> str:
     )
 
 
-def group_summary(groups: Sequence[Document]) -> str:
+def summarize_object_groups(groups: Sequence[Document]) -> str:
     """Count the objects of the most telling groups, such as "3 deployments, 1 secret in shop"."""
     shown = sorted(
         groups, key=lambda group: (group["kind"] in _DERIVED, group["kind"] not in _PRECIOUS, -group["count"])
@@ -131,21 +136,21 @@ def group_summary(groups: Sequence[Document]) -> str:
             if group["prefix"]
             else ""
         )
-        places.setdefault(place, []).append(_amount(group["count"], group["kind"]))
+        places.setdefault(place, []).append(_format_kind_count(group["count"], group["kind"]))
     parts = [", ".join(amounts) + place for place, amounts in places.items()]
     if more := sum(group["count"] for group in groups) - sum(group["count"] for group in shown):
         parts.append(
             ngettext("{more:,} more object (-v lists it)", "{more:,} more objects (-v lists them)", more, more=more)
             if parts
-            else counted(more, "object")
+            else pluralize(more, "object")
         )
-    return joined("; ", parts)
+    return join_text("; ", parts)
 
 
-def _amount(count: int, kind: str) -> str:
+def _format_kind_count(count: int, kind: str) -> str:
     """Count objects by the plural name of their kind.
 
-    >>> _amount(1, "networkpolicies"), _amount(1, "ingresses"), _amount(1, "widgets.lab.test"), _amount(2, "secrets")
+    >>> _format_kind_count(1, "networkpolicies"), _format_kind_count(1, "ingresses"), _format_kind_count(1, "widgets.lab.test"), _format_kind_count(2, "secrets")
     ('1 networkpolicy', '1 ingress', '1 widget.lab.test', '2 secrets')
     """
     plural, dot, group = kind.partition(".")

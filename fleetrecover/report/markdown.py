@@ -6,69 +6,82 @@ import re
 from collections.abc import Iterator, Sequence
 
 from fleetrecover.report import losses
-from fleetrecover.report.outcomes import check_mark
-from fleetrecover.report.summary import kept, summary
+from fleetrecover.report.outcomes import format_check_status
+from fleetrecover.report.summary import build_run_summary, list_remaining_backups
 from fleetrecover.report.timeline import Session, Timeline
-from fleetrecover.steps.labels import name_of
-from fleetrecover.util.text import visible
+from fleetrecover.steps.labels import step_display_name
+from fleetrecover.util.text import escape_control_chars
 
 _MARKS = re.compile(r"([\\`*_{}\[\]<>#|~!])")
 
 
-def render(story: Timeline) -> str:
+def render_markdown(story: Timeline) -> str:
     """Return the Markdown document."""
-    return visible("\n".join(_lines(story)) + "\n")
+    return escape_control_chars("\n".join(_render_report_lines(story)) + "\n")
 
 
-def plain(text: str) -> str:
+def escape_markdown(text: str) -> str:
     r"""Escape Markdown's special characters, and put the text on one line.
 
-    >>> plain("a|b\n<c>")
+    >>> escape_markdown("a|b\n<c>")
     'a\\|b \\<c\\>'
     """
     return _MARKS.sub(r"\\\1", " ".join(text.split()))
 
 
-def _lines(story: Timeline) -> Iterator[str]:
-    yield f"# Cluster {plain(story.cluster)}, run {plain(story.run)}"
+def _render_report_lines(story: Timeline) -> Iterator[str]:
+    yield f"# Cluster {escape_markdown(story.cluster)}, run {escape_markdown(story.run)}"
     yield ""
-    for title, text in summary(story):
-        yield f"- **{title}**: {plain(text)}"
+    for title, text in build_run_summary(story):
+        yield f"- **{title}**: {escape_markdown(text)}"
     for number, session in enumerate(story.sessions, 1):
-        yield from _session(session, number, len(story.sessions))
-    lying = kept(story)
+        yield from _render_session(session, number, len(story.sessions))
+    lying = list_remaining_backups(story)
     if lying:
         yield from ("", "## Backups", "")
-        yield from _table(("node", "what"), lying)
+        yield from _render_table(("node", "what"), lying)
 
 
-def _session(session: Session, number: int, of: int) -> Iterator[str]:
-    which = f" ({number} of {of})" if of > 1 else ""
-    yield from ("", f"## fleetrecover {plain(session.command)}{which}: {plain(session.told)}", "")
-    yield f"begun {plain(session.begun)}" + (f", ended {plain(session.ended)}" if session.ended else "")
+def _render_session(session: Session, number: int, total: int) -> Iterator[str]:
+    which = f" ({number} of {total})" if total > 1 else ""
+    yield from (
+        "",
+        f"## fleetrecover {escape_markdown(session.command)}{which}: {escape_markdown(session.outcome_text)}",
+        "",
+    )
+    yield f"begun {escape_markdown(session.begun)}" + (
+        f", ended {escape_markdown(session.ended)}" if session.ended else ""
+    )
     if session.error:
-        yield from ("", f"**{plain(session.error)}**")
+        yield from ("", f"**{escape_markdown(session.error)}**")
     if session.losses:
-        yield from ("", f"### {plain(losses.heading(session.losses))}", "")
-        yield from (f"- **{title}**: {plain(text)}" for title, text in losses.summary_rows(session.losses))
-        if objects := losses.object_rows(session.losses):
-            yield from ("", *_table(losses.COLUMNS, objects))
+        yield from ("", f"### {escape_markdown(losses.format_losses_heading(session.losses))}", "")
+        yield from (
+            f"- **{title}**: {escape_markdown(text)}" for title, text in losses.loss_summary_rows(session.losses)
+        )
+        if objects := losses.lost_object_rows(session.losses):
+            yield from ("", *_render_table(losses.COLUMNS, objects))
     if session.acts:
         rows = [
-            (act.node, name_of(act.step), "" if act.own_seconds is None else f"{act.own_seconds:.1f}", act.result)
+            (
+                act.node,
+                step_display_name(act.step),
+                "" if act.own_seconds is None else f"{act.own_seconds:.1f}",
+                act.result_text,
+            )
             for act in session.acts
         ]
         yield ""
-        yield from _table(("node", "step", "seconds", "result"), rows)
+        yield from _render_table(("node", "step", "seconds", "result"), rows)
     checks = session.report.get("checks") or ()
     if checks:
         yield ""
-        rows_of = [(check_mark(c), str(c.get("name")), str(c.get("detail"))) for c in checks]
-        yield from _table(("", "check", "result"), rows_of)
+        rows_of = [(format_check_status(c), str(c.get("name")), str(c.get("detail"))) for c in checks]
+        yield from _render_table(("", "check", "result"), rows_of)
 
 
-def _table(names: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
+def _render_table(names: Sequence[str], rows: Sequence[Sequence[str]]) -> Iterator[str]:
     yield f"| {' | '.join(names)} |"
     yield f"|{'---|' * len(names)}"
     for row in rows:
-        yield f"| {' | '.join(plain(cell) for cell in row)} |"
+        yield f"| {' | '.join(escape_markdown(cell) for cell in row)} |"

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from fleetrecover.checks.table import CheckReport
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 _HELP = {
     "fleetrecover_check_ok": "1 if nothing was found that would stop a recovery.",
@@ -35,76 +35,76 @@ Labels = tuple[tuple[str, str], ...]
 
 @dataclass
 class Metrics:
-    """Collects samples by metric family. Call `add` for each cluster, then `text`."""
+    """Collects samples by metric family. Call `add_report` for each cluster, then `render`."""
 
     _samples: dict[str, dict[Labels, float]] = field(default_factory=lambda: {name: {} for name in _HELP})
 
-    def add(self, report: CheckReport) -> None:
+    def add_report(self, report: CheckReport) -> None:
         """Add the samples of one cluster's report."""
         cluster = report.observed.survey.fleet.cluster
-        taken = seconds(report.observed.survey.taken_at) or 0.0
-        self._put("check_ok", float(report.ok), cluster=cluster)
-        self._put("check_exit_code", report.exit_code, cluster=cluster)
-        self._put("check_timestamp_seconds", taken, cluster=cluster)
+        taken = parse_iso_timestamp(report.observed.survey.taken_at) or 0.0
+        self._set_sample("check_ok", float(report.ok), cluster=cluster)
+        self._set_sample("check_exit_code", report.exit_code, cluster=cluster)
+        self._set_sample("check_timestamp_seconds", taken, cluster=cluster)
         for verdict in Verdict:
-            self._put("check_verdict", float(verdict is report.verdict), cluster=cluster, verdict=verdict.value)
+            self._set_sample("check_verdict", float(verdict is report.verdict), cluster=cluster, verdict=verdict.value)
         for each in report.checked:
-            self._put("check_passed", float(each.ok), cluster=cluster, check=each.check.name)
+            self._set_sample("check_passed", float(each.ok), cluster=cluster, check=each.check.name)
             for severity, host in [(found.severity, found.node or "") for found in each.findings]:
-                self._count(cluster, host, each.check.name, severity)
-        self._hosts(report, cluster)
+                self._count_finding(cluster, host, each.check.name, severity)
+        self._add_host_samples(report, cluster)
 
     def add_failure(self, cluster: str, exit_code: int) -> None:
         """Add the samples of a cluster that could not be checked."""
-        self._put("check_ok", 0, cluster=cluster)
-        self._put("check_exit_code", exit_code, cluster=cluster)
+        self._set_sample("check_ok", 0, cluster=cluster)
+        self._set_sample("check_exit_code", exit_code, cluster=cluster)
 
-    def _hosts(self, report: CheckReport, cluster: str) -> None:
+    def _add_host_samples(self, report: CheckReport, cluster: str) -> None:
         for node in report.observed.survey.nodes:
-            self._put("host_reachable", float(node.reachable), cluster=cluster, host=node.name)
-            self._put("host_healthy", float(node.healthy), cluster=cluster, host=node.name)
-            ends = [found for each in node.certificates if (found := seconds(each.not_after)) is not None]
+            self._set_sample("host_reachable", float(node.reachable), cluster=cluster, host=node.name)
+            self._set_sample("host_healthy", float(node.is_healthy), cluster=cluster, host=node.name)
+            ends = [found for each in node.certificates if (found := parse_iso_timestamp(each.not_after)) is not None]
             if node.clock_offset is not None:
-                self._put("host_clock_offset_seconds", node.clock_offset, cluster=cluster, host=node.name)
+                self._set_sample("host_clock_offset_seconds", node.clock_offset, cluster=cluster, host=node.name)
             if ends:
-                self._put("certificate_not_after_seconds", min(ends), cluster=cluster, host=node.name)
+                self._set_sample("certificate_not_after_seconds", min(ends), cluster=cluster, host=node.name)
             if node.data is not None and node.data.exists:
-                self._put("data_free_bytes", node.data.free, cluster=cluster, host=node.name)
-                self._put("data_size_bytes", node.data.size, cluster=cluster, host=node.name)
+                self._set_sample("data_free_bytes", node.data.free, cluster=cluster, host=node.name)
+                self._set_sample("data_size_bytes", node.data.size, cluster=cluster, host=node.name)
         for seen in report.observed.snapshots:
             if seen.taken is not None and seen.whole:
-                self._put("snapshot_newest_timestamp_seconds", seen.taken, cluster=cluster, host=seen.node)
+                self._set_sample("snapshot_newest_timestamp_seconds", seen.taken, cluster=cluster, host=seen.node)
 
-    def _count(self, cluster: str, host: str, check: str, severity: Severity) -> None:
-        labels = _labels({"cluster": cluster, "host": host, "check": check, "severity": severity.value})
+    def _count_finding(self, cluster: str, host: str, check: str, severity: Severity) -> None:
+        labels = _to_label_pairs({"cluster": cluster, "host": host, "check": check, "severity": severity.value})
         family = self._samples["fleetrecover_check_findings"]
         family[labels] = family.get(labels, 0) + 1
 
-    def _put(self, name: str, value: float, **labels: str) -> None:
-        self._samples[f"fleetrecover_{name}"][_labels(labels)] = value
+    def _set_sample(self, name: str, value: float, **labels: str) -> None:
+        self._samples[f"fleetrecover_{name}"][_to_label_pairs(labels)] = value
 
-    def text(self) -> str:
+    def render(self) -> str:
         """Return the contents of the metrics file."""
-        return "".join(f"{line}\n" for line in self._lines())
+        return "".join(f"{line}\n" for line in self._render_lines())
 
-    def _lines(self) -> Iterator[str]:
+    def _render_lines(self) -> Iterator[str]:
         for name, samples in self._samples.items():
             if samples:
                 yield f"# HELP {name} {_HELP[name]}"
                 yield f"# TYPE {name} gauge"
             for labels, value in sorted(samples.items()):
-                label_text = ",".join(f'{key}="{_escaped(text)}"' for key, text in labels)
+                label_text = ",".join(f'{key}="{_escape_label_value(text)}"' for key, text in labels)
                 yield f"{name}{{{label_text}}} {value!r}"
 
 
-def _labels(labels: Mapping[str, str]) -> Labels:
+def _to_label_pairs(labels: Mapping[str, str]) -> Labels:
     return tuple(labels.items())
 
 
-def _escaped(text: str) -> str:
+def _escape_label_value(text: str) -> str:
     r"""Escape the backslashes, quotes and newlines in a label value.
 
-    >>> _escaped('a"b\\c')
+    >>> _escape_label_value('a"b\\c')
     'a\\"b\\\\c'
     """
     return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

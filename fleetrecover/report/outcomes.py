@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from typing import Any
 
-from fleetrecover.language import _, term
+from fleetrecover.language import _, code_to_message
 
 MARKS = {"ok": _("ok"), "failed": _("FAIL"), "unknown": _("unknown")}
 """The mark in front of a check, by its status."""
@@ -20,28 +20,28 @@ _WORDS = {
 }
 
 
-def outcome_name(outcome: str) -> str:
+def format_outcome(outcome: str) -> str:
     """Return the display text of an outcome.
 
-    >>> outcome_name("partial"), outcome_name("recovered")
+    >>> format_outcome("partial"), format_outcome("recovered")
     ('partial, unfinished', 'recovered')
     """
-    return _WORDS.get(outcome) or term(outcome)
+    return _WORDS.get(outcome) or code_to_message(outcome)
 
 
-def shortfall(members: int, missing: int) -> str:
+def format_member_shortfall(members: int, missing: int) -> str:
     """Return the suffix for the outcome of a run that ended with fewer members than the inventory has hosts.
 
-    >>> shortfall(1, 2), shortfall(3, 0)
+    >>> format_member_shortfall(1, 2), format_member_shortfall(3, 0)
     (' (1 of 3 members)', '')
     """
     return _(" ({members} of {total} members)", members=members, total=members + missing) if missing else ""
 
 
-def check_mark(check: Mapping[str, Any]) -> str:
+def format_check_status(check: Mapping[str, Any]) -> str:
     """Return the mark of a check in a journal. Older journals have no `status`, so their detail text decides.
 
-    >>> check_mark({"ok": True, "detail": "none raised; not known: etcd3 was not reached"})
+    >>> format_check_status({"ok": True, "detail": "none raised; not known: etcd3 was not reached"})
     'unknown'
     """
     if "status" in check:

@@ -6,17 +6,17 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from fleetrecover.cluster.authentication import has_denied_access
+from fleetrecover.cluster.authentication import has_etcd_denied_access
 from fleetrecover.cluster.declared_dead import ssh_responds
-from fleetrecover.cluster.histories import recoveries_that_lost
+from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import UNMOUNTED, NodeFacts, Survey
-from fleetrecover.language import _, formatted, joined, ngettext, padded
-from fleetrecover.planning.conclusion import blocking_cause
-from fleetrecover.report.data_loss import data_loss, rests_on_survivor
-from fleetrecover.report.tables import Column, Row, print_table, prose, terminal_lines
+from fleetrecover.language import _, format_text, join_text, ngettext, pad_text
+from fleetrecover.planning.conclusion import find_blocking_cause
+from fleetrecover.report.data_loss import describe_data_loss, is_rebuilt_from_survivor
+from fleetrecover.report.tables import Column, Row, print_table, print_wrapped, wrap_for_terminal
 from fleetrecover.survivor.choice import Choice
 
 COLOURS = {
@@ -48,28 +48,30 @@ LABEL = 12
 
 
 def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
-    """Print the cluster's name, the verdict and its reason, unless that is a `long_reason`."""
-    reason = "" if long_reason(out, survey, diagnosis) else _reason(survey, diagnosis)
-    prose(out, _headline(survey, diagnosis, reason), then="  ", style=f"bold {COLOURS[diagnosis.verdict]}")
+    """Print the cluster's name, the verdict and its reason, unless that is a `find_overlong_reason`."""
+    reason = "" if find_overlong_reason(out, survey, diagnosis) else _summarize_verdict_reason(survey, diagnosis)
+    print_wrapped(
+        out, _format_verdict_line(survey, diagnosis, reason), then="  ", style=f"bold {COLOURS[diagnosis.verdict]}"
+    )
 
 
-def long_reason(out: Console, survey: Survey, diagnosis: Diagnosis) -> str:
+def find_overlong_reason(out: Console, survey: Survey, diagnosis: Diagnosis) -> str:
     """Return the verdict's reason if a terminal needs more than two lines for both, and otherwise ""."""
-    reason = _reason(survey, diagnosis)
-    lines = terminal_lines(_headline(survey, diagnosis, reason), out.width, "", "  ")
+    reason = _summarize_verdict_reason(survey, diagnosis)
+    lines = wrap_for_terminal(_format_verdict_line(survey, diagnosis, reason), out.width, "", "  ")
     return reason if out.is_terminal and len(lines) > 2 else ""
 
 
-def _headline(survey: Survey, diagnosis: Diagnosis, reason: str) -> str:
+def _format_verdict_line(survey: Survey, diagnosis: Diagnosis, reason: str) -> str:
     headline = _("Cluster {cluster}: {verdict}", cluster=survey.fleet.cluster, verdict=diagnosis.verdict_word)
-    return headline + (formatted(" ({})", reason) if reason else "")
+    return headline + (format_text(" ({})", reason) if reason else "")
 
 
-def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
+def _summarize_verdict_reason(survey: Survey, diagnosis: Diagnosis) -> str:
     voters = diagnosis.voters
     responding = sum(1 for voter in voters if voter.host and ssh_responds(survey.node(voter.host)))
-    with_data = sum(1 for voter in voters if voter.host and _has_data(survey.node(voter.host), diagnosis))
-    reason = reason_for_verdict(diagnosis) or _conflict(survey, diagnosis)
+    with_data = sum(1 for voter in voters if voter.host and _has_eligible_wal(survey.node(voter.host), diagnosis))
+    reason = reason_for_verdict(diagnosis) or _describe_history_conflict(survey, diagnosis)
     needs_reset = diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None
     # A voter without a host in the inventory was not asked.
     too_few_respond = all(voter.host for voter in voters) and responding < diagnosis.quorum
@@ -94,26 +96,26 @@ def _reason(survey: Survey, diagnosis: Diagnosis) -> str:
     return reason
 
 
-def _conflict(survey: Survey, diagnosis: Diagnosis) -> str:
+def _describe_history_conflict(survey: Survey, diagnosis: Diagnosis) -> str:
     """Name the conflict between two sides that blocks the recovery; empty if there is none."""
     if diagnosis.cause is None or not diagnosis.cause.sides:
         return ""
-    if recoveries_that_lost(survey, [survey.node(name) for name in diagnosis.cause.sides[-1]]):
+    if find_recoveries_that_lost_writes(survey, [survey.node(name) for name in diagnosis.cause.sides[-1]]):
         return _("lost writes have returned")
     return _("split brain")
 
 
 def reason_for_verdict(diagnosis: Diagnosis) -> str:
     """Return the verdict's reason; empty if it only says what blocks the recovery, which ends the output."""
-    cause = blocking_cause(diagnosis)
+    cause = find_blocking_cause(diagnosis)
     if cause is not None and cause.headline:
         return cause.message
-    if diagnosis.unchecked:
-        return _("{hosts} not checked, for lack of access", hosts=", ".join(diagnosis.unchecked))
+    if diagnosis.unchecked_hosts:
+        return _("{hosts} not checked, for lack of access", hosts=", ".join(diagnosis.unchecked_hosts))
     return "" if cause is not None and cause.message == diagnosis.why else diagnosis.why
 
 
-def _has_data(node: NodeFacts, diagnosis: Diagnosis) -> bool:
+def _has_eligible_wal(node: NodeFacts, diagnosis: Diagnosis) -> bool:
     """Return whether a node has a WAL that counts. A wiped member may have bootstrapped an empty one."""
     disqualified = diagnosis.choice.aside if diagnosis.choice is not None else ()
     return node.log is not None and all(each.host != node.name for each in disqualified)
@@ -121,17 +123,21 @@ def _has_data(node: NodeFacts, diagnosis: Diagnosis) -> bool:
 
 def print_hosts(out: Console, survey: Survey) -> None:
     """Print one row for each host."""
-    print_table(out, _COLUMNS, [Row((node.name, _etcd(survey, node), *_data(node))) for node in survey.nodes])
+    print_table(
+        out,
+        _COLUMNS,
+        [Row((node.name, _describe_etcd_state(survey, node), *_build_data_cells(node))) for node in survey.nodes],
+    )
 
 
-def _etcd(survey: Survey, node: NodeFacts) -> str:
+def _describe_etcd_state(survey: Survey, node: NodeFacts) -> str:
     if not node.reachable:
         return UNREACHABLE.get(node.problem.kind if node.problem else "", _("unreachable"))
-    if has_denied_access(node):
+    if has_etcd_denied_access(node):
         return _("running, access denied")
     if node.status is not None:
-        role = "leader" if node.status.leader else "learner" if node.status.is_learner else "follower"
-        return _("running, {role}", role=role) if node.healthy else _("running, no leader")
+        role = "leader" if node.status.is_leader else "learner" if node.status.is_learner else "follower"
+        return _("running, {role}", role=role) if node.is_healthy else _("running, no leader")
     if node.cli_version is None:
         return _("runtime not responding")
     own = own_container(survey, node)
@@ -140,7 +146,7 @@ def _etcd(survey: Survey, node: NodeFacts) -> str:
     return {"running": _("running, not responding"), "restarting": _("crash-looping")}.get(own.state, own.state)
 
 
-def _data(node: NodeFacts) -> tuple[str, str, str, str]:
+def _build_data_cells(node: NodeFacts) -> tuple[str, str, str, str]:
     """Return the cells DATA, TERM, INDEX and REVISION."""
     revision = node.status.revision if node.status else node.db.revision if node.db else "-"
     size = f"{node.data.size / 1e6:,.0f} MB" if node.data is not None and node.data.has_member else "-"
@@ -151,30 +157,30 @@ def _data(node: NodeFacts) -> tuple[str, str, str, str]:
     return _("WAL missing") if state == "empty" and node.db else state, "-", "-", str(revision)
 
 
-def shows_choice(diagnosis: Diagnosis) -> bool:
+def should_show_survivor(diagnosis: Diagnosis) -> bool:
     """Return whether it matters which member has the latest WAL: it does not while there is a quorum."""
     return diagnosis.choice is not None and diagnosis.verdict in (Verdict.QUORUM_LOST, Verdict.UNDETERMINED)
 
 
-def print_choice(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
+def print_survivor_and_loss(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     """Print the survivor and the data loss. Where nothing is reset, no member is called the survivor."""
     choice = diagnosis.choice
-    if choice is None or not shows_choice(diagnosis):
+    if choice is None or not should_show_survivor(diagnosis):
         return
     if diagnosis.remedy is Remedy.RESET:
-        print_labelled(out, _("Survivor"), [survivor_of(choice)])
+        print_labelled(out, _("Survivor"), [describe_survivor(choice)])
     else:
         print_labelled(out, _("Latest WAL"), [choice.survivor])
-    if rests_on_survivor(diagnosis):
-        print_labelled(out, _("Data loss"), data_loss(survey, diagnosis))
+    if is_rebuilt_from_survivor(diagnosis):
+        print_labelled(out, _("Data loss"), describe_data_loss(survey, diagnosis))
 
 
-def survivor_of(choice: Choice) -> str:
+def describe_survivor(choice: Choice) -> str:
     """Return the survivor's name, and why it was chosen."""
     if choice.overridden:
         return _("{survivor} (your choice)", survivor=choice.survivor)
     if not choice.logs_needed:  # a run that is resumed has chosen earlier
-        return formatted("{} ({})", choice.survivor, choice.why)
+        return format_text("{} ({})", choice.survivor, choice.why)
     if not choice.logs_read:
         return _("{survivor} (no WAL is known to be complete; {survivor}'s is the longest)", survivor=choice.survivor)
     if choice.logs_read == 1:
@@ -188,6 +194,6 @@ def print_labelled(out: Console, label: str, lines: Sequence[str], *, style: str
     """Print a label with its first line beside it, and the other lines as one paragraph below that."""
     first, *rest = lines
     width = max(LABEL, len(label) + 2)
-    prose(out, padded(label + ":", width) + first, then=" " * width, style=style)
+    print_wrapped(out, pad_text(label + ":", width) + first, then=" " * width, style=style)
     if rest:
-        prose(out, joined(" ", rest), first=" " * width, then=" " * width)
+        print_wrapped(out, join_text(" ", rest), first=" " * width, then=" " * width)

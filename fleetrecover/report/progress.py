@@ -8,9 +8,9 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from fleetrecover.language import _, told
+from fleetrecover.language import _, translate
 from fleetrecover.steps import Stage, Step
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 
 if TYPE_CHECKING:  # the live view imports this module before the hosts are queried
     from fleetrecover.records.results import StepResult
@@ -24,20 +24,20 @@ _CLOSING = "finish"
 """The stage that only records the end of the run. It has no line; a failure in it is printed like any other."""
 
 
-def _line_of(name: str, plan: Sequence[str]) -> str:
+def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
     """Return the stage on whose line a stage is reported."""
     later = _SHARED_LINES.get(name, name)
     return later if name in plan and later in plan[plan.index(name) :] else name
 
 
-def place_of(name: str, plan: Sequence[str]) -> tuple[int, int] | None:
+def find_stage_position(name: str, plan: Sequence[str]) -> tuple[int, int] | None:
     """Return the number of a stage's line and the number of lines, or None if it has no numbered line.
 
-    >>> place_of("bump", ["fence", "bump", "seed", "quorum", "finish"])
+    >>> find_stage_position("bump", ["fence", "bump", "seed", "quorum", "finish"])
     (2, 3)
     """
-    lines = [each for each in plan if each != _CLOSING and _line_of(each, plan) == each]
-    line = _line_of(name, plan)
+    lines = [each for each in plan if each != _CLOSING and _find_reporting_stage(each, plan) == each]
+    line = _find_reporting_stage(name, plan)
     return (lines.index(line) + 1, len(lines)) if line in lines else None
 
 
@@ -49,8 +49,8 @@ class StageProgress:
 
     def __init__(self, stage: Stage, plan: Sequence[str], earlier: StageProgress | None = None) -> None:
         self._stage = stage
-        self._line = _line_of(stage.name, plan)
-        self._place = place_of(stage.name, plan)
+        self._line = _find_reporting_stage(stage.name, plan)
+        self._place = find_stage_position(stage.name, plan)
         self._pending = {id(step) for step in stage.steps}
         self._hosts = {step.node for step in stage.steps}
         self._failed: set[str] = set()
@@ -64,10 +64,10 @@ class StageProgress:
 
     @property
     def has_line(self) -> bool:
-        """Whether to print `line` when the stage is finished. A stage that failed always has one."""
+        """Whether to print `format_line` when the stage is finished. A stage that failed always has one."""
         return bool(self._failed) or (self._line == self._stage.name != _CLOSING)
 
-    def record(self, step: Step, result: StepResult) -> bool:
+    def record_step_result(self, step: Step, result: StepResult) -> bool:
         """Count a step that has finished. Return False if it is not a step of this stage."""
         lane = next((lane for lane in self._stage.lanes if any(each is step for each in lane)), None)
         if lane is None:
@@ -83,10 +83,10 @@ class StageProgress:
         """Whether no step of the stage is left to run."""
         return not self._pending
 
-    def line(self) -> str:
+    def format_line(self) -> str:
         """Return the stage's line in the reader's language: its number and title, the hosts that succeeded, the time."""
         place = "[{}/{}] ".format(*self._place) if self._place else ""
-        title = visible(told(self._title))
+        title = escape_control_chars(translate(self._title))
         done = f"{len(self._hosts - self._failed)}/{len(self._hosts)}"
         seconds = time.monotonic() - self._started
         return f"{place}{title}{' ' * max(1, TITLE - cell_len(title))}{done} {seconds:6.1f} s"

@@ -6,10 +6,10 @@ from fleetrecover.language import _
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 
 
-def revision_summary(change: RevisionChange, *, whole: bool = True) -> str:
-    """Return one line for the confirmation prompt. Only the `whole` one has an amount that the plan has chosen."""
+def summarize_revision_change(change: RevisionChange, *, verbose: bool = True) -> str:
+    """Return one line for the confirmation prompt. Only the `verbose` one has an amount that the plan has chosen."""
     match change.action:
-        case RevisionAction.RAISE if whole or change.requested:
+        case RevisionAction.RAISE if verbose or change.requested:
             return _("raised by {bump:,}, so that Kubernetes and other clients reload their data", bump=change.bump)
         case RevisionAction.RAISE:
             return _("raised, so that Kubernetes and other clients reload their data")
@@ -18,11 +18,11 @@ def revision_summary(change: RevisionChange, *, whole: bool = True) -> str:
     return _("not raised: it may fall, so watchers need a restart")
 
 
-def revision_details(change: RevisionChange) -> str:
+def explain_revision_change(change: RevisionChange) -> str:
     """Return the decision with its reason, for a plan."""
     match change.action:
         case RevisionAction.RAISE if change.requested:
-            return revision_summary(change)
+            return summarize_revision_change(change)
         case RevisionAction.RAISE:
             return _(
                 "raised by {bump:,} because acknowledged writes may be missing. Older revisions are marked compacted, "
@@ -31,10 +31,10 @@ def revision_details(change: RevisionChange) -> str:
             )
         case RevisionAction.NONE:
             return _("unchanged, because the survivor is provably complete.")
-    return _("not raised. {revision_warning}", revision_warning=revision_warning(change))
+    return _("not raised. {revision_warning}", revision_warning=format_revision_warning(change))
 
 
-def revision_warning(change: RevisionChange | None) -> str:
+def format_revision_warning(change: RevisionChange | None) -> str:
     """Return what the operator must do because the revision may have fallen; empty if nothing."""
     match change.action if change is not None else None:
         case RevisionAction.KEEP:

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from rich.console import Console
 
 from fleetrecover.language import _
-from fleetrecover.report.outcomes import outcome_name
+from fleetrecover.report.outcomes import format_outcome
 from fleetrecover.report.tables import Column, Row, print_table
 
 if TYPE_CHECKING:
@@ -26,7 +26,17 @@ _RUN_COLUMNS = (
 def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
     """Print past runs with their full ids."""
     rows = [
-        Row((r.run, r.command, moment(r.started), outcome_words(r), r.survivor or "", r.cluster, moment(r.ended or "")))
+        Row(
+            (
+                r.run,
+                r.command,
+                format_journal_time(r.started),
+                format_run_outcome(r),
+                r.survivor or "",
+                r.cluster,
+                format_journal_time(r.ended or ""),
+            )
+        )
         for r in runs
     ]
     cluster = Column(_("cluster"), 4, droppable=len({run.cluster for run in runs}) == 1)
@@ -35,16 +45,16 @@ def print_runs(out: Console, runs: Sequence[PastRun]) -> None:
         out.print(_("This workstation has no runs."))
 
 
-def moment(at: str) -> str:
+def format_journal_time(at: str) -> str:
     """Format a journal timestamp to the second.
 
-    >>> moment("2026-01-02T12:00:00.123Z")
+    >>> format_journal_time("2026-01-02T12:00:00.123Z")
     '2026-01-02 12:00:00'
     """
     return at[:19].replace("T", " ")
 
 
-def outcome_words(run: PastRun) -> str:
+def format_run_outcome(run: PastRun) -> str:
     """Return a run's outcome for display."""
     if run.outcome is None:
         return _("unfinished")
@@ -53,4 +63,4 @@ def outcome_words(run: PastRun) -> str:
         if run.members and run.members[0] < run.members[1]
         else ""
     )
-    return outcome_name(run.outcome) + of
+    return format_outcome(run.outcome) + of

@@ -8,17 +8,23 @@ from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
-from fleetrecover.language import _, counted, joined, term
+from fleetrecover.language import _, code_to_message, join_text, pluralize
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
-from fleetrecover.report._locks import print_leased
-from fleetrecover.report.confirmation import restore_word
-from fleetrecover.report.console import print_follow_up, print_lines, print_stages, print_times, print_verification
-from fleetrecover.report.fit import Cut, fitting
-from fleetrecover.report.losses import print_all
-from fleetrecover.report.tables import Column, Row as TableRow, print_table, prose
-from fleetrecover.report.terminal import escaped
+from fleetrecover.report._locks import print_leased_keys
+from fleetrecover.report.confirmation import build_restore_summary
+from fleetrecover.report.console import (
+    print_follow_up,
+    print_labelled_rows,
+    print_run_durations,
+    print_stages,
+    print_verification,
+)
+from fleetrecover.report.fit import Cut, print_to_fit_screen
+from fleetrecover.report.losses import print_plan_losses
+from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
+from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.prune import PERIOD, points_in_time
+from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
@@ -37,23 +43,23 @@ _COLOURS = {
 }
 
 
-def size_text(size: int) -> str:
+def format_snapshot_size(size: int) -> str:
     """Format a size in bytes."""
     return f"{size / 1e6:,.1f} MB" if size >= 100_000 else f"{size / 1e3:,.1f} kB"
 
 
-def loss_text(row: SnapshotRow) -> str:
+def describe_restore_loss(row: SnapshotRow) -> str:
     """Describe what restoring this snapshot would lose."""
     loss = row.loss
     if loss is None:
         return ""
     parts = []
     if loss.revisions is not None:
-        amount = counted(abs(loss.revisions), "revision")
+        amount = pluralize(abs(loss.revisions), "revision")
         parts.append(amount if loss.revisions >= 0 else _("ahead by {details}", details=amount))
     if loss.minutes is not None and loss.minutes > 0:
         parts.append(_("{minutes:,.0f} min", minutes=loss.minutes) if loss.minutes >= 1 else _("under 1 min"))
-    return joined(", ", parts)
+    return join_text(", ", parts)
 
 
 _CATALOGUE = (
@@ -77,15 +83,15 @@ _BRIEF = (
 )
 
 
-def print_catalogue(out: Console, catalogue: Catalogue, *, whole: bool = True) -> None:
+def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True) -> None:
     """Print one row per distinct snapshot, under its first name. Names are never truncated.
 
-    Without `whole`, a row is a point in time, and has only the columns that fit one line.
+    Without `verbose`, a row is a point in time, and has only the columns that fit one line.
     """
-    if whole:
-        print_table(out, _CATALOGUE, [_catalogue_row(row) for row in catalogue.rows])
+    if verbose:
+        print_table(out, _CATALOGUE, [_build_full_table_row(row) for row in catalogue.rows])
     else:
-        print_table(out, _BRIEF, [_brief_row(row) for row in _by_point_in_time(catalogue)])
+        print_table(out, _BRIEF, [_build_brief_table_row(row) for row in _merge_by_point_in_time(catalogue)])
     if not catalogue.rows:
         out.print(_("No snapshots were found."))
     if catalogue.best is not None and catalogue.rows:
@@ -93,68 +99,74 @@ def print_catalogue(out: Console, catalogue: Catalogue, *, whole: bool = True) -
         out.print(
             _(
                 "Losses are measured against {node}, at revision {revision}.",
-                node=escaped(best.node),
+                node=translate_and_escape(best.node),
                 revision=best.revision,
             )
         )
     for row in catalogue.rows:
-        for note in row.first.notes:
-            prose(out, _("Note: {names}: {note}", names=row.names[0], note=note))
+        for note in row.first_copy.notes:
+            print_wrapped(out, _("Note: {names}: {note}", names=row.names[0], note=note))
     for node, why in catalogue.problems:
-        out.print(_("[red]{node} could not be queried:[/] {reason}", node=escaped(node), reason=escaped(why)))
+        out.print(
+            _(
+                "[red]{node} could not be queried:[/] {reason}",
+                node=translate_and_escape(node),
+                reason=translate_and_escape(why),
+            )
+        )
 
 
-def _catalogue_row(row: SnapshotRow) -> TableRow:
-    first, also = row.first, row.names[1:]
+def _build_full_table_row(row: SnapshotRow) -> TableRow:
+    first, also = row.first_copy, row.names[1:]
     cells = (
         _("{name} (newest)", name=row.names[0]) if row.newest else row.names[0],
         f"{row.time:%Y-%m-%d %H:%M:%S}",
-        _("checksum OK") if row.state is SnapshotState.WHOLE else term(row.state.value),
-        loss_text(row),
+        _("checksum OK") if row.state is SnapshotState.WHOLE else code_to_message(row.state.value),
+        describe_restore_loss(row),
         "" if first.revision is None else str(first.revision),
         ", ".join(row.places),
-        size_text(first.db_size or first.size),
+        format_snapshot_size(first.db_size or first.size),
         "" if first.keys is None else str(first.keys),
         first.kind.value if first.kind else "",
     )
     notes = [
         *([first.reason] if first.reason else []),
-        *([_("of another cluster: none of its members is known here")] if row.foreign else []),
+        *([_("of another cluster: none of its members is known here")] if row.is_from_other_cluster else []),
         *([_("also called {names}", names=", ".join(also))] if also else []),
     ]
-    return TableRow(cells, {2: _COLOURS[row.state]}, joined("; ", notes))
+    return TableRow(cells, {2: _COLOURS[row.state]}, join_text("; ", notes))
 
 
-def _by_point_in_time(catalogue: Catalogue) -> list[SnapshotRow]:
+def _merge_by_point_in_time(catalogue: Catalogue) -> list[SnapshotRow]:
     """Merge the intact snapshots that the nodes took at one time. The one with the most data stands for them."""
-    intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.foreign]
+    intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
     merged = {}
-    for point in points_in_time(intact, PERIOD, datetime.now(UTC)):
-        best = max(point, key=lambda row: row.first.revision or 0)
+    for point in group_by_point_in_time(intact, PERIOD, datetime.now(UTC)):
+        best = max(point, key=lambda row: row.first_copy.revision or 0)
         others = tuple(file for row in point if row is not best for file in row.files)
         merged[point[0]] = SnapshotRow(best.files + others, any(row.newest for row in point), best.loss)
     return [merged.get(row, row) for row in catalogue.rows if row in merged or row not in intact]
 
 
-def _brief_row(row: SnapshotRow) -> TableRow:
-    name, __, state, loss, revision, nodes, size = _catalogue_row(row).cells[:7]
-    notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first.reason])]
-    if row.foreign:
+def _build_brief_table_row(row: SnapshotRow) -> TableRow:
+    name, __, state, loss, revision, nodes, size = _build_full_table_row(row).cells[:7]
+    notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first_copy.reason])]
+    if row.is_from_other_cluster:
         notes.append(_("of another cluster: none of its members is known here"))
     cells = (name, f"{row.time:%Y-%m-%d %H:%M}", loss, nodes, revision, size)
-    return TableRow(cells, {0: _COLOURS[row.state]}, joined("; ", notes))
+    return TableRow(cells, {0: _COLOURS[row.state]}, join_text("; ", notes))
 
 
-def file_document(file: SnapshotCopy) -> dict[str, Any]:
+def snapshot_file_document(file: SnapshotCopy) -> dict[str, Any]:
     """Return a snapshot file as JSON. For an object in a bucket, `node` is `s3://BUCKET`: the schema promises a string."""
     in_bucket = file.node is None and file.path.startswith("s3://")
     node = "/".join(file.path.split("/")[:3]) if in_bucket else file.node
     return {"node": node, "path": file.path, "name": file.name, "size": file.size}
 
 
-def row_document(row: SnapshotRow) -> dict[str, Any]:
+def snapshot_row_document(row: SnapshotRow) -> dict[str, Any]:
     """Return a catalogue row as JSON."""
-    first = row.first
+    first = row.first_copy
     return {
         "names": list(row.names),
         "nodes": list(row.places),
@@ -170,7 +182,7 @@ def row_document(row: SnapshotRow) -> dict[str, Any]:
         "newest": row.newest,
         "loses": None if row.loss is None else {"revisions": row.loss.revisions, "minutes": row.loss.minutes},
         "notes": list(first.notes),
-        "files": [file_document(file) for file in row.files],
+        "files": [snapshot_file_document(file) for file in row.files],
     }
 
 
@@ -180,7 +192,7 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
     return {
         "schema": SCHEMA,
         "cluster": cluster,
-        "snapshots": [row_document(row) for row in catalogue.rows],
+        "snapshots": [snapshot_row_document(row) for row in catalogue.rows],
         "best": None
         if best is None
         else {
@@ -192,10 +204,10 @@ def catalogue_document(cluster: str, catalogue: Catalogue) -> dict[str, Any]:
     }
 
 
-def print_saved(out: Console, saved: SavedSnapshot) -> None:
+def print_save_result(out: Console, saved: SavedSnapshot) -> None:
     """Print the result of `snapshot save`."""
-    keys = _("an unknown number of keys") if saved.content.keys is None else counted(saved.content.keys, "key")
-    prose(
+    keys = _("an unknown number of keys") if saved.content.keys is None else pluralize(saved.content.keys, "key")
+    print_wrapped(
         out,
         _(
             "{saved}: from {source}, revision {revision}, {keys}, {content_size}, packed {saved_size}",
@@ -203,8 +215,8 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
             source=saved.source,
             revision=saved.content.revision,
             keys=keys,
-            content_size=size_text(saved.content.size),
-            saved_size=size_text(saved.size),
+            content_size=format_snapshot_size(saved.content.size),
+            saved_size=format_snapshot_size(saved.size),
         )
         if saved.quorum
         else _(
@@ -214,8 +226,8 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
             source=saved.source,
             revision=saved.content.revision,
             keys=keys,
-            content_size=size_text(saved.content.size),
-            saved_size=size_text(saved.size),
+            content_size=format_snapshot_size(saved.content.size),
+            saved_size=format_snapshot_size(saved.size),
         ),
     )
     for node, why in saved.placed.items():
@@ -224,14 +236,14 @@ def print_saved(out: Console, saved: SavedSnapshot) -> None:
             if why
             else _("{node}:{path} (verified)", node=node, path=saved.path)
         )
-        prose(out, line, first="  ")
+        print_wrapped(out, line, first="  ")
     if saved.uploaded:
-        prose(out, _("{uploaded} (verified)", uploaded=saved.uploaded), first="  ")
+        print_wrapped(out, _("{uploaded} (verified)", uploaded=saved.uploaded), first="  ")
     if saved.fetched is not None:
-        prose(out, _("downloaded to {fetched}", fetched=saved.fetched), first="  ")
+        print_wrapped(out, _("downloaded to {fetched}", fetched=saved.fetched), first="  ")
 
 
-def saved_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
+def save_result_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
     """Return the document of `snapshot save --json`."""
     return {
         "schema": SCHEMA,
@@ -260,18 +272,18 @@ def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, comma
     def show(to: Console, cut: Cut) -> None:
         print_stages(to, stages, steps=not cut.steps, commands_of=survey.fleet if commands else None)
         for name, why in plan.left_out.items():
-            prose(to, _("Left out: {name}: {reason}", name=name, reason=why), first=" ")
+            print_wrapped(to, _("Left out: {name}: {reason}", name=name, reason=why), first=" ")
         for note in plan.notes:
-            prose(to, _("Note: {note}", note=note), first=" ")
+            print_wrapped(to, _("Note: {note}", note=note), first=" ")
         if commands:
-            print_all(to, plan.lost_objects)
-            print_leased(to, plan.leased)
-        print_lines(to, restore_word(survey, plan, whole=commands))
+            print_plan_losses(to, plan.lost_objects)
+            print_leased_keys(to, plan.leased)
+        print_labelled_rows(to, build_restore_summary(survey, plan, verbose=commands))
 
-    fitting(out, show, iter(()) if commands else iter((Cut(steps=True),)))
+    print_to_fit_screen(out, show, iter(()) if commands else iter((Cut(steps=True),)))
 
 
-def preview_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
+def restore_dry_run_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
     """Return the document of `snapshot restore --dry-run --json`."""
     chosen = plan.chosen
     return {
@@ -293,31 +305,31 @@ def preview_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
     }
 
 
-def print_restored(out: Console, report: RestoreReport, *, whole: bool = False) -> None:
-    """Print the result of a restore. `whole` adds the checks that passed, the snapshot's hash and the times."""
-    members = len(report.judgement.members)
-    print_verification(out, report.verification, whole=whole, dead=report.plan.dead)
+def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool = False) -> None:
+    """Print the result of a restore. `verbose` adds the checks that passed, the snapshot's hash and the times."""
+    members = len(report.etcd_verification.members)
+    print_verification(out, report.verification, verbose=verbose, dead=report.plan.dead)
     out.print()
     result = _(
         "Restored: {members} of {hosts} members healthy at revision {revision}.",
         members=members,
         hosts=members + len(report.plan.left_out),
-        revision=report.judgement.revision,
+        revision=report.etcd_verification.revision,
     )
-    prose(out, result, then="  ", style="bold")
-    if whole and report.trial is not None:
+    print_wrapped(out, result, then="  ", style="bold")
+    if verbose and report.trial is not None:
         tested = _(
             "In isolation the snapshot had revision {revision} and hash {hash}.",
             revision=report.trial.revision,
             hash=report.trial.hash,
         )
-        prose(out, tested)
-    if whole:
-        print_times(out, report.seconds_to_writable, report.seconds_to_whole)
+        print_wrapped(out, tested)
+    if verbose:
+        print_run_durations(out, report.seconds_to_writable, report.seconds_to_whole)
     print_follow_up(out, report.run, backups=True, remaining=report.next, cleaning=report.cleaning)
 
 
-def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
+def restore_result_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
     """Return the document of `snapshot restore --json`."""
     trial = report.trial
     return {
@@ -332,10 +344,10 @@ def restored_document(cluster: str, report: RestoreReport) -> dict[str, Any]:
             "hash": trial.hash if trial else None,
             "compact_revision": trial.compact_revision if trial else None,
         },
-        "revision_after": report.judgement.revision,
+        "revision_after": report.etcd_verification.revision,
         "revision_raised_by": report.plan.bump,
-        "hash_equal": report.judgement.hash_equal,
-        "members": list(report.judgement.members),
+        "hash_equal": report.etcd_verification.hash_equal,
+        "members": list(report.etcd_verification.members),
         "left_out": dict(report.plan.left_out),
         "next": report.next or None,
         "seconds_to_writable": report.seconds_to_writable,
@@ -367,33 +379,37 @@ _SCHEDULE = (
 
 def print_schedule(out: Console, rows: Sequence[ScheduleRow]) -> None:
     """Print each node's schedule as a row."""
-    print_table(out, _SCHEDULE, [_schedule_row(row) for row in rows])
+    print_table(out, _SCHEDULE, [_build_schedule_row(row) for row in rows])
 
 
-def _schedule_row(row: ScheduleRow) -> TableRow:
+def _build_schedule_row(row: ScheduleRow) -> TableRow:
     status = row.status
     rolling = "" if row.rolling is None else row.rolling.state
     if status is None or not status.installed:
         return TableRow((row.node, _("none") if status else "", "", "", "", rolling), note=row.problem)
-    limit = _(", for {duration}", duration=duration(status.keep_for)) if status.keep_for else ""
-    wanted = _("every {duration}, keep {keep}{limit}", duration=duration(status.every), keep=status.keep, limit=limit)
+    limit = _(", for {duration}", duration=format_interval(status.keep_for)) if status.keep_for else ""
+    wanted = _(
+        "every {duration}, keep {keep}{limit}", duration=format_interval(status.every), keep=status.keep, limit=limit
+    )
     last = (
         ""
         if status.last is None
-        else _("{duration} ago: {outcome}", duration=duration(status.clock - status.last), outcome=status.outcome)
+        else _(
+            "{duration} ago: {outcome}", duration=format_interval(status.clock - status.last), outcome=status.outcome
+        )
     )
     good = (
         ""
         if status.good is None
-        else _("{duration} ago: {outcome}", duration=duration(status.clock - status.good), outcome=status.name)
+        else _("{duration} ago: {outcome}", duration=format_interval(status.clock - status.good), outcome=status.name)
     )
     return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem)
 
 
-def duration(seconds: float) -> str:
+def format_interval(seconds: float) -> str:
     """Format a duration in seconds.
 
-    >>> duration(43200), duration(90), duration(5)
+    >>> format_interval(43200), format_interval(90), format_interval(5)
     ('12 h', '90 s', '5 s')
     """
     for unit, size in (("d", 86400), ("h", 3600), ("min", 60)):
@@ -435,32 +451,36 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
     }
 
 
-def print_pruning(out: Console, rows: Sequence[SnapshotRow], word: str = "superfluous") -> None:
+def print_snapshots_to_prune(out: Console, rows: Sequence[SnapshotRow], word: str = "superfluous") -> None:
     """Print the snapshots to be deleted, before the prompt."""
     for row in rows:
-        prose(out, _("{word}: {names} on {places}", word=word, names=row.names[0], places=", ".join(row.places)))
+        print_wrapped(
+            out, _("{word}: {names} on {places}", word=word, names=row.names[0], places=", ".join(row.places))
+        )
 
 
-def print_pruned(out: Console, pruning: Pruning) -> None:
+def print_prune_result(out: Console, pruning: Pruning) -> None:
     """Print the result of a prune."""
     files = sum(len(row.files) for row in pruning.rows)
     line = (
         _(
             "removed: {snapshots}, {files}",
-            snapshots=counted(len(pruning.rows), "snapshot"),
-            files=counted(files, "file"),
+            snapshots=pluralize(len(pruning.rows), "snapshot"),
+            files=pluralize(files, "file"),
         )
         if pruning.rows
         else _("nothing removed")
     )
-    prose(out, _("{details}; {snapshots} kept", details=line, snapshots=counted(len(pruning.kept), "snapshot")))
+    print_wrapped(
+        out, _("{details}; {snapshots} kept", details=line, snapshots=pluralize(len(pruning.kept), "snapshot"))
+    )
 
 
-def pruned_document(cluster: str, pruning: Pruning) -> dict[str, Any]:
+def prune_result_document(cluster: str, pruning: Pruning) -> dict[str, Any]:
     """Return the document of `snapshot prune --json`."""
     return {
         "schema": SCHEMA,
         "cluster": cluster,
-        "removed": [row_document(row) for row in pruning.rows],
-        "kept": [row_document(row) for row in pruning.kept],
+        "removed": [snapshot_row_document(row) for row in pruning.rows],
+        "kept": [snapshot_row_document(row) for row in pruning.kept],
     }

@@ -6,9 +6,9 @@ from collections.abc import Iterable, Mapping
 from datetime import UTC, datetime, timedelta
 from typing import Any
 
-from fleetrecover.language import _, formatted, joined
-from fleetrecover.report.outcomes import outcome_name
-from fleetrecover.report.timeline import Session, Timeline, restore_rows
+from fleetrecover.language import _, format_text, join_text
+from fleetrecover.report.outcomes import format_outcome
+from fleetrecover.report.timeline import Session, Timeline, build_restore_rows
 from fleetrecover.survivor.choice import CONDITION
 from fleetrecover.survivor.loss import LossWindow
 
@@ -16,7 +16,7 @@ KEEPING = ("KeepData", "KeepElsewhere", "Fence")
 """The steps whose result names a backup."""
 
 
-def moment(text: str | None) -> datetime | None:
+def parse_event_time(text: str | None) -> datetime | None:
     """Parse an event's time; None if it is missing or invalid."""
     try:
         found = datetime.fromisoformat((text or "").replace("Z", "+00:00"))
@@ -25,25 +25,25 @@ def moment(text: str | None) -> datetime | None:
     return found if found.tzinfo is not None else found.replace(tzinfo=UTC)
 
 
-def summary(story: Timeline) -> list[tuple[str, str]]:
+def build_run_summary(story: Timeline) -> list[tuple[str, str]]:
     """Return (title, text) pairs, omitting those for which the journal has no data."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     choice: Mapping[str, Any] = (first.diagnosis.get("survivor") or {}) if first is not None else {}
     rows = [
-        (_("outcome"), outcome_name(story.outcome) + story.shortfall),
-        *restore_rows(story),
-        (_("survivor"), formatted("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
-        (_("what may be lost"), _lost(choice, first.diagnosis) if first is not None else ""),
-        (_("downtime"), _outage(story)),
-        ("revision", _revisions(story)),
-        (_("content"), _content(story)),
+        (_("outcome"), format_outcome(story.outcome) + story.member_shortfall_text),
+        *build_restore_rows(story),
+        (_("survivor"), format_text("{}: {}", choice["name"], choice.get("why") or "") if choice.get("name") else ""),
+        (_("what may be lost"), _summarize_data_loss(choice, first.diagnosis) if first is not None else ""),
+        (_("downtime"), _describe_outage(story)),
+        ("revision", _describe_revisions(story)),
+        (_("content"), _describe_hash_agreement(story)),
     ]
     return [(title, text) for title, text in rows if text]
 
 
-def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
+def _summarize_data_loss(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
     if (window := diagnosis.get("loss_window")) is not None:
-        sentence = LossWindow.between(window.get("start"), window.get("end")).text
+        sentence = LossWindow.from_times(window.get("start"), window.get("end")).text
         if choice.get("loses"):
             return _("{window} --survivor discards {loss}.", window=sentence, loss=choice["loses"])
         return _("{window} The data is the best available, not proven complete.", window=sentence)
@@ -65,60 +65,61 @@ def _lost(choice: Mapping[str, Any], diagnosis: Mapping[str, Any]) -> str:
     if missing:
         statements.append(_("writes that only {missing} held", missing=missing))
     result = _(
-        "best available, not proven complete: {details}", details=joined("; ", statements) or _("see the reasons below")
+        "best available, not proven complete: {details}",
+        details=join_text("; ", statements) or _("see the reasons below"),
     )
-    return sentences([result, *(choice.get("may_miss") or ())])
+    return join_sentences([result, *(choice.get("may_miss") or ())])
 
 
-def sentences(texts: Iterable[str]) -> str:
+def join_sentences(texts: Iterable[str]) -> str:
     """Join the texts of a journal so that each ends with one full stop."""
-    return joined(" ", (text if str(text).endswith(".") else _("{sentence}.", sentence=text) for text in texts))
+    return join_text(" ", (text if str(text).endswith(".") else _("{sentence}.", sentence=text) for text in texts))
 
 
-def _outage(story: Timeline) -> str:
+def _describe_outage(story: Timeline) -> str:
     """Describe the outage from the start of the run until the cluster was writable; empty if it had quorum."""
     for session in story.sessions:
         found = session.diagnosis.get("verdict")
-        begun = moment(session.begun)
+        begun = parse_event_time(session.begun)
         if begun is None or found != "quorum-lost":
             continue
-        writable = next((end for each in story.sessions if (end := _writable(each)) is not None), None)
-        since = _("at {time}, when the run began, the cluster was down", time=_clock(begun))
+        writable = next((end for each in story.sessions if (end := _find_writable_time(each)) is not None), None)
+        since = _("at {time}, when the run began, the cluster was down", time=_format_utc_clock(begun))
         if writable is None:
             return _("{since}; the journal does not show it writable again", since=since)
         return _(
             "{since}; writable again at {time}, {writable:,.0f} s later",
             since=since,
-            time=_clock(writable),
+            time=_format_utc_clock(writable),
             writable=(writable - begun).total_seconds(),
         )
     return ""
 
 
-def _writable(session: Session) -> datetime | None:
+def _find_writable_time(session: Session) -> datetime | None:
     if session.command == "fab start" and session.diagnosis.get("verdict") == "quorum-lost":
-        return _started_by_hand(session)
-    begun, after = moment(session.begun), session.report.get("seconds_to_writable")
+        return _find_manual_start_time(session)
+    begun, after = parse_event_time(session.begun), session.report.get("seconds_to_writable")
     return begun + timedelta(seconds=float(after)) if begun is not None and isinstance(after, int | float) else None
 
 
-def _started_by_hand(session: Session) -> datetime | None:
+def _find_manual_start_time(session: Session) -> datetime | None:
     """Return when `fab start`, which writes no report, saw a leader or a healthy survivor."""
     waits = [act for act in session.acts if act.step == "AwaitQuorum"]
     starts = [
         act for act in session.acts if act.step in ("StartOriginal", "StartRebuilt") and act.node == session.survivor
     ]
     for act in waits or starts:
-        if act.seconds is not None and act.error is None and (begun := moment(act.at)) is not None:
+        if act.seconds is not None and act.error is None and (begun := parse_event_time(act.at)) is not None:
             return begun + timedelta(seconds=act.seconds)
     return None
 
 
-def _clock(when: datetime) -> str:
+def _format_utc_clock(when: datetime) -> str:
     return when.astimezone(UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
 
 
-def _revisions(story: Timeline) -> str:
+def _describe_revisions(story: Timeline) -> str:
     report = _last_report(story)
     before, after = report.get("revision_before"), report.get("revision_after")
     if after is None:
@@ -140,7 +141,7 @@ def _revision_at_start(diagnosis: Mapping[str, Any]) -> int | None:
     return max((node["revision"] for node in nodes if node.get("revision") is not None), default=None)
 
 
-def _content(story: Timeline) -> str:
+def _describe_hash_agreement(story: Timeline) -> str:
     equal = _last_report(story).get("hash_equal")
     if equal is None or len(_last_report(story).get("members") or ()) == 1:
         return ""
@@ -151,7 +152,7 @@ def _last_report(story: Timeline) -> Mapping[str, Any]:
     return next((each.report for each in reversed(story.sessions) if each.report), {})
 
 
-def kept(story: Timeline) -> list[tuple[str, str]]:
+def list_remaining_backups(story: Timeline) -> list[tuple[str, str]]:
     """Return (node, backup) pairs for the data and containers that remain; empty after an undo or clean."""
     if story.outcome in ("undone", "cleaned"):
         return []
@@ -159,32 +160,32 @@ def kept(story: Timeline) -> list[tuple[str, str]]:
     fenced: dict[str, set[str]] = {}
     for session in story.sessions:
         for act in session.acts:
-            if not act.ended or act.error is not None or not act.detail:
+            if not act.has_result or act.error is not None or not act.detail:
                 continue
             if act.step == "Fence":
                 fenced.setdefault(act.node, set()).update(act.detail.split(", "))
             elif act.step == "StartOriginal":
-                fenced[act.node] = _still_fenced(fenced.get(act.node, set()), act.detail.partition(",")[0])
+                fenced[act.node] = _list_still_fenced(fenced.get(act.node, set()), act.detail.partition(",")[0])
             elif act.step in KEEPING:
                 data.append((act.node, act.detail))
     containers = [(node, ", ".join(sorted(names))) for node, names in fenced.items() if names]
     return list(dict.fromkeys(containers + data))
 
 
-def _still_fenced(names: set[str], started: str) -> set[str]:
+def _list_still_fenced(names: set[str], started: str) -> set[str]:
     """Return a node's fenced containers without the one that was renamed to `started`, and is no backup any more."""
     if len(names) == 1:
         return set()
     return {name for name in names if not name.startswith(f"{started}.")}
 
 
-def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:
+def list_members_before_after(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[str, str, bool]]]:
     """Return the nodes before and after the run, each as (name, state, whether that state is good)."""
     first = next((each for each in story.sessions if each.diagnosis), None)
     nodes = (first.diagnosis.get("nodes") or ()) if first is not None else ()
     report = _last_report(story)
     voters = [str(name) for name in report.get("members") or ()]
-    before = [(str(node.get("name")), *_state(node)) for node in nodes]
+    before = [(str(node.get("name")), *_describe_node_state(node)) for node in nodes]
     names = dict.fromkeys([*(name for name, *__ in before), *voters])
     after = (
         [(name, _("voter") if name in voters else _("no member"), name in voters) for name in names] if voters else []
@@ -192,7 +193,7 @@ def members(story: Timeline) -> tuple[list[tuple[str, str, bool]], list[tuple[st
     return before, after
 
 
-def _state(node: Mapping[str, Any]) -> tuple[str, bool]:
+def _describe_node_state(node: Mapping[str, Any]) -> tuple[str, bool]:
     etcd, log = node.get("etcd") or {}, node.get("log")
     if not node.get("reachable"):
         return _("unreachable"), False

@@ -18,10 +18,10 @@ from fleetrecover import __version__
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.records.journal import read_events
-from fleetrecover.records.redact import Redactor, changed, texts, without_object_names
+from fleetrecover.records.redact import Redactor, iter_strings, map_strings, without_object_names
 from fleetrecover.report import timeline
-from fleetrecover.report.html import render
-from fleetrecover.util.text import dumps
+from fleetrecover.report.html import render_html
+from fleetrecover.util.text import dump_safe_json
 
 ABOUT = """What one run of fleetrecover did, from its journal. The names of hosts, members and the cluster are replaced
 consistently, and so are addresses. Paths, versions, times and ids are unchanged.
@@ -34,23 +34,23 @@ _NAME_IN_TEXT = re.compile(
 )
 
 
-def files_of(journal: Path | None, *, trace: Path | None = None) -> dict[str, str]:
+def build_support_files(journal: Path | None, *, trace: Path | None = None) -> dict[str, str]:
     """Return the archive's redacted files by name. Raises InputError if the journal or the trace cannot be read."""
     events = without_object_names(read_events(journal)) if journal else []
     traced = _read_trace(trace) if trace else []
     clusters = [journal.parent.name] if journal else []
     clusters += [str(event["cluster"]) for event in traced if "cluster" in event]
-    names = [name for text in texts(traced) for name in _NAME_IN_TEXT.findall(text)]
+    names = [name for text in iter_strings(traced) for name in _NAME_IN_TEXT.findall(text)]
     # One redactor for both, so that a host has the same placeholder in each file.
-    redactor = Redactor.of_documents(next(iter(clusters), "cluster"), [events, traced, {"name": names + clusters}])
+    redactor = Redactor.from_documents(next(iter(clusters), "cluster"), [events, traced, {"name": names + clusters}])
     about = ""
     files: dict[str, str] = {}
     if journal:
         about += ABOUT
-        files |= _files_of_run(journal, events, redactor)
+        files |= _build_run_files(journal, events, redactor)
     if trace:
         about += _ABOUT_TRACE
-        files["trace.jsonl"] = "".join(f"{dumps(_redacted(event, redactor))}\n" for event in traced)
+        files["trace.jsonl"] = "".join(f"{dump_safe_json(_redact_event(event, redactor))}\n" for event in traced)
     return {"README": f"{about}Made by fleetrecover {__version__}.\n", **files}
 
 
@@ -63,23 +63,23 @@ def _read_trace(path: Path) -> list[dict[str, Any]]:
     return events
 
 
-def _redacted(event: dict[str, Any], redactor: Redactor) -> dict[str, Any]:
-    return {key: changed(value, redactor) for key, value in event.items()}
+def _redact_event(event: dict[str, Any], redactor: Redactor) -> dict[str, Any]:
+    return {key: map_strings(value, redactor) for key, value in event.items()}
 
 
-def _files_of_run(journal: Path, events: list[dict[str, Any]], redactor: Redactor) -> dict[str, str]:
-    shown: list[dict[str, Any]] = changed(events, redactor)
-    story = timeline.tell(journal.stem, redactor(journal.parent.name), shown)
+def _build_run_files(journal: Path, events: list[dict[str, Any]], redactor: Redactor) -> dict[str, str]:
+    shown: list[dict[str, Any]] = map_strings(events, redactor)
+    story = timeline.build_timeline(journal.stem, redactor(journal.parent.name), shown)
     diagnosis = next((event["diagnosis"] for event in reversed(shown) if "diagnosis" in event), None)
     return {
-        "journal.jsonl": "".join(f"{dumps(event)}\n" for event in shown),
-        "report.json": dumps(timeline.document(story), indent=2) + "\n",
-        "report.html": render(story),
-        "diagnosis.json": dumps(diagnosis, indent=2) + "\n",
+        "journal.jsonl": "".join(f"{dump_safe_json(event)}\n" for event in shown),
+        "report.json": dump_safe_json(timeline.timeline_document(story), indent=2) + "\n",
+        "report.html": render_html(story),
+        "diagnosis.json": dump_safe_json(diagnosis, indent=2) + "\n",
     }
 
 
-def packed(run: str, files: Mapping[str, str]) -> bytes:
+def pack_support_archive(run: str, files: Mapping[str, str]) -> bytes:
     """Return the archive, with all files in a directory named after the run. The output is reproducible."""
     out = io.BytesIO()
     with (

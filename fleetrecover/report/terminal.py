@@ -15,9 +15,9 @@ from rich.console import Console
 from rich.markup import escape
 from rich.text import Text
 
-from fleetrecover.language import Translated, told
+from fleetrecover.language import Translated, translate
 from fleetrecover.language.message import Message
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 
 PLAIN_WIDTH = 160
 """The width of output to a file or pipe."""
@@ -30,7 +30,7 @@ class SafeConsole(Console):
     """The `--inventory` that was typed, which advised commands repeat."""
 
     @classmethod
-    def on(cls, *, stderr: bool, colours: bool = True) -> Self:
+    def for_stream(cls, *, stderr: bool, colours: bool = True) -> Self:
         """Return a console on stdout or stderr. It is unstyled without `colours`, or if $NO_COLOR is not empty."""
         stream = sys.stderr if stderr else sys.stdout
         plain = not colours or bool(os.environ.get("NO_COLOR"))
@@ -43,15 +43,15 @@ class SafeConsole(Console):
 
     def render_str(self, text: str, **how: Any) -> Text:
         """Render a string in the current language, with control characters shown as their codes."""
-        return super().render_str(visible(told(text)), **how)
+        return super().render_str(escape_control_chars(translate(text)), **how)
 
 
-def escaped(text: str) -> str:
+def translate_and_escape(text: str) -> str:
     """Translate a message, and escape it for use inside Rich markup. A plain word, which may be a name, is only escaped."""
-    return Translated(escape(told(text) if isinstance(text, Message) or " " in text else text))
+    return Translated(escape(translate(text) if isinstance(text, Message) or " " in text else text))
 
 
-def paged(out: Console, show: Callable[[Console], None]) -> None:
+def print_with_pager(out: Console, show: Callable[[Console], None]) -> None:
     """Print through $PAGER or less if the output is longer than the terminal; otherwise, or to a pipe, print directly."""
     if not out.is_terminal or not sys.stdin.isatty():
         show(out)

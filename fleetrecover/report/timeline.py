@@ -9,10 +9,10 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from fleetrecover.language import _, formatted
-from fleetrecover.records._member_count import member_count
-from fleetrecover.report.outcomes import shortfall
-from fleetrecover.util.timestamps import iso
+from fleetrecover.language import _, format_text
+from fleetrecover.records._member_count import count_actual_and_expected
+from fleetrecover.report.outcomes import format_member_shortfall
+from fleetrecover.util.timestamps import format_utc_timestamp
 
 
 @dataclass(frozen=True)
@@ -36,14 +36,14 @@ class StepRecord:
         return None if self.with_next else self.seconds
 
     @property
-    def ended(self) -> bool:
+    def has_result(self) -> bool:
         """Whether the journal has its result."""
         return self.seconds is not None
 
     @property
-    def result(self) -> str:
+    def result_text(self) -> str:
         """The step's result as text."""
-        if not self.ended:
+        if not self.has_result:
             return _("no result: the run was interrupted here")
         return self.error or self.detail or _("done")
 
@@ -67,7 +67,7 @@ class Session:
     restore: Mapping[str, Any] = field(default_factory=dict)  # a restore's `begin` and `end` records, merged
 
     @property
-    def told(self) -> str:
+    def outcome_text(self) -> str:
         """The session's outcome as text."""
         if self.ended is None:
             return _("unfinished: the process was killed, or its machine went down")
@@ -85,24 +85,24 @@ class Timeline:
     @property
     def outcome(self) -> str:
         """The outcome of the last session."""
-        return self.sessions[-1].told if self.sessions else _("nothing is recorded")
+        return self.sessions[-1].outcome_text if self.sessions else _("nothing is recorded")
 
     @property
-    def shortfall(self) -> str:
+    def member_shortfall_text(self) -> str:
         """`(1 of 3 members)` if the last session ended without some of the hosts; else empty."""
         report = self.sessions[-1].report if self.sessions else {}
-        members, total = member_count(report) or (0, 0)
-        return shortfall(members, total - members)
+        members, total = count_actual_and_expected(report) or (0, 0)
+        return format_member_shortfall(members, total - members)
 
 
-def restore_rows(story: Timeline) -> list[tuple[str, str]]:
+def build_restore_rows(story: Timeline) -> list[tuple[str, str]]:
     """Return the summary of a restore as (title, text) pairs; nothing for any other run."""
     run = {key: value for session in story.sessions for key, value in session.restore.items()}
     if not run:
         return []
-    taken = _(", taken {time}", time=iso(run["taken"])) if run.get("taken") else ""
+    taken = _(", taken {time}", time=format_utc_timestamp(run["taken"])) if run.get("taken") else ""
     rows = [
-        (_("snapshot"), formatted("{}{}", run["snapshot"], taken)),
+        (_("snapshot"), format_text("{}{}", run["snapshot"], taken)),
         (_("what may be lost"), _("all writes after revision {revision}", revision=run.get("revision"))),
     ]
     if run.get("seconds_to_writable") is not None:
@@ -114,26 +114,26 @@ def restore_rows(story: Timeline) -> list[tuple[str, str]]:
     return rows
 
 
-def tell(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
+def build_timeline(run: str, cluster: str, events: Iterable[Mapping[str, Any]]) -> Timeline:
     """Build the timeline of these events. Events before the first `begin` form a session of their own."""
     sessions: list[list[Mapping[str, Any]]] = []
     for event in events:
         if event.get("event") == "begin" or not sessions:
             sessions.append([])
         sessions[-1].append(event)
-    return Timeline(run, cluster, tuple(_session(part) for part in sessions))
+    return Timeline(run, cluster, tuple(_parse_session(part) for part in sessions))
 
 
-def _session(events: list[Mapping[str, Any]]) -> Session:
+def _parse_session(events: list[Mapping[str, Any]]) -> Session:
     first = events[0]
     begun: Mapping[str, Any] = first if first.get("event") == "begin" else {}
     end: Mapping[str, Any] = next((event for event in reversed(events) if event.get("event") == "end"), {})
     return Session(
-        begun=_text(first.get("at")),
-        command=_text(begun.get("command")),
+        begun=_str_or_empty(first.get("at")),
+        command=_str_or_empty(begun.get("command")),
         survivor=begun.get("survivor"),
         dead=tuple(begun.get("dead") or ()),
-        acts=tuple(_acts(events)),
+        acts=tuple(_parse_step_records(events)),
         ended=end.get("at"),
         outcome=end.get("outcome"),
         error=end.get("error"),
@@ -145,22 +145,29 @@ def _session(events: list[Mapping[str, Any]]) -> Session:
     )
 
 
-def _acts(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
+def _parse_step_records(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
     done: list[StepRecord] = []
     open_: list[int] = []
     stage = ""
     for event in events:
         kind = event.get("event")
         if kind == "stage":
-            stage = _text(event.get("title"))
+            stage = _str_or_empty(event.get("title"))
         elif kind == "intent":
             open_.append(len(done))
-            done.append(StepRecord(_text(event.get("at")), stage, _text(event.get("step")), _text(event.get("node"))))
+            done.append(
+                StepRecord(
+                    _str_or_empty(event.get("at")),
+                    stage,
+                    _str_or_empty(event.get("step")),
+                    _str_or_empty(event.get("node")),
+                )
+            )
         elif kind in ("command", "unknown", "result"):
-            place = _belongs(event, {number: done[number] for number in open_})
+            place = _find_open_step(event, {number: done[number] for number in open_})
             if place is None:
                 continue
-            done[place] = _with(done[place], event)
+            done[place] = _apply_event(done[place], event)
             if kind == "result":
                 open_.remove(place)
                 if place + 1 in open_ and done[place + 1].node == done[place].node:
@@ -168,7 +175,7 @@ def _acts(events: Iterable[Mapping[str, Any]]) -> list[StepRecord]:
     return done
 
 
-def _belongs(event: Mapping[str, Any], open_: Mapping[int, StepRecord]) -> int | None:
+def _find_open_step(event: Mapping[str, Any], open_: Mapping[int, StepRecord]) -> int | None:
     """Return the index of the open step that an event belongs to. A batch can have several open steps on one node."""
     of_node = [number for number, act in open_.items() if act.node == event.get("node")]
     named = [number for number in of_node if open_[number].step == event.get("step")]
@@ -176,24 +183,24 @@ def _belongs(event: Mapping[str, Any], open_: Mapping[int, StepRecord]) -> int |
     return next(iter([*named, *of_node, *(open_ if len(open_) == 1 else ())]), None)
 
 
-def _with(act: StepRecord, event: Mapping[str, Any]) -> StepRecord:
+def _apply_event(act: StepRecord, event: Mapping[str, Any]) -> StepRecord:
     if event.get("event") == "command":
-        return replace(act, commands=(*act.commands, _text(event.get("shown"))))
+        return replace(act, commands=(*act.commands, _str_or_empty(event.get("shown"))))
     if event.get("event") == "unknown":
-        return replace(act, doubts=(*act.doubts, _text(event.get("error"))))
+        return replace(act, doubts=(*act.doubts, _str_or_empty(event.get("error"))))
     return replace(
         act,
         seconds=float(event.get("seconds") or 0.0),
-        detail=_text(event.get("detail")),
+        detail=_str_or_empty(event.get("detail")),
         error=event.get("error"),
     )
 
 
-def _text(value: Any) -> str:
+def _str_or_empty(value: Any) -> str:
     return "" if value is None else str(value)
 
 
-def document(story: Timeline) -> dict[str, Any]:
+def timeline_document(story: Timeline) -> dict[str, Any]:
     """Return the document of `report RUN --json`."""
     return {
         "schema": 1,
@@ -222,7 +229,7 @@ def document(story: Timeline) -> dict[str, Any]:
                         "seconds": act.seconds,
                         "detail": act.detail,
                         "error": act.error,
-                        "ended": act.ended,
+                        "ended": act.has_result,
                         "commands": list(act.commands),
                         "outcome_unknown": list(act.doubts),
                     }

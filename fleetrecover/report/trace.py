@@ -67,19 +67,19 @@ class TracedTransport:
 
     def batch(self, host: Host, commands: Sequence[Command]) -> list[Result]:
         """See Transport."""
-        with self._request(host, commands) as results:
+        with self._trace_request(host, commands) as results:
             results.extend(self._inner.batch(host, commands))
         return results
 
     def upload(self, host: Host, command: Command, source: IO[bytes], progress: _Progress = None) -> Result:
         """See Transport."""
-        with self._request(host, [command]) as results:
+        with self._trace_request(host, [command]) as results:
             results.append(self._inner.upload(host, command, source, progress))
         return results[0]
 
     def download(self, host: Host, command: Command, sink: IO[bytes], progress: _Progress = None) -> Result:
         """See Transport."""
-        with self._request(host, [command]) as results:
+        with self._trace_request(host, [command]) as results:
             results.append(self._inner.download(host, command, sink, progress))
         return results[0]
 
@@ -87,7 +87,7 @@ class TracedTransport:
         self, source: Host, read: Command, destination: Host, write: Command, progress: _Progress = None
     ) -> tuple[Result, Result]:
         """See Transport."""
-        with self._request(source, [read]) as reads, self._request(destination, [write]) as writes:
+        with self._trace_request(source, [read]) as reads, self._trace_request(destination, [write]) as writes:
             sent, written = self._inner.relay(source, read, destination, write, progress)
             reads.append(sent)
             writes.append(written)
@@ -98,11 +98,11 @@ class TracedTransport:
         self._inner.close()
 
     @contextmanager
-    def _request(self, host: Host, commands: Sequence[Command]) -> Iterator[list[Result]]:
+    def _trace_request(self, host: Host, commands: Sequence[Command]) -> Iterator[list[Result]]:
         """Record a request, and then the results that the caller adds to the list, or the failure."""
         request = {"request": next(_REQUESTS), "host": host.name}
         for command in commands:
-            self._lines.write("ask", **request, command=command.name, script=command.display)
+            self._lines.write("ask", **request, command=command.name, script=command.display_text)
         begun = time.monotonic()
         results: list[Result] = []
         try:
@@ -110,18 +110,20 @@ class TracedTransport:
         except FleetRecoverError as error:
             # The error of a command quotes its output.
             reason = f"exit code {error.exit_code}" if isinstance(error, CommandFailed) else error.message
-            self._lines.write("failure", **request, seconds=_since(begun), kind=type(error).__name__, error=reason)
+            self._lines.write(
+                "failure", **request, seconds=_seconds_since(begun), kind=type(error).__name__, error=reason
+            )
             raise
-        seconds = _since(begun)
+        seconds = _seconds_since(begun)
         for result in results:
-            self._lines.write("answer", **request, seconds=seconds, **_answer(result))
+            self._lines.write("answer", **request, seconds=seconds, **_build_result_fields(result))
 
 
-def _since(begun: float) -> float:
+def _seconds_since(begun: float) -> float:
     return round(time.monotonic() - begun, 3)
 
 
-def _answer(result: Result) -> dict[str, object]:
+def _build_result_fields(result: Result) -> dict[str, object]:
     fields: dict[str, object] = {"command": result.command.name, "exit_code": result.exit_code}
     for stream, data in (("stdout", result.stdout), ("stderr", result.stderr)):
         fields[f"{stream}_bytes"] = len(data)

@@ -17,7 +17,7 @@ from typing import IO, TYPE_CHECKING, Protocol
 from fleetrecover import limits
 from fleetrecover.commands import activity
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
 
 if TYPE_CHECKING:
@@ -45,7 +45,7 @@ class Wait:
     begun: float
     step: str = ""
     run: str = ""
-    told: bool = False
+    was_reported: bool = False
     asked: str = ""
     limit: float | None = None
     connect: float = 0.0
@@ -55,22 +55,22 @@ class Wait:
     grew_at: float = field(default=0.0, kw_only=True)  # when `moved` last grew
 
     @property
-    def moving(self) -> bool:
+    def is_transferring(self) -> bool:
         """Whether bytes are being transferred. The command may go on after the last, for example to verify them."""
         return self.moved > 0 and not 0 < self.whole <= self.moved
 
-    def count(self, done: int, now: float) -> None:
+    def record_bytes(self, done: int, now: float) -> None:
         """Record the bytes that have been transferred by now."""
         if done > self.moved:
             self.grew_at = now
         self.moved = done
 
-    def has_speed(self, now: float) -> bool:
+    def can_estimate_speed(self, now: float) -> bool:
         """Return whether the transfer is advancing, so that its time left can be estimated."""
-        return self.moving and self.moved >= _FIRST_BYTES and now - self.grew_at <= limits.STANDSTILL
+        return self.is_transferring and self.moved >= _FIRST_BYTES and now - self.grew_at <= limits.STANDSTILL
 
 
-def seconds_left(wait: Wait, now: float) -> float:
+def estimate_seconds_left(wait: Wait, now: float) -> float:
     """Estimate the rest of a transfer from its speed so far. It must have moved something."""
     return max(0, wait.whole - wait.moved) * (now - wait.begun) / wait.moved
 
@@ -107,7 +107,7 @@ class View(Protocol):
 
 
 class Waits:
-    """The registry of open waits. Thread-safe. `tick` reports them to `say` as whole lines; `clock` is in seconds."""
+    """The registry of open waits. Thread-safe. `report_slow_waits` reports them to `say` as whole lines; `clock` is in seconds."""
 
     def __init__(self, say: Callable[[str], None], clock: Callable[[], float] = time.monotonic) -> None:
         self._say = say
@@ -117,7 +117,7 @@ class Waits:
         self.undoable = True  # whether an interruption may offer `undo`
         self.verbose = False
         self.question_open = False
-        self._said: dict[tuple[str, str], float] = {}  # when a node last had a line of each kind
+        self._last_line_times: dict[tuple[str, str], float] = {}  # when a node last had a line of each kind
         self._connections: dict[str, tuple[str, float, float]] = {}  # by node: its stage, limit and start
         self._open: dict[int, Wait] = {}
         self._last: dict[str, str] = {}
@@ -155,7 +155,7 @@ class Waits:
             return id(wait)
 
     @contextmanager
-    def asking(self) -> Iterator[None]:
+    def suspend_for_prompt(self) -> Iterator[None]:
         """Keep the view and the progress lines off the terminal while the operator is asked for a password."""
         self.question_open = True
         try:
@@ -165,14 +165,14 @@ class Waits:
         finally:
             self.question_open = False
 
-    def connection_waits(self, node: str, text: str, limit: float) -> None:
+    def record_connection_wait(self, node: str, text: str, limit: float) -> None:
         """Note what a node's connection waits for, and for at most how many seconds. `text` is empty when that is over."""
         with self._lock:
             if node in self._connections and self._connections[node][0] == text:
                 return
             self._connections[node] = text, limit, self.clock()
 
-    def _as_shown(self, wait: Wait) -> Wait:
+    def _copy_for_display(self, wait: Wait) -> Wait:
         """Return a copy of a wait. A command whose connection is not ready shows the stage of that instead."""
         if wait.step or wait.node not in self._connections:
             return replace(wait)
@@ -191,25 +191,25 @@ class Waits:
         with self._lock:
             self._stage, self._ended, self._failed = stage, {}, set()
 
-    def moved(self, done: int, whole: int = 0) -> None:
+    def record_bytes(self, done: int, whole: int = 0) -> None:
         """Record the bytes done and the total for this thread's latest remote command."""
         wait: Wait | None = getattr(self._here, "wait", None)
         if wait is not None:
             wait.whole = whole or wait.whole
-            wait.count(done, self.clock())
+            wait.record_bytes(done, self.clock())
 
     def get(self, key: int) -> Wait:
         """Return an open wait."""
         return self._open[key]
 
-    def picture(self) -> Picture:
+    def copy_state(self) -> Picture:
         """Return a copy of the current state."""
         with self._lock:
-            now = tuple(map(self._as_shown, self._open.values()))
+            now = tuple(map(self._copy_for_display, self._open.values()))
             return Picture(now, dict(self._last), self.plan, self._stage, dict(self._ended), frozenset(self._failed))
 
     @property
-    def seen(self) -> bool:
+    def has_live_view(self) -> bool:
         """Whether a live view is showing the open waits."""
         return self.view is not None and self.view.shown
 
@@ -227,8 +227,12 @@ class Waits:
                 self._last[wait.node] = how
             if not self._open:
                 self._some.clear()
-            news = (self.verbose and not self.seen) if how == ANSWERED else self._is_due(wait.node, how)
-        if wait.told and how and news and not self.question_open:
+            news = (
+                (self.verbose and not self.has_live_view)
+                if how == ANSWERED
+                else self._claim_line_if_due(wait.node, how)
+            )
+        if wait.was_reported and how and news and not self.question_open:
             self._say(
                 _(
                     "   · {node}: {outcome} after {seconds:.1f} s",
@@ -238,60 +242,61 @@ class Waits:
                 )
             )
 
-    def _is_due(self, node: str, kind: str) -> bool:
+    def _claim_line_if_due(self, node: str, kind: str) -> bool:
         """Return whether the node may have another line of that kind, and if so record the line's time."""
-        last = self._said.get((node, kind))
+        last = self._last_line_times.get((node, kind))
         due = self.verbose or last is None or self.clock() - last >= limits.TELL_AGAIN
         if due:
-            self._said[node, kind] = self.clock()
+            self._last_line_times[node, kind] = self.clock()
         return due
 
-    def tick(self) -> None:
+    def report_slow_waits(self) -> None:
         """Report the waits that are slow. While a step is running, its commands only add their progress to its line."""
         lines = []
         with self._lock:
             now, waits = self.clock(), tuple(self._open.values())
-            for wait in self.steps() or waits:
+            for wait in self.list_running_steps() or waits:
                 since = now - wait.begun
-                if since < limits.TELL_AFTER or (wait.told and now - wait.reported < limits.TELL_AGAIN):
+                if since < limits.TELL_AFTER or (wait.was_reported and now - wait.reported < limits.TELL_AGAIN):
                     continue
-                if not (wait.step or wait.told or self._is_due(wait.node, "")):
+                if not (wait.step or wait.was_reported or self._claim_line_if_due(wait.node, "")):
                     continue
-                text = self._as_shown(wait).text
+                text = self._copy_for_display(wait).text
                 if moving := next(
-                    (each for each in waits if each.node == wait.node and each.whole and each.has_speed(now)), None
+                    (each for each in waits if each.node == wait.node and each.whole and each.can_estimate_speed(now)),
+                    None,
                 ):
                     moved = _(
                         "{done:,.0f} of {total:,.0f} MB, {seconds:.0f} s left",
                         done=moving.moved / 1e6,
                         total=moving.whole / 1e6,
-                        seconds=seconds_left(moving, now),
+                        seconds=estimate_seconds_left(moving, now),
                     )
-                    text = formatted("{}: {}", wait.step or text, moved)
-                elif wait.told:
+                    text = format_text("{}: {}", wait.step or text, moved)
+                elif wait.was_reported:
                     text = _("{text} ({seconds:.0f} s elapsed)", text=text, seconds=since)
-                wait.told, wait.reported = True, now
-                self._said[wait.node, ""] = now
-                lines.append(formatted("   … {}: {}", wait.node, text))
-        for line in () if self.seen else lines:
+                wait.was_reported, wait.reported = True, now
+                self._last_line_times[wait.node, ""] = now
+                lines.append(format_text("   … {}: {}", wait.node, text))
+        for line in () if self.has_live_view else lines:
             self._say(line)
 
-    def steps(self) -> tuple[Wait, ...]:
+    def list_running_steps(self) -> tuple[Wait, ...]:
         """Return the running steps, in the order in which they started."""
         with self._lock:
             return tuple(wait for wait in self._open.values() if wait.step)
 
-    def watch(self) -> None:
-        """Start a thread that calls `tick` while any wait is open."""
+    def start_reporter_thread(self) -> None:
+        """Start a thread that calls `report_slow_waits` while any wait is open."""
         if self._thread is None:
-            self._thread = threading.Thread(target=self._watch, name="waits", daemon=True)
+            self._thread = threading.Thread(target=self._report_forever, name="waits", daemon=True)
             self._thread.start()
 
-    def _watch(self) -> None:
+    def _report_forever(self) -> None:
         while True:
             self._some.wait()
             if not self.question_open:
-                self.tick()
+                self.report_slow_waits()
             time.sleep(limits.TELL_TICK)
 
 
@@ -309,14 +314,14 @@ class PatientTransport:
             return self._inner.batch(host, commands)
         limit = sum(command.timeout for command in commands)
         with (
-            self._waiting(
+            self._register_wait(
                 host,
-                _("{commands}, timeout {limit:.0f} s", commands=_names(commands), limit=limit),
-                _names(commands),
+                _("{commands}, timeout {limit:.0f} s", commands=_summarize_command_names(commands), limit=limit),
+                _summarize_command_names(commands),
                 limit,
                 transfer=False,
             ) as wait,
-            self._measured(host, commands, wait),
+            self._poll_written_size(host, commands, wait),
         ):
             return self._inner.batch(host, commands)
 
@@ -325,17 +330,17 @@ class PatientTransport:
     ) -> Result:
         """See Transport."""
         what = _("the upload ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
-        with self._waiting(host, what, command.name, command.timeout) as wait:
+        with self._register_wait(host, what, command.name, command.timeout) as wait:
             wait.whole = command.writes[1] if command.writes else 0
-            return self._inner.upload(host, command, source, self._counted(progress))
+            return self._inner.upload(host, command, source, self._wrap_progress_callback(progress))
 
     def download(
         self, host: Host, command: Command, sink: IO[bytes], progress: Callable[[int], None] | None = None
     ) -> Result:
         """See Transport."""
         what = _("the download ({command}), at most {timeout:.0f} s", command=command.name, timeout=command.timeout)
-        with self._waiting(host, what, command.name, command.timeout):
-            return self._inner.download(host, command, sink, self._counted(progress))
+        with self._register_wait(host, what, command.name, command.timeout):
+            return self._inner.download(host, command, sink, self._wrap_progress_callback(progress))
 
     def relay(
         self,
@@ -347,12 +352,12 @@ class PatientTransport:
     ) -> tuple[Result, Result]:
         """See Transport."""
         what = _("data from {source}, for as long as the transfer progresses", source=source.name)
-        with self._waiting(
+        with self._register_wait(
             destination, what, _("{write} from {source}", write=write.name, source=source.name), None
         ) as wait:
             if write.writes is None:
-                return self._inner.relay(source, read, destination, write, self._counted(progress))
-            with self._measured(destination, [write], wait):  # the stream may be compressed
+                return self._inner.relay(source, read, destination, write, self._wrap_progress_callback(progress))
+            with self._poll_written_size(destination, [write], wait):  # the stream may be compressed
                 return self._inner.relay(source, read, destination, write, progress)
 
     def close(self) -> None:
@@ -372,28 +377,28 @@ class PatientTransport:
             for key in keys:
                 self._waits.end(key)
 
-    def _counted(self, progress: Callable[[int], None] | None) -> Callable[[int], None]:
+    def _wrap_progress_callback(self, progress: Callable[[int], None] | None) -> Callable[[int], None]:
         """Return a callback that reports bytes to `waits` and to `progress`, which may also know the total."""
 
-        def moved(done: int) -> None:
-            self._waits.moved(done)
+        def report_bytes(done: int) -> None:
+            self._waits.record_bytes(done)
             if progress is not None:
                 progress(done)
 
-        return moved
+        return report_bytes
 
     @contextmanager
-    def _measured(self, host: Host, commands: Sequence[Command], wait: Wait) -> Iterator[None]:
+    def _poll_written_size(self, host: Host, commands: Sequence[Command], wait: Wait) -> Iterator[None]:
         """Keep `wait` up to date with the size of what these commands write, if they run long enough to be reported."""
         writes, ended = next((command.writes for command in commands if command.writes), None), threading.Event()
 
         def measure(path: str) -> None:
-            probe, pause = activity.written(path), limits.TELL_AFTER
+            probe, pause = activity.read_disk_usage(path), limits.TELL_AFTER
             while not ended.wait(pause):
                 pause = limits.POLL
                 try:
                     [result] = self._inner.batch(host, [probe.command])
-                    wait.count(probe.parse(result), self._waits.clock())
+                    wait.record_bytes(probe.parse(result), self._waits.clock())
                 except FleetRecoverError:
                     continue  # it may not exist yet, and the command itself reports real failures
 
@@ -406,7 +411,7 @@ class PatientTransport:
             ended.set()
 
     @contextmanager
-    def _waiting(
+    def _register_wait(
         self, host: Host, what: str, asked: str, limit: float | None, *, transfer: bool = True
     ) -> Iterator[Wait]:
         connect = _("at most {connect:g} s for a connection", connect=self._connect)
@@ -418,7 +423,7 @@ class PatientTransport:
         most = None if limit is None or not self._waits.verbose else limit + self._connect
         key = self._waits.begin(host.name, text, asked=asked, limit=most, connect=self._connect)
         how = _("no response")
-        before = ARRIVING.set(self._waits.moved)
+        before = ARRIVING.set(self._waits.record_bytes)
         try:
             yield self._waits.get(key)
             how = ANSWERED
@@ -427,7 +432,7 @@ class PatientTransport:
             self._waits.end(key, how)
 
 
-def _names(commands: Sequence[Command]) -> str:
+def _summarize_command_names(commands: Sequence[Command]) -> str:
     """Summarize the commands' names in a few words."""
     names = list(dict.fromkeys(command.name for command in commands))
     return ", ".join(names[:3]) + (_(" and {count} more", count=len(names) - 3) if len(names) > 3 else "")

@@ -1,9 +1,9 @@
 """The runtimes that run etcd on a node: their interface (`base`), its implementations, and the detection of supervisors."""
 
-from fleetrecover.commands.supervisors import starters
-from fleetrecover.docker.rke import RkeEtcd, rke_container
+from fleetrecover.commands.supervisors import find_supervisors
+from fleetrecover.docker.rke import RkeEtcd, build_rke_etcd_container
 from fleetrecover.runtime.base import LOOPBACK, Defined, InstanceState, Listed, MemberIdentity, Runtime
-from fleetrecover.runtime.one_cluster import across_hosts
+from fleetrecover.runtime.one_cluster import select_own_instances_by_host
 from fleetrecover.runtime.portable import with_flags, with_image, without_secrets
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR, has_etcd_program, is_rancher
 from fleetrecover.runtime.registry import (
@@ -11,20 +11,20 @@ from fleetrecover.runtime.registry import (
     FENCES_FROM,
     KINDS,
     UNSUPPORTED_ENGINE,
-    hand_of,
-    kind_of,
-    named_by_unit,
+    configured_instance_name,
+    manual_commands_of,
+    runtime_name_of,
     runtime_of,
-    wanted_name,
+    uses_systemd_unit,
 )
 from fleetrecover.runtime.supervisors import (
     MANAGERS,
     Manager,
-    lines_about,
-    managers_of,
-    on_again,
-    remakes,
-    starts_a_program,
+    find_commands_for_container,
+    find_container_managers,
+    recreates_container,
+    reenable_cron_lines_command,
+    runs_etcd_without_container,
 )
 
 __all__ = [
@@ -42,21 +42,21 @@ __all__ = [
     "MemberIdentity",
     "RkeEtcd",
     "Runtime",
-    "across_hosts",
-    "hand_of",
+    "build_rke_etcd_container",
+    "configured_instance_name",
+    "find_commands_for_container",
+    "find_container_managers",
+    "find_supervisors",
     "has_etcd_program",
     "is_rancher",
-    "kind_of",
-    "lines_about",
-    "managers_of",
-    "named_by_unit",
-    "on_again",
-    "remakes",
-    "rke_container",
+    "manual_commands_of",
+    "recreates_container",
+    "reenable_cron_lines_command",
+    "runs_etcd_without_container",
+    "runtime_name_of",
     "runtime_of",
-    "starters",
-    "starts_a_program",
-    "wanted_name",
+    "select_own_instances_by_host",
+    "uses_systemd_unit",
     "with_flags",
     "with_image",
     "without_secrets",

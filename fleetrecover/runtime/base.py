@@ -37,12 +37,12 @@ class InstanceState:
     made_by: str | None = None
 
     @property
-    def running(self) -> bool:
+    def is_running(self) -> bool:
         """Whether its process runs."""
         return self.status == "running"
 
     @property
-    def ended(self) -> bool:
+    def has_exited(self) -> bool:
         """Whether its process has exited and is not being restarted."""
         return self.status in ("exited", "dead")
 
@@ -133,8 +133,8 @@ class ManualCommands(Protocol):
         """Return the command that copies a directory out of an instance."""
         ...
 
-    def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
-        """Return advice for a runtime that does not respond. `said` is its error output, in lower case."""
+    def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
+        """Return advice for a runtime that does not respond. `error_output` is its error output, in lower case."""
         ...
 
     def logs(self, name: str) -> str:
@@ -375,7 +375,7 @@ class Instances(Protocol):
         ...
 
     def logs(self, name: str, lines: int) -> Probe[str]:
-        """Return a probe for an instance's last log lines across its restarts, as `etcd.output.read_logs` takes them."""
+        """Return a probe for an instance's last log lines across its restarts, as `etcd.output.parse_log_records` takes them."""
         ...
 
     @property
@@ -412,8 +412,8 @@ class Instances(Protocol):
         """Return the action that records, once and before any change, `containers.json` for undo and whether data exists."""
         ...
 
-    def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
-        """Return the action that stops an instance, keeps it stopped across reboots, and renames it `keep_as`."""
+    def fence(self, identity: str, name: str, backup_name: str, *, paused: bool = False) -> Action:
+        """Return the action that stops an instance, keeps it stopped across reboots, and renames it `backup_name`."""
         ...
 
     def launch(self, definition: Definition, name: str) -> Action:
@@ -455,7 +455,7 @@ class Instances(Protocol):
         """Return the action that removes a backup instance, if it still has that name and is not running."""
         ...
 
-    def remove_trials(self, keep_root: str) -> Action:
+    def remove_trials(self, backup_root: str) -> Action:
         """Return the action that removes whatever trials have left."""
         ...
 

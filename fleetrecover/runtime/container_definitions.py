@@ -10,18 +10,24 @@ from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl, Executor
 from fleetrecover.commands.shell import join
 from fleetrecover.docker import rewrite
-from fleetrecover.docker.argv import masked, render, secrets_of, to_argv, to_json
-from fleetrecover.docker.etcd_config import is_etcd
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.argv import (
+    build_docker_run_argv,
+    container_spec_to_json,
+    format_docker_run,
+    list_spec_secrets,
+    mask_spec_secrets,
+)
+from fleetrecover.docker.etcd_config import is_etcd_container
+from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.rewrite import Identity
-from fleetrecover.docker.spec import container_spec, host_path, mounted_at
+from fleetrecover.docker.spec import container_to_host_path, find_mount_for_path, require_container_spec
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd.config import EtcdConfig, client_endpoint
+from fleetrecover.etcd.config import EtcdConfig, local_client_url
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Definition, Role
 from fleetrecover.language import _
 from fleetrecover.runtime.base import MemberIdentity
-from fleetrecover.runtime.container_facts import tls_files
-from fleetrecover.util.parsing import understood
+from fleetrecover.runtime.container_facts import container_etcdctl_tls_files
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 
 class ContainerDefinitions:
@@ -31,7 +37,7 @@ class ContainerDefinitions:
 
     def config(self, definition: Definition) -> EtcdConfig:
         """Return the definition's etcd settings."""
-        return EtcdConfig.of(container_spec(definition))
+        return EtcdConfig.from_spec(require_container_spec(definition))
 
     def quarantined(
         self,
@@ -46,8 +52,8 @@ class ContainerDefinitions:
     ) -> Definition:
         """Derive a container for a copy of the data, without a network or restart policy."""
         labels = {RUN_LABEL: run, ROLE_LABEL: Role.QUARANTINE.value}
-        return rewrite.quarantine(
-            container_spec(definition),
+        return rewrite.derive_isolated_container(
+            require_container_spec(definition),
             name=name,
             data_host_path=data,
             wal_host_path=wal,
@@ -60,17 +66,22 @@ class ContainerDefinitions:
         """Return the etcdctl client for a container that is started from this definition under this name."""
         config = self.config(definition)
         return Etcdctl(
-            cast(Executor, self), name, client_endpoint(config), tls_files(container_spec(definition), config)
+            cast(Executor, self),
+            name,
+            local_client_url(config),
+            container_etcdctl_tls_files(require_container_spec(definition), config),
         )
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
         """Derive a container without --force-new-cluster, labelled with the run and role."""
-        return rewrite.plain(container_spec(definition), name=name, labels={RUN_LABEL: run, ROLE_LABEL: role.value})
+        return rewrite.derive_normal_container(
+            require_container_spec(definition), name=name, labels={RUN_LABEL: run, ROLE_LABEL: role.value}
+        )
 
     def joiner(self, definition: Definition, *, name: str, initial_cluster: Mapping[str, str] | str) -> Definition:
         """Derive the container of a newly added member."""
-        return rewrite.joiner(
-            container_spec(definition), name=name, initial_cluster=initial_cluster, labels={}, restart="no"
+        return rewrite.derive_joining_container(
+            require_container_spec(definition), name=name, initial_cluster=initial_cluster, labels={}, restart="no"
         )
 
     def joins_itself(self, definition: Definition) -> str:
@@ -85,23 +96,23 @@ class ContainerDefinitions:
         self, definition: Definition, hostname: str, to: Callable[[str], MemberIdentity]
     ) -> tuple[Definition, tuple[str, ...]]:
         """Derive another host's container from this one."""
-        old = replace(rewrite.identity_of(container_spec(definition)), hostname=hostname)
+        old = replace(rewrite.extract_member_identity(require_container_spec(definition)), hostname=hostname)
         who = to(old.name)
         new = Identity(name=who.name, addresses=(who.address,), hostname=who.hostname)
-        made, replaced = rewrite.exchange_identity(container_spec(definition), old, new)
+        made, replaced = rewrite.replace_member_identity(require_container_spec(definition), old, new)
         return replace(made, auto_remove=False), tuple(change.text for change in replaced)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Return a no-op, for runtimes whose definition outlives a stopped etcd."""
-        return Action.of("preserve", [":"])
+        return Action.from_lines("preserve", [":"])
 
     def autostarting(self, definition: Definition, policy: str) -> Definition:
         """Return the definition with this restart policy."""
-        return replace(container_spec(definition), restart=policy)
+        return replace(require_container_spec(definition), restart=policy)
 
     def on_host(self, definition: Definition, path: str) -> str | None:
         """Return the host path of a path in the container."""
-        return host_path(container_spec(definition), path)
+        return container_to_host_path(require_container_spec(definition), path)
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
         """Parse the etcd container from the output of `docker inspect`."""
@@ -111,55 +122,57 @@ class ContainerDefinitions:
         if not documents:
             return None
 
-        def read() -> tuple[Definition, str]:
-            document = next((each for each in documents if is_etcd(each)), documents[0])
-            return from_inspect(document), str((document.get("Config") or {}).get("Hostname") or "")
+        def parse_document() -> tuple[Definition, str]:
+            document = next((each for each in documents if is_etcd_container(each)), documents[0])
+            return parse_inspect(document), str((document.get("Config") or {}).get("Hostname") or "")
 
-        return understood(source, read)
+        return parse_or_raise_format_error(source, parse_document)
 
     def files(self, definition: Definition) -> tuple[str, ...]:
         """Return the host files and directories that the definition names."""
-        return tuple(named.host for named in rewrite.files_named(container_spec(definition)))
+        return tuple(named.host for named in rewrite.list_required_host_paths(require_container_spec(definition)))
 
     def own_mount(self, definition: Definition, path: str) -> bool:
         """Return whether this directory is a mount's destination."""
-        point = mounted_at(container_spec(definition), path)
+        point = find_mount_for_path(require_container_spec(definition), path)
         return point is not None and point.destination == path
 
     def check_isolated(self, definition: Definition) -> None:
         """Raise Refused unless the container has no network and no restart policy."""
-        rewrite.assert_isolated(container_spec(definition))
+        rewrite.require_isolated_container(require_container_spec(definition))
 
     def check_quarantine(self, definition: Definition) -> None:
         """Raise Refused if the container has --force-new-cluster and is not isolated."""
-        rewrite.check_quarantine(container_spec(definition))
+        rewrite.require_isolated_if_forced(require_container_spec(definition))
 
     def check_no_force(self, definition: Definition) -> None:
         """Raise Refused if the container has --force-new-cluster."""
-        rewrite.assert_no_force(container_spec(definition))
+        rewrite.refuse_force_new_cluster(require_container_spec(definition))
 
     def secrets(self, definition: Definition) -> tuple[str, ...]:
         """Return the secrets in the definition."""
-        return secrets_of(container_spec(definition))
+        return list_spec_secrets(require_container_spec(definition))
 
     def masked(self, definition: Definition) -> Definition:
         """Return the definition with its secrets masked."""
-        return masked(container_spec(definition))
+        return mask_spec_secrets(require_container_spec(definition))
 
     def shown(self, definition: Definition) -> str:
         """Return its `docker run` command, with secrets masked."""
-        return join(to_argv(masked(container_spec(definition)), cli=self.cli, detach=True))
+        return join(
+            build_docker_run_argv(mask_spec_secrets(require_container_spec(definition)), cli=self.cli, detach=True)
+        )
 
     def pasted(self, definition: Definition) -> str:
         """Return its `docker run` command, with one option per line."""
-        return render(container_spec(definition), cli=self.cli)
+        return format_docker_run(require_container_spec(definition), cli=self.cli)
 
     def created(self, definition: Definition) -> str | None:
         """Return its `docker create` command."""
-        spec = container_spec(definition)
+        spec = require_container_spec(definition)
         lacks = f"# Left out: {' '.join(spec.unknown.split())}\n" if spec.unknown else ""
-        return lacks + render(spec, cli=self.cli, verb="create")
+        return lacks + format_docker_run(spec, cli=self.cli, verb="create")
 
     def document(self, definition: Definition) -> Mapping[str, Any]:
         """Return the definition as JSON."""
-        return to_json(container_spec(definition))
+        return container_spec_to_json(require_container_spec(definition))

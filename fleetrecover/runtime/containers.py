@@ -9,25 +9,25 @@ from typing import Any, Literal
 
 from fleetrecover.commands import containers, snapshots, trial, units
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl, settings
+from fleetrecover.commands.etcdctl import Etcdctl, format_etcdctl_variables
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import (
     Dependent,
     RestoredIdentity,
     RestoreTool,
-    boot_proof,
-    neighbours,
-    restore_into,
-    restore_tool,
-    start_neighbours,
-    stop_neighbours,
+    boot_restored_trial,
+    detect_restore_tool,
+    inspect_dependents,
+    restore_snapshot_into,
+    start_dependent_containers,
+    stop_dependent_containers,
 )
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.docker.argv import env_file_lines, env_inherited, masked, to_argv
-from fleetrecover.docker.inspect import from_inspect
-from fleetrecover.docker.podman import cannot_fence, refuse_supervised
-from fleetrecover.docker.spec import ContainerSpec, container_spec
+from fleetrecover.docker.argv import build_docker_run_argv, env_file_lines, env_passed_by_name, mask_spec_secrets
+from fleetrecover.docker.inspect import parse_inspect
+from fleetrecover.docker.podman import refuse_systemd_managed, why_cannot_fence
+from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
@@ -36,9 +36,9 @@ from fleetrecover.model import Command, Result
 from fleetrecover.runtime import manual, rancher_container
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
-from fleetrecover.runtime.container_facts import containers_in, helpers_in, writable_mounts
-from fleetrecover.runtime.one_cluster import of_one_cluster
-from fleetrecover.util.parsing import understood
+from fleetrecover.runtime.container_facts import find_rke_helpers, read_etcd_containers, writable_mounts
+from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 
 @dataclass(frozen=True)
@@ -47,7 +47,7 @@ class ContainerManualCommands:
 
     cli: str
 
-    def _line(self, *words: str) -> str:
+    def _format_cli_command(self, *words: str) -> str:
         return join((self.cli, *words))
 
     @property
@@ -66,44 +66,44 @@ class ContainerManualCommands:
 
     def list(self) -> str:
         """Return the command that lists all containers."""
-        return self._line("ps", "-a")
+        return self._format_cli_command("ps", "-a")
 
     def stop(self, name: str) -> str:
         """Return the command that stops a container gracefully."""
-        return self._line("stop", "-t", str(STOP_GRACE), name)
+        return self._format_cli_command("stop", "-t", str(STOP_GRACE), name)
 
     def start(self, name: str) -> str:
         """Return the command that starts a container."""
-        return self._line("start", name)
+        return self._format_cli_command("start", name)
 
     def rename(self, name: str, to: str) -> str:
         """Return the command that renames a container."""
-        return self._line("rename", name, to)
+        return self._format_cli_command("rename", name, to)
 
     def remove(self, name: str) -> str:
         """Return the command that removes a container."""
-        return self._line("rm", name)
+        return self._format_cli_command("rm", name)
 
     def autostart(self, names: str) -> str:
         """Return the command that sets the restart policy to `always`."""
-        return self._line("update", "--restart=always", names)
+        return self._format_cli_command("update", "--restart=always", names)
 
     def no_autostart(self, name: str) -> str:
         """Return the command that removes the restart policy."""
-        return self._line("update", "--restart=no", name)
+        return self._format_cli_command("update", "--restart=no", name)
 
     def copy_out(self, name: str, path: str, to: str) -> str:
         """Return the command that copies a directory out of a container."""
-        return self._line("cp", f"{name}:{path}", to)
+        return self._format_cli_command("cp", f"{name}:{path}", to)
 
-    def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
+    def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
         """Return advice for a container runtime that does not respond."""
-        if "permission denied" in said:
+        if "permission denied" in error_output:
             return _(
                 "the login user may not use the container runtime: set `sudo = true` under [ssh] in hosts.toml, or "
                 "add the user to the group docker on that host"
             )
-        if "not found" in said or ("no such file" in said and "sock" not in said):
+        if "not found" in error_output or ("no such file" in error_output and "sock" not in error_output):
             return _("there is no `{cli}` in the login user's PATH: set `cli` under [etcd] in hosts.toml", cli=self.cli)
         start = typed(manual.start_unit("docker"))
         return _(
@@ -113,17 +113,17 @@ class ContainerManualCommands:
 
     def logs(self, name: str) -> str:
         """Return the command that shows a container's last log lines."""
-        return self._line("logs", "--tail", "20", name)
+        return self._format_cli_command("logs", "--tail", "20", name)
 
     def etcdctl(self, instance: Container, words: str) -> str:
         """Return an etcdctl command, adding the variables that the container's environment lacks."""
-        has = container_spec(instance.spec).env if instance.spec is not None else ()
-        given = [f"-e {each}" for each in settings(instance.endpoint, instance.tls) if each not in has]
-        return " ".join((self._line("exec"), *given, quote(instance.name), "etcdctl", words))
+        has = require_container_spec(instance.spec).env if instance.spec is not None else ()
+        given = [f"-e {each}" for each in format_etcdctl_variables(instance.endpoint, instance.tls) if each not in has]
+        return " ".join((self._format_cli_command("exec"), *given, quote(instance.name), "etcdctl", words))
 
     def get_image(self, image: str) -> str:
         """Return the command that pulls an image."""
-        return self._line("pull", image)
+        return self._format_cli_command("pull", image)
 
     def definition(self) -> str:
         """Describe the input that `--like` takes."""
@@ -153,23 +153,23 @@ class Containers(ContainerDefinitions):
 
     def cannot_fence(self, version: str) -> str:
         """Return why this version cannot keep etcd from starting automatically; empty if it can."""
-        return cannot_fence(self.cli, version)
+        return why_cannot_fence(self.cli, version)
 
     # --- probes ---
 
     def version(self) -> Probe[str]:
         """Probe the runtime's version."""
-        return containers.cli_version(self.cli)
+        return containers.read_runtime_version(self.cli)
 
     def listing(self, name: str) -> Probe[Listed]:
         """List the containers that may be an etcd or belong to a run."""
-        return _mapped(containers.containers(self.cli, name), lambda rows: Listed(rows, name))
+        return _map_probe_value(containers.inspect_etcd_containers(self.cli, name), lambda rows: Listed(rows, name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Return the listed containers that are an etcd of this cluster."""
-        etcds = containers_in(self.cli, listed.rows, read, listed.wanted)
-        found = of_one_cluster(etcds, listed.wanted, writable_mounts(listed.rows))
-        return rancher_container.unless_beside_a_member(found, listed.wanted, read)
+        etcds = read_etcd_containers(self.cli, listed.rows, read, listed.wanted)
+        found = drop_other_clusters_instances(etcds, listed.wanted, writable_mounts(listed.rows))
+        return rancher_container.drop_rancher_beside_member(found, listed.wanted, read)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """Return the names of all listed containers."""
@@ -177,35 +177,35 @@ class Containers(ContainerDefinitions):
 
     def defined(self, name: str, read: Read) -> Defined | None:
         """Return the named container's definition."""
-        found = read(containers.container_state(self.cli, name))
+        found = read(containers.inspect_container(self.cli, name))
         if found is None:
             return None
-        refuse_supervised(found)
+        refuse_systemd_managed(found)
         image = str(found.get("Image", ""))
-        images, info = read(containers.images(self.cli, [image])), read(containers.engine_info(self.cli))
-        spec = from_inspect(found, images.get(image), info)
+        images, info = read(containers.inspect_images(self.cli, [image])), read(containers.read_engine_info(self.cli))
+        spec = parse_inspect(found, images.get(image), info)
         called = str(found.get("Name", "")).lstrip("/")
         return Defined(called, str((found.get("State") or {}).get("Status", "")), spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
         """Return RKE's etcd helper containers."""
-        return helpers_in(listed.rows)
+        return find_rke_helpers(listed.rows)
 
     def state(self, name: str) -> Probe[InstanceState | None]:
         """Probe a container's current state."""
-        return _mapped(containers.container_state(self.cli, name), _state)
+        return _map_probe_value(containers.inspect_container(self.cli, name), _parse_instance_state)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
         """Probe a container's last log lines."""
-        return containers.container_logs(self.cli, name, lines)
+        return containers.read_container_logs(self.cli, name, lines)
 
     def has_image(self, reference: str) -> Probe[str | None]:
         """Probe an image's id, which is None if the node lacks the image."""
-        return containers.has_image(self.cli, reference)
+        return containers.read_image_id(self.cli, reference)
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the state of the named dependent containers."""
-        return neighbours(self.cli, names)
+        return inspect_dependents(self.cli, names)
 
     def restored_by_hand(self, _definition: Definition | None, _database: str) -> str:
         """Return "", because fleetrecover restores into containers itself."""
@@ -213,11 +213,11 @@ class Containers(ContainerDefinitions):
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the image's restore tool."""
-        return restore_tool(self.cli, image)
+        return detect_restore_tool(self.cli, image)
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return scheduler(self.cli)
+        return detect_scheduler(self.cli)
 
     # --- etcdctl ---
 
@@ -230,7 +230,9 @@ class Containers(ContainerDefinitions):
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         """Return a script that does the same as `exec`, faster where possible."""
-        return containers.ask_inside(self.cli, name, environment, words, join(self.exec(name, environment, words)))
+        return containers.exec_via_nsenter(
+            self.cli, name, environment, words, join(self.exec(name, environment, words))
+        )
 
     def ctl(self, instance: Container) -> Etcdctl:
         """Return the etcdctl client for a container."""
@@ -240,22 +242,22 @@ class Containers(ContainerDefinitions):
 
     def quiet(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if a running container may write there."""
-        return containers.refuse_running(self.cli, data, wal)
+        return containers.refuse_data_in_use(self.cli, data, wal)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         """Save the containers' `inspect` output."""
         return containers.record_containers(self.cli, paths, ids, data)
 
-    def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
+    def fence(self, identity: str, name: str, backup_name: str, *, paused: bool = False) -> Action:
         """Stop a container, remove its restart policy and rename it."""
-        return containers.fence(self.cli, identity, name, keep_as, paused=paused, grace=self.grace)
+        return containers.fence_container(self.cli, identity, name, backup_name, paused=paused, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Run `docker run`, passing the environment on standard input."""
-        return self._make(container_spec(definition), name, "run")
+        return self._build_create_action(require_container_spec(definition), name, "run")
 
-    def _make(self, spec: ContainerSpec, name: str, verb: Literal["run", "create"]) -> Action:
-        inherited = env_inherited(spec)
+    def _build_create_action(self, spec: ContainerSpec, name: str, verb: Literal["run", "create"]) -> Action:
+        inherited = env_passed_by_name(spec)
         if inherited:
             raise Unsupported(
                 _(
@@ -264,28 +266,28 @@ class Containers(ContainerDefinitions):
                     inherited=", ".join(inherited),
                 )
             )
-        argv = to_argv(spec, cli=self.cli, verb=verb, env_file="/dev/stdin" if spec.env else None)
-        shown = to_argv(masked(spec), cli=self.cli, verb=verb)
-        return containers.make_container(f"{verb} {name}", argv, env_file_lines(spec), shown)
+        argv = build_docker_run_argv(spec, cli=self.cli, verb=verb, env_file="/dev/stdin" if spec.env else None)
+        shown = build_docker_run_argv(mask_spec_secrets(spec), cli=self.cli, verb=verb)
+        return containers.create_container_from_argv(f"{verb} {name}", argv, env_file_lines(spec), shown)
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Run `docker create` without `--rm`, unless a container of that name exists."""
-        spec = container_spec(definition)
+        spec = require_container_spec(definition)
         labels = {**dict(spec.labels), RUN_LABEL: run, ROLE_LABEL: Role.TWIN.value}
         twin = replace(spec, name=name, restart="", auto_remove=False, labels=tuple(labels.items()))
-        return containers.unless_there(self.cli, name, self._make(twin, name, "create"))
+        return containers.skip_if_container_exists(self.cli, name, self._build_create_action(twin, name, "create"))
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Start the node's own container with its original name and restart policy."""
-        return containers.start_original(self.cli, identity, name, policy)
+        return containers.start_original_container(self.cli, identity, name, policy)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore a container's name and restart policy."""
-        return containers.put_container_back(self.cli, identity, name, policy, start=start)
+        return containers.restore_container(self.cli, identity, name, policy, start=start)
 
     def start(self, name: str) -> Action:
         """Start a stopped container."""
-        return containers.start_existing(self.cli, name)
+        return containers.start_container(self.cli, name)
 
     def restart(self, name: str) -> Action:
         """Stop a container gracefully and start it again."""
@@ -301,15 +303,15 @@ class Containers(ContainerDefinitions):
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Remove a backup container."""
-        return containers.remove_kept_container(self.cli, identity, name)
+        return containers.remove_backup_container(self.cli, identity, name)
 
-    def remove_trials(self, keep_root: str) -> Action:
+    def remove_trials(self, backup_root: str) -> Action:
         """Remove whatever trials have left."""
-        return trial.remove_trials(self.cli, keep_root)
+        return trial.remove_trials(self.cli, backup_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
         """Restore a container's name."""
-        return containers.give_name_back(self.cli, identity, was, name)
+        return containers.restore_container_name(self.cli, identity, was, name)
 
     def autostart(self, name: str, policy: str) -> Action:
         """Set a container's restart policy."""
@@ -333,11 +335,11 @@ class Containers(ContainerDefinitions):
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Stop the dependent containers, and record which were running."""
-        return stop_neighbours(self.cli, paths, names)
+        return stop_dependent_containers(self.cli, paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
         """Start the dependent containers in the given order."""
-        return start_neighbours(self.cli, names)
+        return start_dependent_containers(self.cli, names)
 
     def restore_into(
         self,
@@ -352,24 +354,24 @@ class Containers(ContainerDefinitions):
         owner: str,
     ) -> Action:
         """Restore the run's snapshot in a container of that image."""
-        return restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
+        return restore_snapshot_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot the restored trial data."""
-        return boot_proof(self.cli, image, paths, name, environment)
+        return boot_restored_trial(self.cli, image, paths, name, environment)
 
     def save_by_copy(self, ctl: Etcdctl, inside: str, work: str, *, need: int) -> Action:
         """Save a snapshot in the container, and copy it out."""
-        return snapshots.save_by_copy(self.cli, ctl, inside, work, need=need)
+        return snapshots.save_snapshot_via_cp(self.cli, ctl, inside, work, need=need)
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 
-def _state(found: Mapping[str, Any] | None) -> InstanceState | None:
+def _parse_instance_state(found: Mapping[str, Any] | None) -> InstanceState | None:
     if found is None:
         return None
     labels = (found.get("Config") or {}).get("Labels") or {}
@@ -378,9 +380,9 @@ def _state(found: Mapping[str, Any] | None) -> InstanceState | None:
     return InstanceState(str(found.get("Id", "")), status, None if made_by is None else str(made_by))
 
 
-def _mapped(probe: Probe[Any], make: Callable[[Any], Any]) -> Probe[Any]:
-    def meaning(result: Result) -> Any:
+def _map_probe_value(probe: Probe[Any], make: Callable[[Any], Any]) -> Probe[Any]:
+    def parse(result: Result) -> Any:
         value = probe.meaning(result)
-        return understood(probe.command.name, lambda: make(value))
+        return parse_or_raise_format_error(probe.command.name, lambda: make(value))
 
-    return Probe(probe.command, meaning)
+    return Probe(probe.command, parse)

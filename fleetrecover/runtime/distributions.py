@@ -21,41 +21,45 @@ _NAMES = {"d": "data-dir", "t": "token", "c": "config"}
 _WANTED = ("data-dir", "token", "token-file", "config", "https-listen-port", "disable-apiserver", "etcd-snapshot-dir")
 
 
-def server_of(
-    own: str, argv: Sequence[str], environment: Mapping[str, str], running: str, read: Read
+def read_distribution_server(
+    distribution: str, argv: Sequence[str], environment: Mapping[str, str], running_server_dir: str, read: Read
 ) -> tuple[Server, bool]:
-    """Return the server of `own` ("k3s" or "rke2"), and whether it has written its etcd's configuration file.
+    """Return the server of `distribution` ("k3s" or "rke2"), and whether it has written its etcd's configuration file.
 
-    `running` is the `server` directory that its etcd uses now, or empty. It takes precedence, since the settings may
+    `running_server_dir` is the `server` directory that its etcd uses now, or empty. It takes precedence, since the settings may
     have changed after the start. Raises FormatError, Unsupported, RemoteError.
     """
-    flags = _flags(argv)
-    path = flags.get("config") or environment.get(f"{own.upper()}_CONFIG_FILE") or f"/etc/rancher/{own}/config.yaml"
-    found = {name: environment.get(f"{own}_{name}".upper().replace("-", "_"), "") for name in _WANTED}
-    configuration = read(distributions.configuration(path))
-    for name, content in configuration:
-        found |= _settings(name, content)
-    found |= flags
-    directory = running or posixpath.normpath(
-        posixpath.join("/", found["data-dir"] or f"var/lib/rancher/{own}", "server")
+    flags = _parse_server_flags(argv)
+    path = (
+        flags.get("config")
+        or environment.get(f"{distribution.upper()}_CONFIG_FILE")
+        or f"/etc/rancher/{distribution}/config.yaml"
     )
-    files = read(distributions.server_files(directory))
+    found = {name: environment.get(f"{distribution}_{name}".upper().replace("-", "_"), "") for name in _WANTED}
+    configuration = read(distributions.read_server_config(path))
+    for name, content in configuration:
+        found |= _parse_server_settings(name, content)
+    found |= flags
+    directory = running_server_dir or posixpath.normpath(
+        posixpath.join("/", found["data-dir"] or f"var/lib/rancher/{distribution}", "server")
+    )
+    files = read(distributions.probe_server_files(directory))
     token = "settings" if found["token"] or found["token-file"] else "disk" if files.token else "nowhere"
     port = int(found["https-listen-port"]) if re.fullmatch(r"[0-9]{1,5}", found["https-listen-port"]) else 6443
     return Server(
-        own,
+        distribution,
         directory,
         files.authority,
         token,
         config=path,
         joining=any(posixpath.basename(name) == distributions.JOIN for name, __ in configuration),
-        join_port=9345 if own == "rke2" else port,
+        join_port=9345 if distribution == "rke2" else port,
         api_port=port if found["disable-apiserver"] in ("", "false") else 0,
         snapshots=found["etcd-snapshot-dir"] or f"{directory}/db/snapshots",
     ), files.etcd_config
 
 
-def _flags(argv: Sequence[str]) -> dict[str, str]:
+def _parse_server_flags(argv: Sequence[str]) -> dict[str, str]:
     found = {}
     for word, following in zip(argv, (*argv[1:], ""), strict=False):
         name, equals, value = word.lstrip("-").partition("=")
@@ -64,7 +68,7 @@ def _flags(argv: Sequence[str]) -> dict[str, str]:
     return found
 
 
-def _settings(path: str, content: bytes) -> dict[str, str]:
+def _parse_server_settings(path: str, content: bytes) -> dict[str, str]:
     """Return the wanted settings of one file. It is parsed into nodes only, so YAML aliases are never expanded."""
     if len(content) > distributions.MOST_BYTES:
         raise Unsupported(

@@ -12,7 +12,7 @@ from enum import Enum, auto
 from urllib.parse import urlsplit
 
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.facts import Container, set_aside_by
+from fleetrecover.facts import Container, run_id_of_backup_name
 from fleetrecover.runtime.rancher_container import is_rancher
 
 LOOPBACK = ("127.0.0.1", "::1", "localhost")
@@ -67,19 +67,19 @@ class SnapshotHost:
 def belongs_to_cluster(etcd: Container | RunningProcess | Listener | SnapshotHost, cluster: ClusterIdentity) -> Belongs:
     """Return whether an etcd is the cluster's. A container stands for a unit or a static pod too."""
     if isinstance(etcd, Container):
-        return _judge_instance(etcd, cluster)
+        return _instance_belongs(etcd, cluster)
     if isinstance(etcd, RunningProcess):
-        return _judge_process(etcd, cluster)
+        return _process_belongs(etcd, cluster)
     if isinstance(etcd, Listener):
-        return _judge_listener(etcd, cluster)
-    return _judge_snapshot_host(etcd, cluster)
+        return _listener_belongs(etcd, cluster)
+    return _snapshot_host_belongs(etcd, cluster)
 
 
-def _judge_instance(instance: Container, cluster: ClusterIdentity) -> Belongs:
+def _instance_belongs(instance: Container, cluster: ClusterIdentity) -> Belongs:
     """The cluster ID does not count here: a member that was wiped or restored by hand has another one."""
-    if instance in cluster.local or any(_takes_place_of(instance, member) for member in cluster.local):
+    if instance in cluster.local or any(_uses_data_or_url_of(instance, member) for member in cluster.local):
         return Belongs.YES
-    if (instance.made_by or set_aside_by(instance.name)) in cluster.runs:
+    if (instance.created_by_run or run_id_of_backup_name(instance.name)) in cluster.runs:
         return Belongs.YES
     if cluster.local:
         return Belongs.NO
@@ -88,14 +88,14 @@ def _judge_instance(instance: Container, cluster: ClusterIdentity) -> Belongs:
     return Belongs.UNKNOWN if _may_be_member(instance, cluster) else Belongs.NO
 
 
-def _judge_process(process: RunningProcess, cluster: ClusterIdentity) -> Belongs:
+def _process_belongs(process: RunningProcess, cluster: ClusterIdentity) -> Belongs:
     ours = {url for member in cluster.local for url in member.peer_urls}
     if not process.peer_urls or not ours:
         return Belongs.UNKNOWN
     return Belongs.YES if ours.intersection(process.peer_urls) else Belongs.NO
 
 
-def _judge_listener(listener: Listener, cluster: ClusterIdentity) -> Belongs:
+def _listener_belongs(listener: Listener, cluster: ClusterIdentity) -> Belongs:
     """The ID comes first, because etcd accepts certificates that other programs reject."""
     if listener.cluster_id is not None and cluster.cluster_ids:
         return Belongs.YES if listener.cluster_id in cluster.cluster_ids else Belongs.NO
@@ -104,7 +104,7 @@ def _judge_listener(listener: Listener, cluster: ClusterIdentity) -> Belongs:
     return Belongs.UNKNOWN
 
 
-def _judge_snapshot_host(host: SnapshotHost, cluster: ClusterIdentity) -> Belongs:
+def _snapshot_host_belongs(host: SnapshotHost, cluster: ClusterIdentity) -> Belongs:
     """A snapshot may have been copied from a cluster that is alive, for example to test it."""
     if host.may_be_serving:
         return Belongs.NO
@@ -119,22 +119,24 @@ def has_known_settings(instance: Container) -> bool:
     return instance.config is not None and not instance.config.scripted
 
 
-def cluster_urls(instance: Container) -> set[str]:
+def routable_peer_urls(instance: Container) -> set[str]:
     """Return an instance's peer URLs and those of its initial cluster, without loopback addresses."""
-    return _routable(instance.peer_urls) | _initial_cluster_urls(instance)
+    return _without_loopback_urls(instance.peer_urls) | _initial_cluster_urls(instance)
 
 
-def is_workload(instance: Container) -> bool:
+def is_non_static_pod(instance: Container) -> bool:
     """Return whether a kubelet runs it for a pod that is not static. The UID of a static pod is a hash, without dashes."""
     namespace = instance.labels.get("io.kubernetes.pod.namespace", "kube-system")
     return namespace != "kube-system" or "-" in instance.labels.get("io.kubernetes.pod.uid", "")
 
 
-def _takes_place_of(instance: Container, member: Container) -> bool:
+def _uses_data_or_url_of(instance: Container, member: Container) -> bool:
     """Return whether it uses the data directory or the peer URL of a member on the same host."""
-    if _share_data(instance, member) or _routable(instance.peer_urls) & _routable(member.peer_urls):
+    if _have_shared_data_dir(instance, member) or _without_loopback_urls(instance.peer_urls) & _without_loopback_urls(
+        member.peer_urls
+    ):
         return True
-    for url in map(urlsplit, _routable(member.peer_urls)):
+    for url in map(urlsplit, _without_loopback_urls(member.peer_urls)):
         if any((address, url.port) in _peer_sockets(instance) for address in (url.hostname, *ANY_ADDRESS)):
             return True
     return False
@@ -142,12 +144,12 @@ def _takes_place_of(instance: Container, member: Container) -> bool:
 
 def _is_peer_of(instance: Container, member: Container) -> bool:
     """Return whether it has the data path of a member on another host, or one of the two lists the other's peer URL."""
-    return _share_data(instance, member) or bool(cluster_urls(instance) & cluster_urls(member))
+    return _have_shared_data_dir(instance, member) or bool(routable_peer_urls(instance) & routable_peer_urls(member))
 
 
 def _may_be_member(instance: Container, cluster: ClusterIdentity) -> bool:
     """Return whether an instance that nothing ties to the cluster could still be its host's missing member."""
-    if is_workload(instance) or is_rancher(instance.spec) or instance.isolated:
+    if is_non_static_pod(instance) or is_rancher(instance.spec) or instance.is_isolated:
         return False
     # Without a member to show where the data is, the default directory would be taken for the cluster's.
     if not cluster.remote and instance.data_path == DEFAULT_DATA:
@@ -155,7 +157,7 @@ def _may_be_member(instance: Container, cluster: ClusterIdentity) -> bool:
     if cluster.is_pinned:
         return False
     if not cluster.remote:
-        return bool(cluster_urls(instance)) or not has_known_settings(instance)
+        return bool(routable_peer_urls(instance)) or not has_known_settings(instance)
     if _initial_cluster_urls(instance) - set(instance.peer_urls):
         return False  # it names its peers, and none of them is a member
     if not has_known_settings(instance):
@@ -164,28 +166,28 @@ def _may_be_member(instance: Container, cluster: ClusterIdentity) -> bool:
     return any(port in member_ports for __, port in _peer_sockets(instance))
 
 
-def _share_data(one: Container, other: Container) -> bool:
+def _have_shared_data_dir(one: Container, other: Container) -> bool:
     """If a script hides an instance's data directory, every path that it can write to counts."""
     if has_known_settings(one) and has_known_settings(other):
         return bool({one.data_path, one.wal_path} & {other.data_path, other.wal_path} - {None})
-    return any(a.startswith(b) or b.startswith(a) for a in _directories(one) for b in _directories(other))
+    return any(a.startswith(b) or b.startswith(a) for a in _writable_host_dirs(one) for b in _writable_host_dirs(other))
 
 
-def _directories(instance: Container) -> list[str]:
+def _writable_host_dirs(instance: Container) -> list[str]:
     return [f"{path.rstrip('/')}/" for path in (instance.data_path, *instance.writable_mounts) if path]
 
 
-def _routable(urls: Iterable[str]) -> set[str]:
+def _without_loopback_urls(urls: Iterable[str]) -> set[str]:
     return {url for url in urls if urlsplit(url).hostname not in LOOPBACK}
 
 
 def _initial_cluster_urls(instance: Container) -> set[str]:
     listed = instance.config.initial_cluster.values() if instance.config is not None else ()
-    return _routable(url for urls in listed for url in urls)
+    return _without_loopback_urls(url for urls in listed for url in urls)
 
 
 def _peer_sockets(instance: Container) -> set[tuple[str | None, int | None]]:
     """Return the host's addresses and ports on which it listens for other hosts."""
     if instance.config is None or instance.network != "host":
         return set()
-    return {(url.hostname, url.port) for url in map(urlsplit, _routable(instance.config.listen_peer_urls))}
+    return {(url.hostname, url.port) for url in map(urlsplit, _without_loopback_urls(instance.config.listen_peer_urls))}

@@ -14,40 +14,40 @@ from collections.abc import Iterable, Sequence
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.supervisors import MARK
-from fleetrecover.commands.units import drop_in
+from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, DataDir
 from fleetrecover.runtime.base import ManualCommands
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
 
 
-def _all(*commands: str) -> str:
+def _chain_commands(*commands: str) -> str:
     return " && ".join(dict.fromkeys(filter(None, commands)))
 
 
-def stop(hand: ManualCommands, name: str, *, for_good: bool = False) -> str:
-    """Stop an instance. With `for_good` it also stays stopped after a reboot."""
-    return _all(hand.no_autostart(name) if for_good else "", hand.stop(name))
+def stop_instance_command(manual_commands: ManualCommands, name: str, *, disable_autostart: bool = False) -> str:
+    """Stop an instance. With `disable_autostart` it also stays stopped after a reboot."""
+    return _chain_commands(manual_commands.no_autostart(name) if disable_autostart else "", manual_commands.stop(name))
 
 
-def start(hand: ManualCommands, name: str) -> str:
+def start_instance_command(manual_commands: ManualCommands, name: str) -> str:
     """Start a stopped instance."""
-    return hand.start(name)
+    return manual_commands.start(name)
 
 
-def set_autostart(hand: ManualCommands, name: str, *, on: bool) -> str:
+def set_autostart(manual_commands: ManualCommands, name: str, *, on: bool) -> str:
     """Make an instance start automatically, or keep it from doing so."""
-    return hand.autostart(name) if on else hand.no_autostart(name)
+    return manual_commands.autostart(name) if on else manual_commands.no_autostart(name)
 
 
-def rename(hand: ManualCommands, *names: tuple[str, str]) -> str:
+def rename_instances_command(manual_commands: ManualCommands, *names: tuple[str, str]) -> str:
     """Rename instances, in this order."""
-    return _all(*(hand.rename(old, new) for old, new in names))
+    return _chain_commands(*(manual_commands.rename(old, new) for old, new in names))
 
 
 def drop_packets_to(addresses: Sequence[str]) -> str:
     """Make these addresses silent for the host, until the rules are deleted or the host reboots."""
-    return _all(
+    return _chain_commands(
         *(
             join(["ip6tables" if ":" in each else "iptables", "-I", "OUTPUT", "-d", each, "-j", "DROP"])
             for each in addresses
@@ -55,46 +55,51 @@ def drop_packets_to(addresses: Sequence[str]) -> str:
     )
 
 
-def retire(hand: ManualCommands, name: str, to: str) -> str:
+def stop_and_rename_command(manual_commands: ManualCommands, name: str, to: str) -> str:
     """Stop a container for good and rename it, so that another can take its place."""
-    return _all(stop(hand, name, for_good=True), hand.rename(name, to))
+    return _chain_commands(
+        stop_instance_command(manual_commands, name, disable_autostart=True), manual_commands.rename(name, to)
+    )
 
 
-def remove(hand: ManualCommands, name: str, *, armed: bool = False) -> str:
-    """Remove a stopped instance. One that is `armed` first loses its restart policy."""
-    return _all(hand.no_autostart(name) if armed else "", hand.remove(name))
+def remove_instance_command(manual_commands: ManualCommands, name: str, *, has_autostart: bool = False) -> str:
+    """Remove a stopped instance. One that is `has_autostart` first loses its restart policy."""
+    return _chain_commands(manual_commands.no_autostart(name) if has_autostart else "", manual_commands.remove(name))
 
 
-def copy_out(hand: ManualCommands, name: str, path: str, to: str) -> str:
+def copy_out(manual_commands: ManualCommands, name: str, path: str, to: str) -> str:
     """Copy a directory out of an instance."""
-    return hand.copy_out(name, path, to)
+    return manual_commands.copy_out(name, path, to)
 
 
-def pull_image(hand: ManualCommands, image: str) -> str:
+def pull_image(manual_commands: ManualCommands, image: str) -> str:
     """Pull an image."""
-    return hand.get_image(image)
+    return manual_commands.get_image(image)
 
 
-def stand_in_for_rancher(hand: ManualCommands, cli: str, rancher: Container, name: str, image: str) -> str:
+def swap_rancher_for_plain_etcd(
+    manual_commands: ManualCommands, cli: str, rancher: Container, name: str, image: str
+) -> str:
     """Stop Rancher's single container, and create a plain etcd on its data. `recover` starts it, not this command."""
     quota = rancher.config.quota_backend_bytes if rancher.config is not None else 0
     options = ("--name", name, "--label", f"{STANDS_IN_FOR}={rancher.name}", "--restart", "unless-stopped")
     network = () if rancher.network in ("", "default", "bridge") else ("--network", rancher.network)
     etcd = ("--entrypoint", "etcd", image, "--data-dir=/data", *([f"--quota-backend-bytes={quota}"] if quota else []))
-    return _all(
-        hand.stop(rancher.name), join((cli, "create", *options, *network, "-v", f"{rancher.data_path}:/data", *etcd))
+    return _chain_commands(
+        manual_commands.stop(rancher.name),
+        join((cli, "create", *options, *network, "-v", f"{rancher.data_path}:/data", *etcd)),
     )
 
 
-def back_to_rancher(hand: ManualCommands, name: str, rancher: str) -> str:
+def switch_back_to_rancher(manual_commands: ManualCommands, name: str, rancher: str) -> str:
     """Remove the etcd that has stood in for Rancher's, and start Rancher."""
-    return _all(hand.stop(name), hand.remove(name), hand.start(rancher))
+    return _chain_commands(manual_commands.stop(name), manual_commands.remove(name), manual_commands.start(rancher))
 
 
-def move_data(data: DataDir | None, suffix: str, *, after: str = "") -> str:
+def rename_data_dir_command(data: DataDir | None, suffix: str, *, after: str = "") -> str:
     """Rename a member's data and a separate WAL directory, `after` the command that stops its etcd."""
     places = [f"{data.real if data is not None else DEFAULT_DATA}/member", *([data.wal] if data and data.wal else [])]
-    return _all(after, *(join(("mv", place, f"{place}.{suffix}")) for place in places))
+    return _chain_commands(after, *(join(("mv", place, f"{place}.{suffix}")) for place in places))
 
 
 def move_file(path: str, to: str) -> str:
@@ -124,34 +129,34 @@ def change_owner(owner: str, paths: Sequence[str]) -> str:
 
 def install_staged(work: str, data: str) -> str:
     """Move the data that a reseed has staged in `work` into the empty data directory."""
-    return _all(join(("mv", f"{work}/member", f"{data}/member")), join(("rmdir", work)))
+    return _chain_commands(join(("mv", f"{work}/member", f"{data}/member")), join(("rmdir", work)))
 
 
-def _etcdctl(hand: ManualCommands, instance: Container | None, words: str) -> str:
-    return hand.etcdctl(instance, words) if instance is not None else f"etcdctl {words}"
+def _format_etcdctl_command(manual_commands: ManualCommands, instance: Container | None, words: str) -> str:
+    return manual_commands.etcdctl(instance, words) if instance is not None else f"etcdctl {words}"
 
 
-def update_peer_urls(
-    hand: ManualCommands, instance: Container | None, urls: Iterable[tuple[int, Sequence[str]]]
+def update_peer_urls_command(
+    manual_commands: ManualCommands, instance: Container | None, urls: Iterable[tuple[int, Sequence[str]]]
 ) -> str:
     """Give members, by id, new peer URLs."""
     updates = (f"member update {hex_id(member)} --peer-urls={quote(','.join(new))}" for member, new in urls)
-    return _all(*(_etcdctl(hand, instance, words) for words in updates))
+    return _chain_commands(*(_format_etcdctl_command(manual_commands, instance, words) for words in updates))
 
 
-def cancel_downgrade(hand: ManualCommands, instance: Container | None) -> str:
+def cancel_downgrade(manual_commands: ManualCommands, instance: Container | None) -> str:
     """Cancel a downgrade."""
-    return _etcdctl(hand, instance, "downgrade cancel")
+    return _format_etcdctl_command(manual_commands, instance, "downgrade cancel")
 
 
-def delete_prefix(hand: ManualCommands, instance: Container | None, prefix: str) -> str:
+def delete_prefix(manual_commands: ManualCommands, instance: Container | None, prefix: str) -> str:
     """Delete every key with a prefix. That can take longer than etcdctl's default of five seconds."""
-    return _etcdctl(hand, instance, f"--command-timeout=5m del --prefix {quote(prefix)}")
+    return _format_etcdctl_command(manual_commands, instance, f"--command-timeout=5m del --prefix {quote(prefix)}")
 
 
 def restart_unit(name: str) -> str:
     """Restart a systemd unit whose settings were edited."""
-    return _all("systemctl daemon-reload", join(("systemctl", "restart", name)))
+    return _chain_commands("systemctl daemon-reload", join(("systemctl", "restart", name)))
 
 
 def start_unit(name: str, *, masked: bool = False, with_kubelet: bool = False) -> str:
@@ -162,7 +167,7 @@ def start_unit(name: str, *, masked: bool = False, with_kubelet: bool = False) -
     """
     unmask = join(("systemctl", "unmask", name)) if masked else ""
     restart = "systemctl restart kubelet" if with_kubelet else ""
-    return _all(unmask, join(("systemctl", "start", name)), restart)
+    return _chain_commands(unmask, join(("systemctl", "start", name)), restart)
 
 
 def disable_unit(name: str) -> str:
@@ -170,14 +175,16 @@ def disable_unit(name: str) -> str:
     return join(("systemctl", "disable", "--now", name))
 
 
-def release_unit(name: str, *, start: bool) -> str:
+def unblock_unit_command(name: str, *, start: bool) -> str:
     """Remove the drop-in with which a run has blocked a unit."""
-    return _all(join(("rm", drop_in(name))), "systemctl daemon-reload", start_unit(name) if start else "")
+    return _chain_commands(
+        join(("rm", blocking_drop_in_path(name))), "systemctl daemon-reload", start_unit(name) if start else ""
+    )
 
 
-def switch_cron(file: str, off: str = "") -> str:
-    """Comment out the lines of a cron file that match the pattern `off`. Without one, restore all such lines."""
-    return join(("sed", "-i", f"/{off}/s/^/{MARK}/" if off else f"s/^{MARK}//", file))
+def toggle_cron_lines(file: str, disable_pattern: str = "") -> str:
+    """Comment out the lines of a cron file that match the pattern `disable_pattern`. Without one, restore all such lines."""
+    return join(("sed", "-i", f"/{disable_pattern}/s/^/{MARK}/" if disable_pattern else f"s/^{MARK}//", file))
 
 
 def kubeadm_renew_certificates() -> str:
@@ -191,17 +198,17 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
         f"kubeadm init phase kubeconfig kubelet {join(('--node-name', node, '--apiserver-advertise-address', address))}"
     )
     offline = "--kubernetes-version $(kubeadm version -o short)"  # otherwise kubeadm looks up the latest release
-    return _all(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
+    return _chain_commands(move_file(config, f"{config}.expired"), f"{write} {offline}", "systemctl restart kubelet")
 
 
-def kubeadm_peer_certificate(certificate: str, key: str, node: str, address: str) -> str:
+def kubeadm_reissue_peer_cert(certificate: str, key: str, node: str, address: str) -> str:
     """Have kubeadm issue etcd's peer certificate for an address, which only a configuration can give it.
 
     `kubeadm certs renew` would keep the names of the old one.
     """
     edit = quote(f"s/1.2.3.4/{address}/; s/name: node$/name: {node}/")
     issue = f"kubeadm config print init-defaults | sed {edit} | kubeadm init phase certs etcd-peer --config /dev/stdin"
-    return _all(*(move_file(path, f"{path}.bad") for path in (certificate, key)), issue)
+    return _chain_commands(*(move_file(path, f"{path}.bad") for path in (certificate, key)), issue)
 
 
 def kubeadm_prepare_join() -> str:
@@ -210,7 +217,9 @@ def kubeadm_prepare_join() -> str:
     upload = "kubeadm config print init-defaults | kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
     # Given admin.conf's default path, a kubeadm with kubernetes#138449 calls that configuration's placeholder, 1.2.3.4.
     # Under any other spelling, every version calls the server in the file, as `token create` does.
-    return _all(f"{upload} --kubeconfig /etc/kubernetes/./admin.conf", "kubeadm token create --print-join-command")
+    return _chain_commands(
+        f"{upload} --kubeconfig /etc/kubernetes/./admin.conf", "kubeadm token create --print-join-command"
+    )
 
 
 def kubeadm_join_options(address: str) -> str:

@@ -12,33 +12,35 @@ from fleetrecover.runtime.identity import (
     Belongs,
     ClusterIdentity,
     belongs_to_cluster,
-    cluster_urls,
     has_known_settings,
-    is_workload,
+    is_non_static_pod,
+    routable_peer_urls,
 )
 from fleetrecover.runtime.rancher_container import is_rancher
 
 DEFAULT_NAME = "etcd"
 """The name of the container or unit if the inventory sets none."""
 
-_BY_HAND = re.compile(r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I)
+_MANUAL_RENAME_SUFFIX = re.compile(
+    r"[-_.](old|older|bak|backup|orig|original|broken|save|saved|prev|previous|bad)([-_.]?\d*)", re.I
+)
 
 
-def is_renamed_by_hand(name: str, wanted: str) -> bool:
+def is_manually_renamed(name: str, wanted: str) -> bool:
     """Return whether a name is what an operator would rename the instance `wanted` to, such as `etcd-old`."""
-    return name.startswith(wanted) and _BY_HAND.fullmatch(name[len(wanted) :]) is not None
+    return name.startswith(wanted) and _MANUAL_RENAME_SUFFIX.fullmatch(name[len(wanted) :]) is not None
 
 
-def is_variant_of(name: str, wanted: str) -> bool:
+def is_name_variant_of(name: str, wanted: str) -> bool:
     """Return whether a name differs from `wanted` only in its numbers, or because it was renamed by hand.
 
-    >>> [is_variant_of(name, "etcd") for name in ("etcd", "etcd2", "etcd-old", "etcd-events")]
+    >>> [is_name_variant_of(name, "etcd") for name in ("etcd", "etcd2", "etcd-old", "etcd-events")]
     [True, True, True, False]
     """
-    return re.sub(r"[-_]?\d+", "", name) == re.sub(r"[-_]?\d+", "", wanted) or is_renamed_by_hand(name, wanted)
+    return re.sub(r"[-_]?\d+", "", name) == re.sub(r"[-_]?\d+", "", wanted) or is_manually_renamed(name, wanted)
 
 
-def of_one_cluster(
+def drop_other_clusters_instances(
     found: tuple[Container, ...], wanted: str, mounts: Mapping[str, Sequence[str]] | None = None
 ) -> tuple[Container, ...]:
     """Return a host's instances without those that its own list already shows to be another cluster's.
@@ -46,13 +48,13 @@ def of_one_cluster(
     The survey judges the rest, once it knows the other hosts and the runs beside the data. `mounts` maps an instance's id
     to the host paths that it can write to.
     """
-    found = tuple(_with_mounts(one, mounts or {}) for one in found)
-    cluster = ClusterIdentity(local=_named(found, wanted))
+    found = tuple(_with_writable_mounts(one, mounts or {}) for one in found)
+    cluster = ClusterIdentity(local=_select_by_name(found, wanted))
 
     def may_belong(one: Container) -> bool:
-        if one.made_by is not None or one.kept_name is not None:
+        if one.created_by_run is not None or one.name_before_backup is not None:
             return True
-        return belongs_to_cluster(one, cluster) is Belongs.YES if cluster.local else not is_workload(one)
+        return belongs_to_cluster(one, cluster) is Belongs.YES if cluster.local else not is_non_static_pod(one)
 
     return tuple(filter(may_belong, found))
 
@@ -61,28 +63,28 @@ def identify_cluster(
     found: Mapping[str, tuple[Container, ...]],
     wanted: Mapping[str, str],
     *,
-    pinned: Collection[str] = (),
+    hosts_with_own_name: Collection[str] = (),
     has_default_data: bool = False,
 ) -> dict[str, ClusterIdentity]:
     """Return the cluster's identity as each host sees it. `found` has the instances, and `wanted` their name, by host.
 
-    `pinned` are the hosts whose own table in the inventory has that name. `has_default_data` says that a host has a
+    `hosts_with_own_name` are the hosts whose own table in the inventory has that name. `has_default_data` says that a host has a
     member's data in the default directory.
     """
-    members = {host: _named(instances, wanted[host]) for host, instances in found.items()}
+    members = {host: _select_by_name(instances, wanted[host]) for host, instances in found.items()}
     if not any(members.values()):
-        members = _implied_members(found, wanted, pinned, has_default_data=has_default_data)
+        members = _infer_members(found, wanted, hosts_with_own_name, has_default_data=has_default_data)
     return {
         host: ClusterIdentity(
             local=members[host],
             remote=tuple(one for other in found if other != host for one in members[other]),
-            is_pinned=host in pinned,
+            is_pinned=host in hosts_with_own_name,
         )
         for host in found
     }
 
 
-def across_hosts(
+def select_own_instances_by_host(
     found: Mapping[str, tuple[Container, ...]], wanted: Mapping[str, str]
 ) -> dict[str, tuple[Container, ...]]:
     """Return the instances that belong to the cluster, by host, as far as their definitions show it."""
@@ -95,20 +97,20 @@ def select_instances(found: Sequence[Container], cluster: ClusterIdentity, answe
     return tuple(one for one in found if belongs_to_cluster(one, cluster) is answer)
 
 
-def _with_mounts(instance: Container, mounts: Mapping[str, Sequence[str]]) -> Container:
+def _with_writable_mounts(instance: Container, mounts: Mapping[str, Sequence[str]]) -> Container:
     if has_known_settings(instance) or instance.id not in mounts:
         return instance
     return replace(instance, writable_mounts=tuple(mounts[instance.id]))
 
 
-def _named(found: Sequence[Container], wanted: str) -> tuple[Container, ...]:
-    return tuple(one for one in found if wanted in (one.name, one.kept_name))
+def _select_by_name(found: Sequence[Container], wanted: str) -> tuple[Container, ...]:
+    return tuple(one for one in found if wanted in (one.name, one.name_before_backup))
 
 
-def _implied_members(
+def _infer_members(
     found: Mapping[str, tuple[Container, ...]],
     wanted: Mapping[str, str],
-    pinned: Collection[str],
+    hosts_with_own_name: Collection[str],
     *,
     has_default_data: bool,
 ) -> dict[str, tuple[Container, ...]]:
@@ -116,20 +118,20 @@ def _implied_members(
 
     An inventory that sets no name means the only cluster on its hosts, such as Kubespray's etcd1, etcd2 and etcd3.
     """
-    has_peers = any(cluster_urls(one) for instances in found.values() for one in instances)
+    has_peers = any(routable_peer_urls(one) for instances in found.values() for one in instances)
 
-    def fits(one: Container, host: str) -> bool:
-        if one.made_for is Role.QUARANTINE or is_workload(one):
+    def may_be_member(one: Container, host: str) -> bool:
+        if one.created_for_role is Role.QUARANTINE or is_non_static_pod(one):
             return False
         if wanted[host] != DEFAULT_NAME:
-            return is_variant_of(one.given_name, wanted[host])
-        if host in pinned:
+            return is_name_variant_of(one.original_name, wanted[host])
+        if host in hosts_with_own_name:
             return one.data_path == DEFAULT_DATA
         if is_rancher(one.spec):
             return len(found) == 1  # it never has peers
-        return not has_peers or bool(cluster_urls(one)) or not has_known_settings(one)
+        return not has_peers or bool(routable_peer_urls(one)) or not has_known_settings(one)
 
-    members = {host: tuple(one for one in instances if fits(one, host)) for host, instances in found.items()}
+    members = {host: tuple(one for one in instances if may_be_member(one, host)) for host, instances in found.items()}
     candidates = [one for instances in members.values() for one in instances]
     # Data that none of them uses may be that of the real members, whose containers were removed.
     has_unused_data = has_default_data and all(one.data_path != DEFAULT_DATA for one in candidates)
@@ -143,7 +145,7 @@ def _are_one_cluster(instances: Sequence[Container]) -> bool:
     tied, rest = list(instances[:1]), list(instances[1:])
     for member in tied:  # the list grows
         cluster = ClusterIdentity(remote=(member,))
-        peers = [*_named(rest, member.given_name), *select_instances(rest, cluster, Belongs.YES)]
+        peers = [*_select_by_name(rest, member.original_name), *select_instances(rest, cluster, Belongs.YES)]
         tied += [one for one in rest if one in peers]
         rest = [one for one in rest if one not in peers]
     return not rest

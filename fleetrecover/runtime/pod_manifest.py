@@ -53,23 +53,23 @@ def parse(text: str, source: str) -> Mapping[str, Any]:
     return found
 
 
-def etcd_in(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def find_etcd_container(pod: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return the pod's etcd container; None if it has none."""
-    containers: Sequence[Mapping[str, Any]] = _list(pod["spec"], "containers")
+    containers: Sequence[Mapping[str, Any]] = _list_field(pod["spec"], "containers")
     for each in containers:
-        words = [str(word) for word in (*_list(each, "command"), *_list(each, "args"))]
+        words = [str(word) for word in (*_list_field(each, "command"), *_list_field(each, "args"))]
         program = any(word.rpartition("/")[2] == "etcd" for word in words)
         if program or re.fullmatch(r"(.*/)?etcd([:@].*)?", str(each.get("image", ""))):
             return each
     return None
 
 
-def definition(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec:
+def spec_from_manifest(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec:
     """Return the etcd definition of the manifest called `name`. Raises Unsupported, naming what cannot be reproduced."""
-    own = etcd_in(pod)
+    own = find_etcd_container(pod)
     if own is None:
         raise Unsupported(_("the manifest {name} runs no etcd", name=name))
-    _refuse(pod, own, name)
+    _refuse_unsupported_pod(pod, own, name)
     spec, meta = pod["spec"], pod.get("metadata") or {}
     labels = {str(key): str(value) for key, value in (meta.get("labels") or {}).items()}
     user = {**(spec.get("securityContext") or {}), **(own.get("securityContext") or {})}
@@ -80,24 +80,24 @@ def definition(pod: Mapping[str, Any], name: str, restart: str) -> ContainerSpec
     return ContainerSpec(
         image=str(own.get("image", "")),
         name=name,
-        entrypoint=tuple(map(str, _list(own, "command"))) or None,
-        command=tuple(map(str, _list(own, "args"))) or None,
-        env=tuple(f"{each['name']}={each.get('value') or ''}" for each in _list(own, "env")),
+        entrypoint=tuple(map(str, _list_field(own, "command"))) or None,
+        command=tuple(map(str, _list_field(own, "args"))) or None,
+        env=tuple(f"{each['name']}={each.get('value') or ''}" for each in _list_field(own, "env")),
         labels=tuple((key, labels[key]) for key in (RUN_LABEL, ROLE_LABEL) if key in labels),
         annotations=((REST, json.dumps(rest, separators=(",", ":"), default=str)),),
         user=":".join(who),
         workdir=str(own.get("workingDir") or ""),
         restart=restart,
         network="none" if isolated else "host" if spec.get("hostNetwork") else "",
-        binds=_binds(pod, own, name),
+        binds=_binds_from_volumes(pod, own, name),
     )
 
 
-def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
+def _refuse_unsupported_pod(pod: Mapping[str, Any], etcd_container: Mapping[str, Any], name: str) -> None:
     spec, meta = pod["spec"], pod.get("metadata") or {}
-    others = [str(each.get("name")) for each in _list(spec, "containers") if each is not own]
+    others = [str(each.get("name")) for each in _list_field(spec, "containers") if each is not etcd_container]
     if others or spec.get("initContainers"):
-        more = others or [str(each.get("name")) for each in _list(spec, "initContainers")]
+        more = others or [str(each.get("name")) for each in _list_field(spec, "initContainers")]
         raise Unsupported(
             _(
                 "the pod of manifest {name} has containers other than etcd: {containers}",
@@ -105,9 +105,11 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
                 containers=", ".join(more),
             )
         )
-    if (own.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
+    if (etcd_container.get("name"), meta.get("namespace") or "default") != (NAME, NAMESPACE):
         where = _(
-            "{namespace}, container {name}", namespace=meta.get("namespace") or _("default"), name=own.get("name")
+            "{namespace}, container {name}",
+            namespace=meta.get("namespace") or _("default"),
+            name=etcd_container.get("name"),
         )
         raise Unsupported(
             _(
@@ -118,7 +120,7 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
                 container=NAME,
             )
         )
-    for each in _list(own, "env"):
+    for each in _list_field(etcd_container, "env"):
         if each.get("valueFrom"):
             raise Unsupported(
                 _(
@@ -127,19 +129,19 @@ def _refuse(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> None:
                     variable=each.get("name"),
                 )
             )
-    if own.get("envFrom"):
+    if etcd_container.get("envFrom"):
         raise Unsupported(_("manifest {name}: envFrom is not supported", name=name))
-    for word in (*_list(own, "command"), *_list(own, "args")):
+    for word in (*_list_field(etcd_container, "command"), *_list_field(etcd_container, "args")):
         if re.search(r"\$\(\w+\)", str(word)):
             raise Unsupported(
                 _("manifest {name}: the kubelet expands a variable in {word!r}", name=name, word=str(word)[:80])
             )
 
 
-def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[str, ...]:
-    volumes = {str(each.get("name")): each for each in _list(pod["spec"], "volumes")}
+def _binds_from_volumes(pod: Mapping[str, Any], etcd_container: Mapping[str, Any], name: str) -> tuple[str, ...]:
+    volumes = {str(each.get("name")): each for each in _list_field(pod["spec"], "volumes")}
     found = []
-    for mount in _list(own, "volumeMounts"):
+    for mount in _list_field(etcd_container, "volumeMounts"):
         volume = volumes.get(str(mount.get("name"))) or {}
         path = (volume.get("hostPath") or {}).get("path")
         if not path or mount.get("subPath") or mount.get("subPathExpr"):
@@ -154,19 +156,19 @@ def _binds(pod: Mapping[str, Any], own: Mapping[str, Any], name: str) -> tuple[s
     return tuple(found)
 
 
-def _list(part: Mapping[str, Any], key: str) -> Sequence[Any]:
+def _list_field(part: Mapping[str, Any], key: str) -> Sequence[Any]:
     found = part.get(key)
     return found if isinstance(found, list) else ()
 
 
-def written(spec: ContainerSpec) -> str:
+def render_manifest(spec: ContainerSpec) -> str:
     """Return the YAML manifest for a definition."""
     pod = json.loads(dict(spec.annotations)[REST])
     meta, inner = pod.setdefault("metadata", {}), pod["spec"]
     labels = {key: value for key, value in (meta.get("labels") or {}).items() if key not in (RUN_LABEL, ROLE_LABEL)}
     meta["labels"] = {**labels, **{key: value for key, value in spec.labels if key in (RUN_LABEL, ROLE_LABEL)}}
     if _ADVERTISED in (meta.get("annotations") or {}):
-        meta["annotations"][_ADVERTISED] = ",".join(EtcdConfig.of(spec).advertise_client_urls)
+        meta["annotations"][_ADVERTISED] = ",".join(EtcdConfig.from_spec(spec).advertise_client_urls)
     import yaml  # noqa: PLC0415
 
     [kept] = inner["containers"]
@@ -176,22 +178,22 @@ def written(spec: ContainerSpec) -> str:
     own["env"] = [dict(zip(("name", "value"), entry.split("=", 1), strict=True)) for entry in spec.env if "=" in entry]
     own["workingDir"] = spec.workdir
     inner["containers"] = [{**kept, **{key: value for key, value in own.items() if value}}]
-    if _binds(pod, kept, spec.name) != spec.binds:
-        _mount(inner, spec.binds)
+    if _binds_from_volumes(pod, kept, spec.name) != spec.binds:
+        _set_host_path_volumes(inner, spec.binds)
     inner["hostNetwork"] = spec.network == "host"
     return yaml.safe_dump(pod, sort_keys=False, default_flow_style=False, allow_unicode=True, width=1000)
 
 
-def _mount(inner: dict[str, Any], binds: Sequence[str]) -> None:
+def _set_host_path_volumes(pod_spec: dict[str, Any], binds: Sequence[str]) -> None:
     """Replace the pod's volumes with these host paths."""
     parsed = [Bind.parse(text) for text in binds]
-    inner["volumes"] = [{"name": f"v{n}", "hostPath": {"path": bind.source}} for n, bind in enumerate(parsed)]
-    inner["containers"][0]["volumeMounts"] = [
+    pod_spec["volumes"] = [{"name": f"v{n}", "hostPath": {"path": bind.source}} for n, bind in enumerate(parsed)]
+    pod_spec["containers"][0]["volumeMounts"] = [
         {"name": f"v{n}", "mountPath": bind.destination, **({"readOnly": True} if "ro" in bind.modes else {})}
         for n, bind in enumerate(parsed)
     ]
 
 
-def without_role(spec: ContainerSpec) -> ContainerSpec:
+def without_run_labels(spec: ContainerSpec) -> ContainerSpec:
     """Return the definition without a run's labels, so that it counts as the node's own."""
     return replace(spec, labels=())

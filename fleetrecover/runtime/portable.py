@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fleetrecover.docker.argv import masked
-from fleetrecover.docker.etcd_config import change
+from fleetrecover.docker.argv import mask_spec_secrets
+from fleetrecover.docker.etcd_config import set_etcd_flags
 from fleetrecover.docker.parts import Pairs
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Definition
 from fleetrecover.language import _
-from fleetrecover.systemd.rewrite import as_container, with_words
+from fleetrecover.systemd.rewrite import unit_to_container_spec, with_argv_and_env
 from fleetrecover.systemd.unit import UnitSpec
 
 _MASK = "***"
@@ -24,21 +24,21 @@ def without_secrets(definition: Definition) -> tuple[Definition, tuple[str, ...]
     Raises Unsupported if a secret is part of a shell script, which cannot be run without it.
     """
     if isinstance(definition, UnitSpec):
-        spec, omitted = _container_without_secrets(as_container(definition))
-        unit = replace(with_words(definition, spec), settings="", run="", role="")
+        spec, omitted = _container_without_secrets(unit_to_container_spec(definition))
+        unit = replace(with_argv_and_env(definition, spec), settings="", run="", role="")
         return unit, (*omitted, *([_("the unit file")] if definition.settings else []))
     return _container_without_secrets(definition)
 
 
 def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tuple[str, ...]]:
-    hidden = masked(spec)
+    hidden = mask_spec_secrets(spec)
     omitted: list[str] = []
 
-    def pairs(kind: str, found: Pairs) -> Pairs:
+    def drop_secret_pairs(kind: str, found: Pairs) -> Pairs:
         omitted.extend(f"{kind} {name}" for name, value in found if _MASK in value)
         return tuple((name, value) for name, value in found if _MASK not in value)
 
-    def words(found: tuple[str, ...] | None) -> tuple[str, ...] | None:
+    def drop_secret_words(found: tuple[str, ...] | None) -> tuple[str, ...] | None:
         kept: list[str] = []
         for word in found or ():
             if _MASK not in word:
@@ -56,16 +56,18 @@ def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tupl
     omitted += [_("volume options")] if plain_mounts != spec.mounts else []
     image = spec.from_image
     if image is not None:
-        inherited = masked(ContainerSpec("", env=image.env)).env
+        inherited = mask_spec_secrets(ContainerSpec("", env=image.env)).env
         image = replace(image, env=tuple(each for each in inherited if _MASK not in each), labels=(), healthcheck=None)
     made = replace(
         hidden,
         env=tuple(entry for entry in hidden.env if _MASK not in entry),
-        labels=tuple(pair for pair in pairs("label", hidden.labels) if pair[0] not in (RUN_LABEL, ROLE_LABEL)),
-        annotations=pairs("annotation", hidden.annotations),
-        log_opts=pairs(_("log option"), hidden.log_opts),
-        entrypoint=words(hidden.entrypoint),
-        command=words(hidden.command),
+        labels=tuple(
+            pair for pair in drop_secret_pairs("label", hidden.labels) if pair[0] not in (RUN_LABEL, ROLE_LABEL)
+        ),
+        annotations=drop_secret_pairs("annotation", hidden.annotations),
+        log_opts=drop_secret_pairs(_("log option"), hidden.log_opts),
+        entrypoint=drop_secret_words(hidden.entrypoint),
+        command=drop_secret_words(hidden.command),
         healthcheck=None,
         mounts=plain_mounts,
         from_image=image,
@@ -77,8 +79,8 @@ def _container_without_secrets(spec: ContainerSpec) -> tuple[ContainerSpec, tupl
 def with_flags(definition: Definition, values: Mapping[str, str | None]) -> Definition:
     """Set etcd's flags by name; None removes one. Raises Unsupported for a command that cannot be edited."""
     if isinstance(definition, UnitSpec):
-        return with_words(definition, change(as_container(definition), values))
-    return change(definition, values)
+        return with_argv_and_env(definition, set_etcd_flags(unit_to_container_spec(definition), values))
+    return set_etcd_flags(definition, values)
 
 
 def with_image(definition: Definition, image: str) -> Definition:

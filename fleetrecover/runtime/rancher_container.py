@@ -17,8 +17,8 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from fleetrecover.commands.rancher import HOME, has_member_data
-from fleetrecover.docker.spec import ContainerSpec, read_mount_points
+from fleetrecover.commands.rancher import HOME, probe_default_member_data
+from fleetrecover.docker.spec import ContainerSpec, parse_mount_points
 from fleetrecover.facts import Container
 from fleetrecover.runtime.base import Read
 
@@ -35,7 +35,7 @@ def is_rancher(spec: object) -> bool:
     return its_image and spec.argv[:1] == ("entrypoint.sh",) and spec.directory == HOME
 
 
-def outline(doc: Mapping[str, Any]) -> ContainerSpec | None:
+def parse_minimal_rancher_spec(doc: Mapping[str, Any]) -> ContainerSpec | None:
     """Return what is needed to find etcd in Rancher's container, from its `inspect` document; None for another container.
 
     It is never recreated, so a setting that cannot be reproduced must not hide it.
@@ -50,7 +50,7 @@ def outline(doc: Mapping[str, Any]) -> ContainerSpec | None:
         env=tuple(config.get("Env") or ()),
         labels=tuple((config.get("Labels") or {}).items()),
         workdir=str(config.get("WorkingDir") or ""),
-        mount_points=read_mount_points(doc.get("Mounts") or ()),
+        mount_points=parse_mount_points(doc.get("Mounts") or ()),
     )
     return spec if is_rancher(spec) else None
 
@@ -62,7 +62,7 @@ def has_etcd_program(container: Container) -> bool:
     return not container.tls and re.match(r"v2\.([345]\.|6\.[012]\b)", version) is not None
 
 
-def unless_beside_a_member(found: tuple[Container, ...], wanted: str, read: Read) -> tuple[Container, ...]:
+def drop_rancher_beside_member(found: tuple[Container, ...], wanted: str, read: Read) -> tuple[Container, ...]:
     """Leave out a Rancher that the inventory does not name, if the host has another etcd or only its data.
 
     Rancher often runs on a node of the cluster that it manages. Its healthy etcd must not pass for a member whose
@@ -72,12 +72,12 @@ def unless_beside_a_member(found: tuple[Container, ...], wanted: str, read: Read
     if not ranchers or any(one.name == wanted for one in found):
         return found
     its_data = {one.data_path for one in ranchers}
-    if any(one.data_path not in its_data for one in found) or read(has_member_data()):
+    if any(one.data_path not in its_data for one in found) or read(probe_default_member_data()):
         return tuple(one for one in found if one not in ranchers)
     return found
 
 
-def without_idle(found: Sequence[Container]) -> tuple[Container, ...]:
+def drop_superseded_ranchers(found: Sequence[Container]) -> tuple[Container, ...]:
     """Leave out each stopped Rancher whose data another container has taken over.
 
     Rancher's upgrade procedure leaves the old container and a `rancher-data` container on the same volume. During a
@@ -85,12 +85,12 @@ def without_idle(found: Sequence[Container]) -> tuple[Container, ...]:
     """
 
     def rank(one: Container) -> tuple[bool, bool, bool, str]:
-        return one.running, not is_rancher(one.spec), one.state != "created", one.created
+        return one.is_running, not is_rancher(one.spec), one.state != "created", one.created
 
-    def is_idle(one: Container) -> bool:
+    def is_superseded(one: Container) -> bool:
         # A stand-in keeps the data while a run has fenced it.
-        in_use = [each for each in found if each.kept_name is None or STANDS_IN_FOR in each.labels]
+        in_use = [each for each in found if each.name_before_backup is None or STANDS_IN_FOR in each.labels]
         sharing = [each for each in in_use if each.data_path == one.data_path]
-        return is_rancher(one.spec) and not one.running and one is not max(sharing, key=rank, default=one)
+        return is_rancher(one.spec) and not one.is_running and one is not max(sharing, key=rank, default=one)
 
-    return tuple(one for one in found if not is_idle(one))
+    return tuple(one for one in found if not is_superseded(one))

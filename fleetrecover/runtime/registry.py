@@ -14,23 +14,23 @@ from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
 from fleetrecover.runtime.systemd import Systemd
 
 
-def _containers(fleet: Fleet, host: Host | None) -> Runtime:
-    kind = kind_of(fleet, host)
+def _build_container_runtime(fleet: Fleet, host: Host | None) -> Runtime:
+    kind = runtime_name_of(fleet, host)
     if kind not in KINDS or kind == fleet.etcd.runtime:
         # `[etcd] cli` applies only to the cluster-wide runtime.
         return Containers(
             "podman" if kind == "podman" and fleet.etcd.cli == "docker" else fleet.etcd.cli,
             bool(fleet.etcd.user),
-            stretch=fleet.ssh.stretch,
+            stretch=fleet.ssh.timeout_factor,
         )
-    return Containers(kind, bool(fleet.etcd.user), stretch=fleet.ssh.stretch)
+    return Containers(kind, bool(fleet.etcd.user), stretch=fleet.ssh.timeout_factor)
 
 
 KINDS: dict[str, Callable[[Fleet, Host | None], Runtime]] = {
-    "docker": _containers,
-    "podman": _containers,
-    "static-pod": lambda fleet, _: StaticPods(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.stretch),
-    "systemd": lambda fleet, _: Systemd(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.stretch),
+    "docker": _build_container_runtime,
+    "podman": _build_container_runtime,
+    "static-pod": lambda fleet, _: StaticPods(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.timeout_factor),
+    "systemd": lambda fleet, _: Systemd(has_login=bool(fleet.etcd.user), stretch=fleet.ssh.timeout_factor),
 }
 """The supported runtimes by inventory name. Each factory takes a host, or None for the cluster's default."""
 
@@ -44,19 +44,19 @@ UNSUPPORTED_ENGINE = N_("{node} runs etcd as a static pod of the kubelet, but th
 """The message for a static pod that the inventory describes as something else."""
 
 
-def kind_of(fleet: Fleet, host: Host | None = None) -> str:
+def runtime_name_of(fleet: Fleet, host: Host | None = None) -> str:
     """Return the name of a host's runtime in the inventory."""
     return (host.runtime if host is not None else None) or fleet.etcd.runtime
 
 
-def named_by_unit(fleet: Fleet, host: Host) -> bool:
+def uses_systemd_unit(fleet: Fleet, host: Host) -> bool:
     """Return whether the inventory names a host's etcd with `unit` instead of `container`."""
-    return kind_of(fleet, host) == "systemd"
+    return runtime_name_of(fleet, host) == "systemd"
 
 
-def wanted_name(fleet: Fleet, host: Host) -> str:
+def configured_instance_name(fleet: Fleet, host: Host) -> str:
     """Return the unit or container name that the inventory gives a host's etcd, whether or not it exists."""
-    if named_by_unit(fleet, host):
+    if uses_systemd_unit(fleet, host):
         return (host.unit or fleet.etcd.unit or "etcd").removesuffix(".service")
     return host.container or fleet.etcd.container
 
@@ -67,10 +67,10 @@ def runtime_of(fleet: Fleet, host: Host | str | None = None) -> Runtime:
     An unsupported runtime is surveyed as containers. The diagnosis refuses any change to it.
     """
     found = next((each for each in fleet.hosts if each.name == host), None) if isinstance(host, str) else host
-    return KINDS.get(kind_of(fleet, found), _containers)(fleet, found)
+    return KINDS.get(runtime_name_of(fleet, found), _build_container_runtime)(fleet, found)
 
 
-def hand_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
+def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
     """Return the commands to suggest for a surveyed host. A static pod's depend on the engine that the survey found."""
     rt = runtime_of(fleet, node.host)
     if isinstance(rt, StaticPods):

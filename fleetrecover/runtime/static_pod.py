@@ -22,16 +22,16 @@ from fleetrecover.commands.restore import (
     Dependent,
     RestoredIdentity,
     RestoreTool,
-    restore_into,
-    restore_tool,
-    trial_flags,
+    detect_restore_tool,
+    restore_snapshot_into,
+    trial_etcd_flags,
 )
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.trial import TRIAL_PREFIX
-from fleetrecover.docker.argv import env_inherited, masked, to_argv
+from fleetrecover.docker.argv import build_docker_run_argv, env_passed_by_name, mask_spec_secrets
 from fleetrecover.docker.parts import Bind
-from fleetrecover.docker.spec import ContainerSpec, container_spec
+from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Definition, Role
 from fleetrecover.language import _
@@ -40,8 +40,8 @@ from fleetrecover.model import Command, Result
 from fleetrecover.runtime import manual, pod_manifest
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
-from fleetrecover.runtime.container_facts import defined_by
-from fleetrecover.runtime.one_cluster import of_one_cluster
+from fleetrecover.runtime.container_facts import with_facts_from_spec
+from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
 
 _OURS = (Role.QUARANTINE.value, Role.JOINING.value)
 _IN = f"{pods.MANIFESTS}/"
@@ -77,23 +77,23 @@ class PodManualCommands:
 
     def stop(self, name: str) -> str:
         """Return the command that stops a pod by moving its manifest out."""
-        return f"mkdir -p {_ASIDE} && mv {quote(_IN + pods.file_of(name))} {_ASIDE}"
+        return f"mkdir -p {_ASIDE} && mv {quote(_IN + pods.manifest_file_name(name))} {_ASIDE}"
 
     def start(self, name: str) -> str:
         """Return the command that starts a pod by moving its manifest back."""
-        return f"mv {quote(_ASIDE + pods.file_of(name))} {_IN}"
+        return f"mv {quote(_ASIDE + pods.manifest_file_name(name))} {_IN}"
 
     def rename(self, name: str, to: str) -> str:
         """Return the command that renames a manifest."""
-        return f"mv {quote(_IN + pods.file_of(name))} {quote(_IN + pods.file_of(to))}"
+        return f"mv {quote(_IN + pods.manifest_file_name(name))} {quote(_IN + pods.manifest_file_name(to))}"
 
     def remove(self, name: str) -> str:
         """Return the command that deletes the manifest of a stopped pod, which is one that was moved out."""
-        return f"rm {quote(_ASIDE + pods.file_of(name))}"
+        return f"rm {quote(_ASIDE + pods.manifest_file_name(name))}"
 
     def autostart(self, names: str) -> str:
         """Return the command that gives a manifest back to the kubelet."""
-        return f"mv {quote(_ASIDE + pods.file_of(names))} {_IN}"
+        return f"mv {quote(_ASIDE + pods.manifest_file_name(names))} {_IN}"
 
     def no_autostart(self, name: str) -> str:
         """Return the `stop` command, since the kubelet starts every manifest in its directory."""
@@ -103,9 +103,9 @@ class PodManualCommands:
         """Return the command that copies a directory out of the running etcd's filesystem."""
         return f"cp -a /proc/$(pgrep -x etcd)/root{quote(path)} {quote(to)}"
 
-    def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
+    def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
         """Return advice for a container runtime that does not respond."""
-        own = next((name for name in ("rke2", "k3s") if f"{name} has its own etcd" in said), None)
+        own = next((name for name in ("rke2", "k3s") if f"{name} has its own etcd" in error_output), None)
         if own is not None:
             service = "rke2-server" if own == "rke2" else own
             return _(
@@ -113,17 +113,17 @@ class PodManualCommands:
                 "[etcd] in hosts.toml",
                 service=service,
             )
-        on_docker = "docker" in said
-        if "not found" in said and on_docker:
+        on_docker = "docker" in error_output
+        if "not found" in error_output and on_docker:
             return _("the kubelet is set up for Docker, but the PATH of the login user has no `docker`")
-        if "not found" in said:
+        if "not found" in error_output:
             return _(
                 "the PATH of the login user has neither `ctr` (for containerd) nor `crictl` (for CRI-O, package "
                 'cri-tools). If etcd runs in Docker, remove `runtime = "static-pod"` from hosts.toml'
             )
-        if "permission denied" in said:
+        if "permission denied" in error_output:
             return _("only root may use the container runtime: set `sudo = true` under [ssh] in hosts.toml")
-        unit = "crio" if "crio" in said else "containerd"
+        unit = "crio" if "crio" in error_output else "containerd"
         start = typed(manual.start_unit("docker" if on_docker else unit, with_kubelet=True))
         return _(
             "start the container runtime with `{start}`. Until then, etcd cannot be stopped or started there",
@@ -141,7 +141,7 @@ class PodManualCommands:
         files = zip(("--cacert", "--cert", "--key"), instance.tls, strict=False)
         given = [f"--endpoints={quote(instance.endpoint)}", *(f"{option}={quote(path)}" for option, path in files)]
         enter = "crictl exec $(crictl ps -q --name etcd)"
-        if instance.spec is not None and _engine_of(container_spec(instance.spec)) == pods.DOCKER:
+        if instance.spec is not None and _engine_of(require_container_spec(instance.spec)) == pods.DOCKER:
             # The etcdctl of 3.3 defaults to the v2 API.
             enter = f"docker exec -e ETCDCTL_API=3 $(docker ps -q {_ON_DOCKER})"
         return " ".join((enter, "etcdctl", *given, words))
@@ -184,17 +184,22 @@ class StaticPods(ContainerDefinitions):
 
     def version(self) -> Probe[str]:
         """Probe the container runtime and its version."""
-        return pods.version()
+        return pods.read_pod_runtime_version()
 
     def listing(self, name: str) -> Probe[Listed]:
         """List every manifest that may define an etcd."""
-        probe = pods.listing()
+        probe = pods.list_manifests()
         return Probe(probe.command, lambda result: Listed(probe.meaning(result), name))
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Return this cluster's etcd instances. Raises FormatError if the scripts would act on another cluster's pod."""
-        etcds = [row for row in listed.rows if _etcd(row)]
-        ids = {one.id for one in of_one_cluster(tuple(_instance(row, listed) for row in etcds), listed.wanted)}
+        etcds = [row for row in listed.rows if _find_etcd_in_row(row)]
+        ids = {
+            one.id
+            for one in drop_other_clusters_instances(
+                tuple(_instance_from_manifest_row(row, listed) for row in etcds), listed.wanted
+            )
+        }
         own = Listed(tuple(row for row in etcds if row["id"] in ids))
         other = next((row for row in etcds if row["id"] not in ids and _pod_name(row) == pod_manifest.NAME), None)
         if other is not None and all(_pod_name(row) != pod_manifest.NAME for row in own.rows):
@@ -206,18 +211,18 @@ class StaticPods(ContainerDefinitions):
                 ),
                 source="manifests",
             )
-        return tuple(_instance(row, own) for row in own.rows)
+        return tuple(_instance_from_manifest_row(row, own) for row in own.rows)
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """Return the names of all etcd manifests."""
-        return tuple(pods.name_of(row["file"]) for row in listed.rows if _etcd(row))
+        return tuple(pods.manifest_name_of_file(row["file"]) for row in listed.rows if _find_etcd_in_row(row))
 
     def defined(self, name: str, read: Read) -> Defined | None:
         """Return the definition in the named manifest."""
-        rows = [row for row in read(pods.listing()) if pods.name_of(row["file"]) == name]
+        rows = [row for row in read(pods.list_manifests()) if pods.manifest_name_of_file(row["file"]) == name]
         if not rows:
             return None
-        return Defined(name, _status(rows[0], rows), _spec(rows[0]))
+        return Defined(name, _derive_pod_status(rows[0], rows), _spec_from_manifest_row(rows[0]))
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
         """Return nothing: static pods have no helper containers."""
@@ -225,25 +230,27 @@ class StaticPods(ContainerDefinitions):
 
     def state(self, name: str) -> Probe[InstanceState | None]:
         """Probe an instance's current state."""
-        probe = pods.listing(name)
+        probe = pods.list_manifests(name)
 
-        def meaning(result: Result) -> InstanceState | None:
+        def parse(result: Result) -> InstanceState | None:
             rows = sorted(probe.meaning(result), key=lambda row: not row["placed"])
             if not rows:
                 return None
-            return InstanceState(rows[0]["id"], _status(rows[0], rows), _labels(_pod(rows[0])).get(RUN_LABEL))
+            return InstanceState(
+                rows[0]["id"], _derive_pod_status(rows[0], rows), _pod_labels(_parse_pod_of_row(rows[0])).get(RUN_LABEL)
+            )
 
-        return Probe(probe.command, meaning)
+        return Probe(probe.command, parse)
 
     def logs(self, name: str, lines: int) -> Probe[str]:
         """Probe an instance's last log lines."""
-        return pods.logs(name, lines)
+        return pods.read_pod_logs(name, lines)
 
     def exec(
         self, name: str, environment: Sequence[tuple[str, str | None]], words: Sequence[str], *, stdin: bool = False
     ) -> tuple[str, ...]:
         """Return the arguments that run a program with an instance's files and network."""
-        return pods.inside(name, [(key, value) for key, value in environment if value is not None], words)
+        return pods.build_pod_exec_argv(name, [(key, value) for key, value in environment if value is not None], words)
 
     def ask(self, name: str, environment: Sequence[tuple[str, str]], words: Sequence[str]) -> str:
         """Return `exec` as a script."""
@@ -258,75 +265,79 @@ class StaticPods(ContainerDefinitions):
 
     def quiet(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if an etcd is running on that data."""
-        return pods.quiet(data)
+        return pods.refuse_etcd_using_data(data)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         """Record the manifests, and which of them are running."""
-        return pods.record(paths, ids, data)
+        return pods.record_manifests(paths, ids, data)
 
-    def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
+    def fence(self, identity: str, name: str, backup_name: str, *, paused: bool = False) -> Action:
         """Move the manifest out, and wait until the pod has stopped."""
-        return pods.fence(identity, name, keep_as, grace=self.grace)
+        return pods.fence_pod(identity, name, backup_name, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Start an instance through the container runtime, or through the kubelet if it has a restart policy."""
-        spec = container_spec(definition)
-        if env_inherited(spec):
+        spec = require_container_spec(definition)
+        if env_passed_by_name(spec):
             raise Unsupported(
                 _(
                     "{name} has environment variables with several lines or invalid names: {inherited}",
                     name=name,
-                    inherited=", ".join(env_inherited(spec)),
+                    inherited=", ".join(env_passed_by_name(spec)),
                 )
             )
-        text, shown = pod_manifest.written(spec), self.shown(spec)
+        text, shown = pod_manifest.render_manifest(spec), self.shown(spec)
         if spec.restart not in ("no", ""):
             return pods.write_manifest(name, text, shown)
         # Pass every form, because this host's runtime may differ from that of the definition's source host.
-        ctr, podman, docker = _by_ctr(spec, name), _by_podman(spec), _by_docker(spec, name)
-        return pods.run(name, text, spec.image, ctr, podman, spec.env, shown, docker=docker)
+        ctr, podman, docker = (
+            _ctr_run_arguments(spec, name),
+            _podman_run_arguments(spec),
+            _docker_run_arguments(spec, name),
+        )
+        return pods.run_temporary_container(name, text, spec.image, ctr, podman, spec.env, shown, docker=docker)
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Move the node's own manifest back, unchanged."""
-        return pods.place(identity, name, start=True)
+        return pods.activate_manifest(identity, name, start=True)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the manifest's location and the kubelet's state."""
         if policy in ("no", ""):
-            return pods.set_aside(identity, name)
-        return pods.place(identity, name, start=start)
+            return pods.deactivate_manifest(identity, name)
+        return pods.activate_manifest(identity, name, start=start)
 
     def start(self, name: str) -> Action:
         """Start a stopped instance."""
-        return pods.start(name)
+        return pods.start_pod(name)
 
     def restart(self, name: str) -> Action:
         """Stop an instance gracefully and start it again."""
-        return pods.restart(name)
+        return pods.restart_pod(name)
 
     def stop(self, name: str) -> Action:
         """Stop a temporary instance."""
-        return pods.stop(name)
+        return pods.stop_temporary_container(name)
 
     def remove(self, name: str, run: str) -> Action:
         """Stop and remove an instance, if it has that run's label."""
-        return pods.remove(name, run, grace=self.grace)
+        return pods.remove_run_pod(name, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Remove a backup manifest."""
-        return pods.remove_kept(identity, name)
+        return pods.remove_backup_manifest(identity, name)
 
-    def remove_trials(self, keep_root: str) -> Action:
+    def remove_trials(self, backup_root: str) -> Action:
         """Remove whatever trials have left."""
-        return pods.remove_trials(keep_root, TRIAL_PREFIX)
+        return pods.remove_trials(backup_root, TRIAL_PREFIX)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
         """Rename the manifest. This makes the kubelet restart the pod."""
-        return pods.place(identity, name, start=True)
+        return pods.activate_manifest(identity, name, start=True)
 
     def autostart(self, name: str, policy: str) -> Action:
         """Hand the instance over to the kubelet."""
-        return pods.let_start(name)
+        return pods.transfer_to_kubelet(name)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Raise Unsupported: only the kubelet may start a static pod."""
@@ -340,7 +351,7 @@ class StaticPods(ContainerDefinitions):
 
     def has_image(self, reference: str) -> Probe[str | None]:
         """Probe an image's digest, which is None if the node lacks the image."""
-        return pods.has_image(reference)
+        return pods.read_image_digest(reference)
 
     def save_image(self, reference: str) -> Command:
         """Write an image to standard output."""
@@ -365,14 +376,14 @@ class StaticPods(ContainerDefinitions):
     ) -> Definition:
         """Derive a definition for a copy of the data. It runs as root, so a reset requires that etcd does too."""
         if force:
-            _as_root(container_spec(definition))
+            _require_root_user(require_container_spec(definition))
         made = super().quarantined(definition, name=name, data=data, wal=wal, run=run, force=force, extra=extra)
-        return replace(container_spec(made), user="")
+        return replace(require_container_spec(made), user="")
 
     def plain(self, definition: Definition, *, name: str, run: str, role: Role) -> Definition:
         """Derive a definition without --force-new-cluster."""
         if role is Role.JOINING:
-            _as_root(container_spec(definition))
+            _require_root_user(require_container_spec(definition))
         return super().plain(definition, name=name, run=run, role=role)
 
     def recorded(self, value: Any, source: str) -> tuple[Definition, str] | None:
@@ -381,24 +392,26 @@ class StaticPods(ContainerDefinitions):
         if not rows or not all(isinstance(each.get("Manifest"), str) for each in rows):
             raise FormatError(_("not a run's record of static pods"), source=source)
         name = str(rows[0].get("Name", "")).lstrip("/")
-        return pod_manifest.definition(_pod({"file": name, "text": rows[0]["Manifest"]}), name, "always"), ""
+        return pod_manifest.spec_from_manifest(
+            _parse_pod_of_row({"file": name, "text": rows[0]["Manifest"]}), name, "always"
+        ), ""
 
     def shown(self, definition: Definition) -> str:
         """Return a temporary instance's run command, or else the manifest's path and command, with secrets masked."""
-        spec = masked(container_spec(definition))
+        spec = mask_spec_secrets(require_container_spec(definition))
         if spec.restart in ("no", ""):
             if _engine_of(spec) == pods.DOCKER:
-                return join(["docker", "run", *_by_docker(spec, spec.name)])
+                return join(["docker", "run", *_docker_run_arguments(spec, spec.name)])
             if _engine_of(spec) == pods.CRIO:
-                return join(["podman", "run", *_by_podman(spec)])
-            return join(["ctr", "-n", "k8s.io", "run", "-d", *_by_ctr(spec, spec.name)])
-        return f"{_IN}{pods.file_of(spec.name)}: {join([*spec.env, *spec.argv])}"
+                return join(["podman", "run", *_podman_run_arguments(spec)])
+            return join(["ctr", "-n", "k8s.io", "run", "-d", *_ctr_run_arguments(spec, spec.name)])
+        return f"{_IN}{pods.manifest_file_name(spec.name)}: {join([*spec.env, *spec.argv])}"
 
     def pasted(self, definition: Definition) -> str:
         """Return a shell command that writes the manifest."""
-        spec, end = container_spec(definition), "END-OF-MANIFEST"
-        text = pod_manifest.written(spec)
-        return f"cat > {join([_IN + pods.file_of(spec.name)])} <<'{end}'\n{text}{end}\n"
+        spec, end = require_container_spec(definition), "END-OF-MANIFEST"
+        text = pod_manifest.render_manifest(spec)
+        return f"cat > {join([_IN + pods.manifest_file_name(spec.name)])} <<'{end}'\n{text}{end}\n"
 
     def created(self, definition: Definition) -> str | None:
         """Return None, because the kubelet starts a manifest as soon as it is written."""
@@ -408,7 +421,7 @@ class StaticPods(ContainerDefinitions):
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the named static pods. They count as running, because the kubelet restarts any that exits."""
-        probe = pods.placed(names)
+        probe = pods.list_active_static_pods(names)
         return Probe(
             probe.command,
             lambda result: tuple(Dependent(n, n, "running", "always", "", 0) for n in probe.meaning(result)),
@@ -416,7 +429,7 @@ class StaticPods(ContainerDefinitions):
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Record the static pods to restart. Their manifests stay in place."""
-        return pods.note_dependents(paths, names)
+        return pods.record_running_dependents(paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
         """Restart the static pods and the kubelet."""
@@ -428,7 +441,7 @@ class StaticPods(ContainerDefinitions):
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the image's restore tool."""
-        return restore_tool(self.cli, image)
+        return detect_restore_tool(self.cli, image)
 
     def restore_into(
         self,
@@ -443,20 +456,20 @@ class StaticPods(ContainerDefinitions):
         owner: str,
     ) -> Action:
         """Restore the run's snapshot in a temporary container of that image."""
-        return restore_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
+        return restore_snapshot_into(self.cli, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot the restored trial data as a temporary instance."""
         trial = ContainerSpec(
             image,
             name=name,
-            entrypoint=("etcd", *trial_flags(TRIAL_MOUNT, environment)),
+            entrypoint=("etcd", *trial_etcd_flags(TRIAL_MOUNT, environment)),
             env=tuple(environment),
             labels=((RUN_LABEL, paths.run), (ROLE_LABEL, Role.QUARANTINE.value)),
             annotations=((pod_manifest.REST, pod_manifest.BARE),),
             restart="no",
             network="none",
-            binds=(Bind(paths.at("trial"), TRIAL_MOUNT).text,),
+            binds=(Bind(paths.path_of("trial"), TRIAL_MOUNT).text,),
         )
         return self.launch(trial, name)
 
@@ -466,22 +479,22 @@ class StaticPods(ContainerDefinitions):
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return scheduler(self.cli)
+        return detect_scheduler(self.cli)
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
 
 
-def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
-    name, restart = pods.name_of(row["file"]), "always" if row["placed"] else "no"
+def _instance_from_manifest_row(row: Mapping[str, Any], listed: Listed) -> Container:
+    name, restart = pods.manifest_name_of_file(row["file"]), "always" if row["placed"] else "no"
     found = Container(
         id=row["id"],
         name=name,
-        state=_status(row, listed.rows),
-        image=str((_etcd(row) or {}).get("image", "")),
+        state=_derive_pod_status(row, listed.rows),
+        image=str((_find_etcd_in_row(row) or {}).get("image", "")),
         image_id="",
         restart_policy=restart,
         network="host",
@@ -492,19 +505,21 @@ def _instance(row: Mapping[str, Any], listed: Listed) -> Container:
         data_path=None,
     )
     try:
-        spec = _spec(row)
+        spec = _spec_from_manifest_row(row)
     except FleetRecoverError as error:
         return replace(found, spec_problem=error.message)
-    return defined_by(found, spec)
+    return with_facts_from_spec(found, spec)
 
 
-def _pod(row: Mapping[str, Any]) -> Mapping[str, Any]:
+def _parse_pod_of_row(row: Mapping[str, Any]) -> Mapping[str, Any]:
     return pod_manifest.parse(base64.b64decode(row["text"]).decode("utf-8", "replace"), row["file"])
 
 
-def _spec(row: Mapping[str, Any]) -> ContainerSpec:
+def _spec_from_manifest_row(row: Mapping[str, Any]) -> ContainerSpec:
     """Return a manifest's definition, annotated with its container runtime. Raises FormatError, Unsupported."""
-    spec = pod_manifest.definition(_pod(row), pods.name_of(row["file"]), "always" if row["placed"] else "no")
+    spec = pod_manifest.spec_from_manifest(
+        _parse_pod_of_row(row), pods.manifest_name_of_file(row["file"]), "always" if row["placed"] else "no"
+    )
     return replace(spec, annotations=(*spec.annotations, (pod_manifest.ENGINE, row["engine"])))
 
 
@@ -512,34 +527,38 @@ def _engine_of(spec: ContainerSpec) -> str:
     return dict(spec.annotations).get(pod_manifest.ENGINE, "")
 
 
-def _etcd(row: Mapping[str, Any]) -> Mapping[str, Any] | None:
+def _find_etcd_in_row(row: Mapping[str, Any]) -> Mapping[str, Any] | None:
     """Return a manifest's etcd container; None for another pod or an invalid manifest."""
     try:
-        return pod_manifest.etcd_in(_pod(row))
+        return pod_manifest.find_etcd_container(_parse_pod_of_row(row))
     except FormatError:
         return None
 
 
 def _pod_name(row: Mapping[str, Any]) -> str:
-    return str((_pod(row).get("metadata") or {}).get("name", ""))
+    return str((_parse_pod_of_row(row).get("metadata") or {}).get("name", ""))
 
 
-def _labels(pod: Mapping[str, Any]) -> Mapping[str, str]:
+def _pod_labels(pod: Mapping[str, Any]) -> Mapping[str, str]:
     return {str(key): str(value) for key, value in ((pod.get("metadata") or {}).get("labels") or {}).items()}
 
 
-def _status(row: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> str:
+def _derive_pod_status(row: Mapping[str, Any], rows: Sequence[Mapping[str, Any]]) -> str:
     """Return a Docker-style status. A pod still running without any manifest is attributed to the one moved out last."""
-    if _labels(_pod(row)).get(ROLE_LABEL) in _OURS and not row["placed"]:
+    if _pod_labels(_parse_pod_of_row(row)).get(ROLE_LABEL) in _OURS and not row["placed"]:
         return "running" if row["running"] else "exited"
     if row["placed"]:
         return "running" if row["pods"] else "restarting" if row["kubelet"] else "exited"
-    theirs = [each for each in rows if _etcd(each) and _labels(_pod(each)).get(ROLE_LABEL) not in _OURS]
+    theirs = [
+        each
+        for each in rows
+        if _find_etcd_in_row(each) and _pod_labels(_parse_pod_of_row(each)).get(ROLE_LABEL) not in _OURS
+    ]
     orphan = row["pods"] and not any(each["placed"] for each in theirs)
     return "running" if orphan and row is max(theirs, key=lambda each: each["changed"], default=None) else "exited"
 
 
-def _as_root(spec: ContainerSpec) -> None:
+def _require_root_user(spec: ContainerSpec) -> None:
     """Raise Unsupported unless etcd runs as root. Temporary instances write root's files, which another user could not
     read.
     """
@@ -550,7 +569,7 @@ def _as_root(spec: ContainerSpec) -> None:
         )
 
 
-def _by_ctr(spec: ContainerSpec, name: str) -> list[str]:
+def _ctr_run_arguments(spec: ContainerSpec, name: str) -> list[str]:
     """Return the arguments of `ctr run`. Without `--net-host`, the container has only a loopback interface."""
     mounts = []
     for text in spec.binds:
@@ -564,13 +583,13 @@ def _by_ctr(spec: ContainerSpec, name: str) -> list[str]:
     return [*options, spec.image, name, *spec.argv]
 
 
-def _by_podman(spec: ContainerSpec) -> tuple[str, ...]:
+def _podman_run_arguments(spec: ContainerSpec) -> tuple[str, ...]:
     """Return the arguments of `podman run`."""
     plain = replace(spec, annotations=())
-    return to_argv(plain, cli="podman", env_file="/dev/stdin" if spec.env else None)[2:]
+    return build_docker_run_argv(plain, cli="podman", env_file="/dev/stdin" if spec.env else None)[2:]
 
 
-def _by_docker(spec: ContainerSpec, name: str) -> tuple[str, ...]:
+def _docker_run_arguments(spec: ContainerSpec, name: str) -> tuple[str, ...]:
     """Return the arguments of `docker run`."""
     plain = replace(spec, name=pods.DOCKER_PREFIX + name, annotations=())
-    return to_argv(plain, cli="docker", env_file="/dev/stdin" if spec.env else None)[2:]
+    return build_docker_run_argv(plain, cli="docker", env_file="/dev/stdin" if spec.env else None)[2:]

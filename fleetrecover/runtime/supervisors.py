@@ -37,7 +37,7 @@ class Manager:
     command: str = ""
 
 
-def _kubelet(labels: Mapping[str, str]) -> Manager | None:
+def _detect_kubelet(labels: Mapping[str, str]) -> Manager | None:
     pod = labels.get("io.kubernetes.pod.name") or labels.get("io.kubernetes.container.name")
     if pod is None:
         return None
@@ -49,7 +49,7 @@ def _kubelet(labels: Mapping[str, str]) -> Manager | None:
     )
 
 
-def _swarm(labels: Mapping[str, str]) -> Manager | None:
+def _detect_swarm(labels: Mapping[str, str]) -> Manager | None:
     service = labels.get("com.docker.swarm.service.name")
     if service is None and "com.docker.swarm.task.id" not in labels:
         return None
@@ -62,7 +62,7 @@ def _swarm(labels: Mapping[str, str]) -> Manager | None:
     )
 
 
-def _scheduler(labels: Mapping[str, str]) -> Manager | None:
+def _detect_other_orchestrator(labels: Mapping[str, str]) -> Manager | None:
     for label, what in (
         ("com.hashicorp.nomad.alloc_id", "Nomad"),
         ("com.amazonaws.ecs.task-arn", _("the ECS agent")),
@@ -79,7 +79,7 @@ def _scheduler(labels: Mapping[str, str]) -> Manager | None:
     return None
 
 
-def _podman_unit(labels: Mapping[str, str]) -> Manager | None:
+def _detect_podman_unit(labels: Mapping[str, str]) -> Manager | None:
     unit = labels.get("PODMAN_SYSTEMD_UNIT")
     if unit is None:
         return None
@@ -88,7 +88,7 @@ def _podman_unit(labels: Mapping[str, str]) -> Manager | None:
     )
 
 
-def _compose(labels: Mapping[str, str]) -> Manager | None:
+def _detect_compose_project(labels: Mapping[str, str]) -> Manager | None:
     project = labels.get("com.docker.compose.project")
     if project is None:
         return None
@@ -113,49 +113,49 @@ def _quadlet_advice(unit: str) -> str:
 BACK = _("once the cluster is healthy, re-enable the unit by running the same command with `enable`")
 
 
-_LABELLED = (_kubelet, _swarm, _scheduler, _podman_unit)
+_LABELLED = (_detect_kubelet, _detect_swarm, _detect_other_orchestrator, _detect_podman_unit)
 
 
-def managers_of(instance: Container, starters: Iterable[Supervisor]) -> Iterator[Manager]:
+def find_container_managers(instance: Container, starters: Iterable[Supervisor]) -> Iterator[Manager]:
     """Yield what would start the container, including the host's `starters`. The restart policy does not count."""
-    found = [_of_starter(starter, instance) for starter in starters]
+    found = [_manager_from_supervisor(starter, instance) for starter in starters]
     units = {each.name for each in found if each is not None and each.starter is not None}
     # A quadlet's label adds nothing if systemd has already reported its unit.
     labels = [each for ask in _LABELLED if (each := ask(instance.labels)) is not None and each.name not in units]
-    yield from (each for each in (*labels, *found, _compose(instance.labels)) if each is not None)
+    yield from (each for each in (*labels, *found, _detect_compose_project(instance.labels)) if each is not None)
 
 
-def starts_a_program(starter: Supervisor) -> bool:
+def runs_etcd_without_container(starter: Supervisor) -> bool:
     """Return whether the supervisor runs etcd directly on the host, without a container."""
     firsts = [line.split()[0] for line in starter.commands.splitlines() if line.strip()]
     own = any(word.lstrip("-@:+!").rpartition("/")[2] == "etcd" for word in firsts)
     return own and not _ENGINE.search(starter.commands)
 
 
-def lines_about(starter: Supervisor, name: str) -> list[str]:
+def find_commands_for_container(starter: Supervisor, name: str) -> list[str]:
     """Return the commands of an active, enabled or blocked supervisor that start, create, stop or remove that container."""
     if not (starter.active or starter.enabled or starter.held_by):
         return []
-    return [line for line in starter.commands.splitlines() if _handles(line, name)]
+    return [line for line in starter.commands.splitlines() if _acts_on_container(line, name)]
 
 
-def remakes(starter: Supervisor, name: str) -> bool:
+def recreates_container(starter: Supervisor, name: str) -> bool:
     """Return whether the supervisor recreates the container on start, so that an existing one conflicts or is removed."""
-    return any(re.search(r"\s(run|create|rm)\s", line) for line in lines_about(starter, name))
+    return any(re.search(r"\s(run|create|rm)\s", line) for line in find_commands_for_container(starter, name))
 
 
-def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
-    name = container.given_name
-    lines = lines_about(starter, name)
+def _manager_from_supervisor(starter: Supervisor, container: Container) -> Manager | None:
+    name = container.original_name
+    lines = find_commands_for_container(starter, name)
     if not lines:
-        return _by_compose(starter, container)
+        return _detect_compose_supervisor(starter, container)
     if starter.kind is SupervisorKind.CRON:
         return Manager(
             "cron",
             starter.name,
             _("is started by {starter}: {lines}", starter=starter.name, lines=lines[0].strip()[:120]),
             OFF,
-            command=_off(starter.name, lines[0], name),
+            command=_disable_cron_line_command(starter.name, lines[0], name),
         )
     return Manager(
         "unit",
@@ -170,16 +170,16 @@ def _of_starter(starter: Supervisor, container: Container) -> Manager | None:
 OFF = _("comments out that line; once the cluster is healthy, `fleetrecover diagnose` shows how to restore it")
 
 
-def _off(file: str, line: str, word: str) -> str:
+def _disable_cron_line_command(file: str, line: str, word: str) -> str:
     """Return the command that comments out a cron line, matched by the container CLI and, if present, the word after it."""
     engine = next((name for name in ("docker", "podman", "nerdctl") if name in line), word)
     known = f"{engine}.*{word}" if re.search(f"{engine}.*{re.escape(word)}", line) else engine
-    return manual.switch_cron(file, known)
+    return manual.toggle_cron_lines(file, known)
 
 
-def on_again(file: str) -> str:
-    """Return the command that uncomments every line that `_off` disabled in the file."""
-    return manual.switch_cron(file)
+def reenable_cron_lines_command(file: str) -> str:
+    """Return the command that uncomments every line that `_disable_cron_line_command` disabled in the file."""
+    return manual.toggle_cron_lines(file)
 
 
 _COMPOSE = re.compile(
@@ -190,7 +190,7 @@ _PROJECT = re.compile(
 )
 
 
-def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
+def _detect_compose_supervisor(starter: Supervisor, container: Container) -> Manager | None:
     """Return the manager for a unit or cron line that runs Compose on this container's project.
 
     Such a unit is not blocked and stopped like others: Compose finds containers by label, so the unit's `down` would
@@ -208,7 +208,7 @@ def _by_compose(starter: Supervisor, container: Container) -> Manager | None:
     ):
         return None
     if starter.kind is SupervisorKind.CRON:
-        what, advice, command = runs[0].strip()[:120], OFF, _off(starter.name, runs[0], "compose")
+        what, advice, command = runs[0].strip()[:120], OFF, _disable_cron_line_command(starter.name, runs[0], "compose")
     else:
         command = manual.disable_unit(starter.name)
         what = _("runs docker compose on its project {project}", project=project)
@@ -230,7 +230,7 @@ _VERB = re.compile(r"\s(run|start|restart|create|rm|stop)(\s|$)")
 
 
 @lru_cache(1024)
-def _handles(line: str, name: str) -> bool:
+def _acts_on_container(line: str, name: str) -> bool:
     """Return whether a container command acts on that name, or on a name in a variable in a line that mentions etcd."""
     if not _ENGINE.search(line) or not _VERB.search(line):
         return False

@@ -9,33 +9,33 @@ from dataclasses import dataclass, field, replace
 
 from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.etcdctl import Etcdctl, settings
+from fleetrecover.commands.etcdctl import Etcdctl, format_etcdctl_variables
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import (
     ON_HOST,
     Dependent,
     RestoredIdentity,
     RestoreTool,
-    restore_into,
-    restore_tool,
-    trial_flags,
+    detect_restore_tool,
+    restore_snapshot_into,
+    trial_etcd_flags,
 )
-from fleetrecover.commands.schedule import Schedule, SchedulePaths, schedule_script, scheduler
+from fleetrecover.commands.schedule import Schedule, SchedulePaths, build_schedule_script, detect_scheduler
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.units import SETTINGS
 from fleetrecover.errors import Unsupported
-from fleetrecover.etcd.config import EtcdConfig, client_endpoint
+from fleetrecover.etcd.config import EtcdConfig, local_client_url
 from fleetrecover.facts import Container, Definition, Role
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.limits import STOP_GRACE
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime import systemd_facts
 from fleetrecover.runtime.base import Defined, InstanceState, Listed, Read
-from fleetrecover.runtime.one_cluster import of_one_cluster
+from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
 from fleetrecover.runtime.systemd_definitions import ServiceDefinitions
-from fleetrecover.systemd.rewrite import unit_spec
+from fleetrecover.systemd.rewrite import require_unit_spec
 from fleetrecover.systemd.unit import UnitSpec
-from fleetrecover.util.parsing import understood
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 FIRST = 218
 """The first systemd version with `AssertPathExists`, which is used to keep a unit from starting."""
@@ -94,15 +94,17 @@ class ServiceManualCommands:
         """Return the command that copies a directory."""
         return f"cp -a {quote(path)} {quote(to)}"
 
-    def when_mute(self, said: str, typed: Callable[[str], str]) -> str:
+    def when_mute(self, error_output: str, typed: Callable[[str], str]) -> str:
         """Return advice for a host on which systemd cannot be used."""
-        if "not found" in said or "not been booted" in said:
+        if "not found" in error_output or "not been booted" in error_output:
             return _(
                 'systemd is not running there: set the runtime of its etcd, such as runtime = "docker", in its '
                 "[[hosts]] table in hosts.toml"
             )
-        look = typed("systemctl status")
-        return _("check `{command}`. Until systemd responds, etcd cannot be stopped or started there", command=look)
+        status_command = typed("systemctl status")
+        return _(
+            "check `{command}`. Until systemd responds, etcd cannot be stopped or started there", command=status_command
+        )
 
     def logs(self, name: str) -> str:
         """Return the command that shows a service's last log lines."""
@@ -112,7 +114,7 @@ class ServiceManualCommands:
         """Return a command that runs the host's etcdctl."""
         home = posixpath.dirname(instance.image)
         beside = [f'PATH="$PATH":{quote(home)}'] if home not in ("", "/usr/bin", "/usr/local/bin") else []
-        return " ".join(("env", *beside, *settings(instance.endpoint, instance.tls), "etcdctl", words))
+        return " ".join(("env", *beside, *format_etcdctl_variables(instance.endpoint, instance.tls), "etcdctl", words))
 
     def get_image(self, image: str) -> str:
         """Return the instruction to install etcd's binaries."""
@@ -166,40 +168,49 @@ class Systemd(ServiceDefinitions):
 
     def version(self) -> Probe[str]:
         """Probe systemd's version."""
-        return services.version()
+        return services.read_systemd_version()
 
     def listing(self, name: str) -> Probe[Listed]:
         """List the services that may be an etcd or belong to a run."""
-        probe = services.listing(name)
+        probe = services.list_etcd_services(name)
         return Probe(
             probe.command,
             lambda result: Listed(tuple({"text": each} for each in probe.meaning(result)), name),
         )
 
-    def _rows(self, listed: Listed) -> list[systemd_facts.ServiceRow]:
-        rows = [understood("services", lambda text=row["text"]: systemd_facts.row_of(text)) for row in listed.rows]  # type: ignore[misc]
-        return [row for row in rows if understood("services", lambda row=row: systemd_facts.is_etcd(row))]  # type: ignore[misc]
+    def _parse_etcd_rows(self, listed: Listed) -> list[systemd_facts.ServiceRow]:
+        rows = [
+            parse_or_raise_format_error("services", lambda text=row["text"]: systemd_facts.parse_service_row(text))
+            for row in listed.rows
+        ]  # type: ignore[misc]
+        return [
+            row
+            for row in rows
+            if parse_or_raise_format_error("services", lambda row=row: systemd_facts.is_etcd_service(row))
+        ]  # type: ignore[misc]
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Return the etcd services, except those of another cluster on the host, such as Kubespray's etcd-events."""
-        rows = self._rows(listed)
+        rows = self._parse_etcd_rows(listed)
         wanted = next((row.get("name") for row in rows if row.get("alias")), listed.wanted)
-        return of_one_cluster(tuple(systemd_facts.instance(row, read) for row in rows), wanted)
+        return drop_other_clusters_instances(
+            tuple(systemd_facts.read_service_instance(row, read) for row in rows), wanted
+        )
 
     def names(self, listed: Listed) -> tuple[str, ...]:
         """Return the names of all etcd services."""
-        return tuple(row.get("name") for row in self._rows(listed))
+        return tuple(row.get("name") for row in self._parse_etcd_rows(listed))
 
     def defined(self, name: str, read: Read) -> Defined | None:
         """Return the named service's definition."""
         plain = name.removesuffix(".service")
-        rows = self._rows(read(self.listing(plain)))
+        rows = self._parse_etcd_rows(read(self.listing(plain)))
         found = next((row for row in rows if plain in (row.get("name"), row.get("alias"))), None)
         if found is None:
             return None
-        one = systemd_facts.instance(found, read)
+        one = systemd_facts.read_service_instance(found, read)
         if one.spec is None or one.config is None:
-            raise Unsupported(formatted("{}: {}", plain, one.spec_problem))
+            raise Unsupported(format_text("{}: {}", plain, one.spec_problem))
         return Defined(one.name, one.state, one.spec)
 
     def helpers(self, listed: Listed) -> tuple[tuple[str, str], ...]:
@@ -208,7 +219,7 @@ class Systemd(ServiceDefinitions):
 
     def state(self, name: str) -> Probe[InstanceState | None]:
         """Probe a service's current state."""
-        probe = services.state(name)
+        probe = services.read_service_state(name)
 
         def parse(result: Result) -> InstanceState | None:
             found = probe.meaning(result)
@@ -218,15 +229,15 @@ class Systemd(ServiceDefinitions):
 
     def logs(self, name: str, lines: int) -> Probe[str]:
         """Probe a service's last lines in systemd's journal."""
-        return services.logs(name, lines)
+        return services.read_service_logs(name, lines)
 
     def has_image(self, reference: str) -> Probe[str | None]:
         """Probe for the binary in that version. The value is `reference` if it is installed."""
-        return programs.has(reference)
+        return programs.probe_etcd_binary(reference)
 
     def neighbours(self, names: Sequence[str]) -> Probe[tuple[Dependent, ...]]:
         """Probe the state of the named dependents that are services on the host."""
-        return services.neighbours(names)
+        return services.read_dependent_services(names)
 
     def restored_by_hand(self, definition: Definition | None, database: str) -> str:
         """Return nothing: `snapshot restore` takes a member's database."""
@@ -234,11 +245,11 @@ class Systemd(ServiceDefinitions):
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the host's restore tool."""
-        return restore_tool(ON_HOST, image)
+        return detect_restore_tool(ON_HOST, image)
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return scheduler(ON_HOST)
+        return detect_scheduler(ON_HOST)
 
     # --- etcdctl ---
 
@@ -262,73 +273,75 @@ class Systemd(ServiceDefinitions):
 
     def ctl_of(self, definition: Definition, name: str) -> Etcdctl:
         """Return the etcdctl client for a service that is started from this definition."""
-        spec = unit_spec(definition)
-        config = EtcdConfig.of(spec)
-        return Etcdctl(self, name, client_endpoint(config), systemd_facts.tls_files(spec, config))
+        spec = require_unit_spec(definition)
+        config = EtcdConfig.from_spec(spec)
+        return Etcdctl(self, name, local_client_url(config), systemd_facts.service_etcdctl_tls_files(spec, config))
 
     # --- actions ---
 
     def quiet(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if a process has a file open there."""
-        return services.quiet(data, wal)
+        return services.refuse_open_data_files(data, wal)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         """Record the services' definitions and state."""
-        return services.record(paths, ids, data)
+        return services.record_services(paths, ids, data)
 
-    def fence(self, identity: str, name: str, keep_as: str, *, paused: bool = False) -> Action:
+    def fence(self, identity: str, name: str, backup_name: str, *, paused: bool = False) -> Action:
         """Block the unit with a drop-in, and stop it."""
-        return services.fence(identity, name, keep_as, grace=self.grace)
+        return services.fence_service(identity, name, backup_name, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Start the definition through a drop-in on the unit of that name, or in a unit of its own if it is isolated."""
-        spec = replace(unit_spec(definition), name=name)
-        files, shown = systemd_facts.files_for(spec), self.shown(spec)
-        return services.launch(name, files=files, alone=spec.isolated, unit=systemd_facts.unit_text(spec), shown=shown)
+        spec = replace(require_unit_spec(definition), name=name)
+        files, shown = systemd_facts.build_instance_record_files(spec), self.shown(spec)
+        return services.launch_service(
+            name, files=files, isolated=spec.isolated, unit=systemd_facts.render_unit_file(spec), shown=shown
+        )
 
     def preserve(self, definition: Definition, name: str, run: str) -> Action:
         """Return a no-op, because a unit still exists after it is stopped."""
-        return Action.of("preserve", [":"])
+        return Action.from_lines("preserve", [":"])
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""
-        return services.start_own(identity, name, data=data)
+        return services.restore_and_start_service(identity, name, data=data)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the unit, and start it if it was running. If it must not autostart but would, it stays blocked."""
-        return services.start_own(identity, name, start=start, held=policy in ("no", ""))
+        return services.restore_and_start_service(identity, name, start=start, block_autostart=policy in ("no", ""))
 
     def start(self, name: str) -> Action:
         """Start a stopped service."""
-        return services.by_name("start", name)
+        return services.control_service("start", name)
 
     def restart(self, name: str) -> Action:
         """Stop a service gracefully and start it again."""
-        return services.by_name("restart", name)
+        return services.control_service("restart", name)
 
     def stop(self, name: str) -> Action:
         """Stop a service gracefully."""
-        return services.by_name("stop", name)
+        return services.control_service("stop", name)
 
     def remove(self, name: str, run: str) -> Action:
         """Stop and remove an instance that this run created."""
-        return services.remove(name, run, grace=self.grace)
+        return services.remove_run_service(name, run, grace=self.grace)
 
     def remove_kept(self, identity: str, name: str) -> Action:
         """Delete the record of a backup instance."""
-        return services.remove_kept(identity, name)
+        return services.remove_backup_service(identity, name)
 
-    def remove_trials(self, keep_root: str) -> Action:
+    def remove_trials(self, backup_root: str) -> Action:
         """Remove whatever trials have left."""
-        return services.remove_trials(keep_root)
+        return services.remove_trials(backup_root)
 
     def rename(self, identity: str, was: str, name: str) -> Action:
         """Restore an instance's name."""
-        return services.rename(identity, was, name)
+        return services.restore_service_name(identity, was, name)
 
     def autostart(self, name: str, policy: str) -> Action:
         """Set whether an instance starts at boot."""
-        return services.autostart(name, policy)
+        return services.set_service_autostart(name, policy)
 
     def stop_unit(self, paths: RunPaths, unit: str, name: str, targets: Sequence[tuple[str, str, bool]]) -> Action:
         """Raise Unsupported: a unit that runs containers belongs to the container runtime."""
@@ -344,19 +357,19 @@ class Systemd(ServiceDefinitions):
 
     def save_image(self, reference: str) -> Command:
         """Write etcd's binaries to standard output as an archive."""
-        return programs.save(reference)
+        return programs.export_etcd_binaries(reference)
 
     def load_image(self, reference: str, image_id: str) -> Action:
         """Unpack etcd's binaries to the paths that they had on the source host."""
-        return programs.load(reference)
+        return programs.import_etcd_binaries(reference)
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
         """Stop the dependent services, and record which were running."""
-        return services.stop_neighbours(paths, names)
+        return services.stop_dependent_services(paths, names)
 
     def start_neighbours(self, names: Sequence[str]) -> Action:
         """Start the dependent services in the given order."""
-        return services.start_neighbours(names)
+        return services.start_dependent_services(names)
 
     def restore_into(
         self,
@@ -371,12 +384,12 @@ class Systemd(ServiceDefinitions):
         owner: str,
     ) -> Action:
         """Restore the run's snapshot with the host's binary."""
-        return restore_into(ON_HOST, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
+        return restore_snapshot_into(ON_HOST, image, tool, paths, part, identity, size=size, bump=bump, owner=owner)
 
     def boot_proof(self, image: str, paths: RunPaths, name: str, environment: Sequence[str]) -> Action:
         """Boot the restored trial data with only a loopback interface."""
         program = re.sub(r":v[0-9.]+$", "", image)
-        argv = (program, *trial_flags(paths.at("trial"), environment))
+        argv = (program, *trial_etcd_flags(paths.path_of("trial"), environment))
         env = tuple(sorted((key, value) for key, _, value in (entry.partition("=") for entry in environment)))
         spec = UnitSpec(name, argv, env, isolated=True, run=paths.run, role=Role.QUARANTINE.value)
         return self.launch(spec, name)
@@ -389,4 +402,4 @@ class Systemd(ServiceDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)

@@ -15,17 +15,17 @@ from urllib.parse import urlsplit
 from fleetrecover.commands import distributions, probes, services
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import FleetRecoverError, FormatError, Unsupported
-from fleetrecover.etcd.config import EtcdConfig, client_endpoint, config_file, etcdctl_tls
-from fleetrecover.etcd.config_file import MOST_BYTES, flags_of
+from fleetrecover.etcd.config import EtcdConfig, etcdctl_tls_files, find_config_file_path, local_client_url
+from fleetrecover.etcd.config_file import MOST_BYTES, parse_config_file_flags
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Server
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.runtime.base import Read
-from fleetrecover.runtime.distributions import server_of
+from fleetrecover.runtime.distributions import read_distribution_server
 from fleetrecover.runtime.identity import LOOPBACK
 from fleetrecover.systemd import settings
 from fleetrecover.systemd.unit import UnitSpec
-from fleetrecover.util.codec import decode, encode
-from fleetrecover.util.parsing import understood
+from fleetrecover.util.codec import decode_json_value, encode_json_value
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 
 @dataclass(frozen=True)
@@ -40,12 +40,12 @@ class ServiceRow:
         """Return a property, or "" if it is missing."""
         return self.single.get(key, "")
 
-    def packed(self, key: str) -> str:
+    def decode_property(self, key: str) -> str:
         """Return a property that was sent in base64, decoded."""
-        return _unpacked(self.get(key))
+        return _decode_base64_text(self.get(key))
 
 
-def row_of(text: str) -> ServiceRow:
+def parse_service_row(text: str) -> ServiceRow:
     """Parse one section of a listing: the id, then KEY=VALUE lines. Raises FormatError."""
     first, _, rest = text.partition("\n")
     single: dict[str, str] = {}
@@ -53,7 +53,7 @@ def row_of(text: str) -> ServiceRow:
     for line in rest.splitlines():
         key, equals, value = line.partition("=")
         if key == "file":
-            files.append(_unpacked(value.rpartition(" ")[2]))
+            files.append(_decode_base64_text(value.rpartition(" ")[2]))
         elif equals:
             single[key] = (
                 f"{single[key]}\n{value}" if key in ("ExecStart", "EnvironmentFiles") and key in single else value
@@ -61,7 +61,7 @@ def row_of(text: str) -> ServiceRow:
     return ServiceRow(first.strip(), single, tuple(files))
 
 
-def _unpacked(text: str) -> str:
+def _decode_base64_text(text: str) -> str:
     try:
         return base64.b64decode(text, validate=True).decode("utf-8", "surrogateescape").encode().decode()
     except UnicodeError as error:
@@ -70,77 +70,85 @@ def _unpacked(text: str) -> str:
         raise FormatError(_("{text!r} is not base64", text=text[:40]), source="services") from error
 
 
-def definition_of(row: ServiceRow) -> UnitSpec:
+def unit_spec_from_row(row: ServiceRow) -> UnitSpec:
     """Return a service's definition, from its process if it is running and otherwise from its unit. Raises FormatError."""
     if row.get("definition"):
-        made: UnitSpec = decode(json.loads(row.packed("definition")), UnitSpec, "definition")
+        made: UnitSpec = decode_json_value(json.loads(row.decode_property("definition")), UnitSpec, "definition")
         return replace(made, name=row.get("name") or made.name, policy=row.get("policy") or made.policy)
     if row.get("inner"):
         pairs = {}
         argv: tuple[str, ...] = (row.get("program"), f"--config-file={row.get('inner')}")
     elif row.get("cmdline") and row.get("environ"):
-        pairs = dict(word.partition("=")[::2] for word in row.packed("environ").split("\0") if "=" in word)
-        argv = tuple(row.packed("cmdline").split("\0")[:-1])
+        pairs = dict(word.partition("=")[::2] for word in row.decode_property("environ").split("\0") if "=" in word)
+        argv = tuple(row.decode_property("cmdline").split("\0")[:-1])
     else:
-        pairs = _environment(row)
-        argv = settings.started_words(row.get("ExecStart"), pairs)
+        pairs = _parse_service_environment(row)
+        argv = settings.parse_exec_start(row.get("ExecStart"), pairs)
     if argv and not argv[0].startswith("/") and row.get("program"):
         argv = (row.get("program"), *argv[1:])
     return UnitSpec(
         name=row.get("name"),
         argv=argv,
-        env=settings.own_variables(pairs),
+        env=settings.filter_service_variables(pairs),
         user=row.get("User"),
         group=row.get("Group"),
         directory=row.get("WorkingDirectory").lstrip("!-") or "/",
         policy=row.get("policy") or "no",
         version=row.get("version"),
-        settings=row.packed("settings"),
+        settings=row.decode_property("settings"),
     )
 
 
-def _environment(row: ServiceRow) -> dict[str, str]:
-    pairs = settings.assignments(row.get("Environment"))
+def _parse_service_environment(row: ServiceRow) -> dict[str, str]:
+    pairs = settings.parse_environment_property(row.get("Environment"))
     for text in row.environment_files:
-        pairs |= settings.environment_file(text)
+        pairs |= settings.parse_environment_file(text)
     return pairs
 
 
-def is_etcd(row: ServiceRow) -> bool:
+def is_etcd_service(row: ServiceRow) -> bool:
     """Return whether the service runs the etcd binary directly, and not a container or a script of that name."""
     if row.get("definition"):
         return True
-    words = definition_of(row).argv
+    words = unit_spec_from_row(row).argv
     named = any(word.rpartition("/")[2] == "etcd" for word in words)
     return named and bool(row.get("program"))
 
 
-def instance(row: ServiceRow, read: Read) -> Container:
+def read_service_instance(row: ServiceRow, read: Read) -> Container:
     """Return a service's facts, reading its etcd's `--config-file` too. Raises FormatError, RemoteError."""
-    spec = understood("services", lambda: definition_of(row))
-    server, configured = _server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
+    spec = parse_or_raise_format_error("services", lambda: unit_spec_from_row(row))
+    server, configured = (
+        _read_k3s_or_rke2_server(row, read) if row.get("distribution") else (None, "addresses" not in row.single)
+    )
     if server is not None:
         spec = replace(spec, argv=(spec.argv[0], f"--config-file={server.directory}/{distributions.ETCD}/config"))
-    path, problem = config_file(spec), ""
+    path, problem = find_config_file_path(spec), ""
     if not configured:
-        spec = unsettled(spec, path, row.get("addresses").split())
+        spec = infer_embedded_etcd_spec(spec, path, row.get("addresses").split())
     elif path:
         try:
-            text = read(probes.file_bytes(path, MOST_BYTES + 1)).decode("utf-8", "replace")
-            spec = inner(flattened(spec, path, text)) if row.get("inner") else flattened(spec, path, text)
+            text = read(probes.read_file_head(path, MOST_BYTES + 1)).decode("utf-8", "replace")
+            spec = (
+                as_embedded_etcd(inline_config_file(spec, path, text))
+                if row.get("inner")
+                else inline_config_file(spec, path, text)
+            )
         except FormatError as error:
             problem = _("--config-file={path}: it could not be read: {error}", path=path, error=error.message)
         except Unsupported as error:
             problem = error.message
-    return replace(understood("services", lambda: _instance(row, spec, problem)), server=server)
+    return replace(
+        parse_or_raise_format_error("services", lambda: _build_service_facts(row, spec, problem)), server=server
+    )
 
 
-def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
+def _read_k3s_or_rke2_server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
     """Return a service's k3s or RKE2 server. Raises FormatError if its data directory cannot be determined."""
-    own, environment = row.get("distribution"), _environment(row)
-    argv = settings.started_words(row.get("ExecStart"), environment)
+    own, environment = row.get("distribution"), _parse_service_environment(row)
+    argv = settings.parse_exec_start(row.get("ExecStart"), environment)
     try:
-        server, configured = server_of(own, argv, environment, row.get("running"), read)
+        server, configured = read_distribution_server(own, argv, environment, row.get("running"), read)
     except (FormatError, Unsupported) as error:
         raise FormatError(
             _("the configuration of {distribution} could not be read: {error}", distribution=own, error=error.message),
@@ -149,15 +157,15 @@ def _server(row: ServiceRow, read: Read) -> tuple[Server, bool]:
     return replace(server, architecture=row.get("architecture"), has_etcdctl=row.get("etcdctl") != "no"), configured
 
 
-def flattened(spec: UnitSpec, path: str, text: str) -> UnitSpec:
+def inline_config_file(spec: UnitSpec, path: str, text: str) -> UnitSpec:
     """Convert the configuration file into flags. With such a file, etcd ignores all other flags and variables."""
-    flags = tuple(f"--{name}={value}" for name, value in flags_of(text, path).items())
+    flags = tuple(f"--{name}={value}" for name, value in parse_config_file_flags(text, path).items())
     at = next(n for n, word in enumerate(spec.argv) if word.rpartition("/")[2] == "etcd")
     env = tuple(pair for pair in spec.env if not pair[0].startswith("ETCD_"))
     return replace(spec, argv=(*spec.argv[: at + 1], *flags), env=env)
 
 
-def inner(spec: UnitSpec) -> UnitSpec:
+def as_embedded_etcd(spec: UnitSpec) -> UnitSpec:
     """Return the definition of the etcd embedded in k3s or RKE2, from its flags.
 
     These rewrite the flags at each start, and include the peer URL only at the first. A --force-new-cluster is left
@@ -171,7 +179,7 @@ def inner(spec: UnitSpec) -> UnitSpec:
     return replace(spec, argv=words, inner=True)
 
 
-def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
+def infer_embedded_etcd_spec(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
     """Return what is known of an embedded etcd whose settings were lost with its disk, until its service rewrites them.
 
     Its certificates are in the same data directory. Its peer URL is at one of the host's `addresses`, and `path` is
@@ -190,16 +198,16 @@ def unsettled(spec: UnitSpec, path: str, addresses: Sequence[str]) -> UnitSpec:
     return replace(spec, argv=(spec.argv[0], *words), env=env, unsettled=True, inner=True)
 
 
-def _instance(row: ServiceRow, spec: UnitSpec, problem: str) -> Container:
+def _build_service_facts(row: ServiceRow, spec: UnitSpec, problem: str) -> Container:
     config: EtcdConfig | None = None
     endpoint, tls = "", tuple[str, ...]()
     if not problem:
         try:
-            config = EtcdConfig.of(spec)
-            endpoint, tls = client_endpoint(config), tls_files(spec, config)
+            config = EtcdConfig.from_spec(spec)
+            endpoint, tls = local_client_url(config), service_etcdctl_tls_files(spec, config)
         except FleetRecoverError as error:
             problem = error.message
-            config = _read(spec)
+            config = _parse_config_or_none(spec)
     labels = {key: value for key, value in ((RUN_LABEL, spec.run), (ROLE_LABEL, spec.role)) if value}
     code = row.get("ExecMainStatus")
     return Container(
@@ -218,71 +226,71 @@ def _instance(row: ServiceRow, spec: UnitSpec, problem: str) -> Container:
         endpoint=endpoint,
         tls=tls,
         forced=config.force_new_cluster if config is not None else "force-new-cluster" in " ".join(spec.argv),
-        started_at=moment(row.get("ExecMainStartTimestamp")),
-        finished_at=moment(row.get("ExecMainExitTimestamp")),
+        started_at=systemd_time_to_iso(row.get("ExecMainStartTimestamp")),
+        finished_at=systemd_time_to_iso(row.get("ExecMainExitTimestamp")),
         spec=spec,
         spec_problem=problem or None,
-        wal_path=config.wal_apart if config is not None and config.wal_apart else None,
+        wal_path=config.separate_wal_dir if config is not None and config.separate_wal_dir else None,
         lacks_etcdctl=row.get("etcdctl") == "no" and not row.get("distribution"),
     )
 
 
-def _read(spec: UnitSpec) -> EtcdConfig | None:
+def _parse_config_or_none(spec: UnitSpec) -> EtcdConfig | None:
     try:
-        return EtcdConfig.read(spec)
+        return EtcdConfig.parse_for_reading(spec)
     except FleetRecoverError:
         return None
 
 
-def moment(text: str) -> str:
+def systemd_time_to_iso(text: str) -> str:
     """Convert a time from `systemctl show` to ISO 8601; empty unless it is in UTC.
 
-    >>> moment("Fri 2026-12-18 01:14:18 UTC"), moment("n/a")
+    >>> systemd_time_to_iso("Fri 2026-12-18 01:14:18 UTC"), systemd_time_to_iso("n/a")
     ('2026-12-18T01:14:18+00:00', '')
     """
     found = re.fullmatch(r"\w+ (\d{4}-\d\d-\d\d \d\d:\d\d:\d\d)(?:\.\d+)? UTC", text.strip())
     return datetime.fromisoformat(found[1]).replace(tzinfo=UTC).isoformat() if found else ""
 
 
-def tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, ...]:
+def service_etcdctl_tls_files(spec: UnitSpec, config: EtcdConfig) -> tuple[str, ...]:
     """Return the CA, certificate and key for etcdctl; empty if etcd uses plain HTTP."""
-    found = etcdctl_tls(spec, config)
+    found = etcdctl_tls_files(spec, config)
     return () if found is None else (found.cacert, found.cert, found.key)
 
 
 # --- unit files ---
 
 
-def files_for(spec: UnitSpec) -> dict[str, str]:
+def build_instance_record_files(spec: UnitSpec) -> dict[str, str]:
     """Return the files that record an instance to be started (see `commands/services.py`)."""
     marked = {**spec.environment, services.MARK: "@ID@"}
-    closed = "".join(f"{path}\n" for path in closed_directories(spec))
+    closed = "".join(f"{path}\n" for path in private_dirs_to_traverse(spec))
     return {
         **({services.OPENED: closed} if closed else {}),
         "name": f"{spec.name}\n",
         "run": f"{spec.run}\n",
         "role": f"{spec.role}\n",
-        "policy": formatted("{}\n", spec.policy or _("no")),
-        "definition": json.dumps(encode(spec)),
-        "env": "".join(f"{name}={quoted_value(value)}\n" for name, value in marked.items()),
-        "lent": _alone(spec) if spec.isolated else _lent(spec),
+        "policy": format_text("{}\n", spec.policy or _("no")),
+        "definition": json.dumps(encode_json_value(spec)),
+        "env": "".join(f"{name}={quote_env_file_value(value)}\n" for name, value in marked.items()),
+        "lent": _render_isolated_unit(spec) if spec.isolated else _render_override_drop_in(spec),
     }
 
 
-def closed_directories(spec: UnitSpec) -> tuple[str, ...]:
+def private_dirs_to_traverse(spec: UnitSpec) -> tuple[str, ...]:
     """Return the run's directories (root's, mode 0700) that the service's user must traverse to reach an isolated copy."""
     if not spec.isolated or spec.user in ("", "root", "0"):
         return ()
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     found: list[str] = []
     for path in (config.data_dir, config.wal_dir):
         above = [str(each) for each in PurePosixPath(path).parents]
-        top = next((n for n, each in enumerate(above) if each.endswith(probes.KEEP_SUFFIX)), -1)
+        top = next((n for n, each in enumerate(above) if each.endswith(probes.BACKUP_SUFFIX)), -1)
         found += [each for each in above[: top + 1] if not PurePosixPath(each).is_relative_to(config.data_dir)]
     return tuple(dict.fromkeys(found))
 
 
-def _lent(spec: UnitSpec) -> str:
+def _render_override_drop_in(spec: UnitSpec) -> str:
     lines = [
         "# fleetrecover @ID@ is what this unit starts now",
         "[Unit]",
@@ -292,12 +300,12 @@ def _lent(spec: UnitSpec) -> str:
         "EnvironmentFile=",
         f"EnvironmentFile={services.RECORDS}/@ID@/env",
         "ExecStart=",
-        f"ExecStart={exec_line(spec.argv)}",
+        f"ExecStart={format_exec_start(spec.argv)}",
     ]
     return "\n".join([*lines, ""])
 
 
-def _alone(spec: UnitSpec) -> str:
+def _render_isolated_unit(spec: UnitSpec) -> str:
     lines = [
         "# fleetrecover @ID@",
         "[Unit]",
@@ -309,45 +317,45 @@ def _alone(spec: UnitSpec) -> str:
         "PrivateNetwork=yes",
         "LimitNOFILE=65536",
         f"EnvironmentFile={services.RECORDS}/@ID@/env",
-        f"ExecStart={exec_line(spec.argv)}",
+        f"ExecStart={format_exec_start(spec.argv)}",
     ]
     return "\n".join([*lines, ""])
 
 
-def unit_text(spec: UnitSpec) -> str:
+def render_unit_file(spec: UnitSpec) -> str:
     """Return the unit file for a host that has none: the source host's unit if known, otherwise a minimal one."""
     if spec.settings.strip():
         return f"# written by fleetrecover, after another host's unit\n{spec.settings.strip()}\n"
     user = f"User={spec.user}\n" if spec.user else ""
     return (
         "# written by fleetrecover\n[Unit]\nDescription=etcd\nAfter=network-online.target\n\n[Service]\nType=notify\n"
-        f"{user}ExecStart={exec_line(spec.argv)}\nRestart=always\nRestartSec=10s\nLimitNOFILE=65536\n\n"
+        f"{user}ExecStart={format_exec_start(spec.argv)}\nRestart=always\nRestartSec=10s\nLimitNOFILE=65536\n\n"
         "[Install]\nWantedBy=multi-user.target\n"
     )
 
 
-def pasted(spec: UnitSpec, *, start: bool = True) -> str:
+def format_unit_install_command(spec: UnitSpec, *, start: bool = True) -> str:
     """Return a shell command that writes a self-contained unit, with all arguments and variables inline."""
     lines = ["[Unit]", "Description=etcd", "After=network-online.target", "", "[Service]", "Type=notify"]
     lines += [f"{key}={value}" for key, value in (("User", spec.user), ("Group", spec.group)) if value]
-    lines += [f"Environment={exec_line((f'{name}={value}',)).replace('$$', '$')}" for name, value in spec.env]
-    lines += [f"ExecStart={exec_line(spec.argv)}", "Restart=always", "LimitNOFILE=65536", "", "[Install]"]
+    lines += [f"Environment={format_exec_start((f'{name}={value}',)).replace('$$', '$')}" for name, value in spec.env]
+    lines += [f"ExecStart={format_exec_start(spec.argv)}", "Restart=always", "LimitNOFILE=65536", "", "[Install]"]
     text = "\n".join([*lines, "WantedBy=multi-user.target"])
     path = quote(f"/etc/systemd/system/{spec.name}.service")
     then = f"; systemctl start {quote(spec.name)}" if start else ""
     return f"cat >{path} <<'END'\n{text}\nEND\nchmod 600 {path}; systemctl daemon-reload{then}\n"
 
 
-def exec_line(argv: tuple[str, ...]) -> str:
+def format_exec_start(argv: tuple[str, ...]) -> str:
     r"""Quote arguments for `ExecStart=`, so that each reaches the process unchanged.
 
-    >>> exec_line(("/usr/bin/etcd", "--name=a b", "--x=$5%"))
+    >>> format_exec_start(("/usr/bin/etcd", "--name=a b", "--x=$5%"))
     '/usr/bin/etcd "--name=a b" --x=$$5%%'
     """
-    return " ".join(_word(word) for word in argv)
+    return " ".join(_quote_exec_argument(word) for word in argv)
 
 
-def _word(word: str) -> str:
+def _quote_exec_argument(word: str) -> str:
     if "\n" in word:
         raise Unsupported(_("an argument of etcd's command contains a newline, which a unit file cannot hold"))
     plain = word.replace("%", "%%").replace("$", "$$")
@@ -356,7 +364,7 @@ def _word(word: str) -> str:
     return '"' + plain.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
-def quoted_value(value: str) -> str:
+def quote_env_file_value(value: str) -> str:
     """Quote a value for an environment file. Raises Unsupported if it has several lines."""
     if "\n" in value:
         raise Unsupported(_("an environment variable of etcd contains a newline, which is not supported for a service"))

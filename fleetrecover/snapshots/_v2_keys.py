@@ -6,26 +6,26 @@ from fleetrecover.apply.events import Events
 from fleetrecover.checks.snapshots import V2_KEYS_UNSAVED
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.errors import FormatError, RemoteError
-from fleetrecover.etcd.config import is_true
+from fleetrecover.etcd.config import parse_bool_flag
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
-from fleetrecover.snapshots.reach import wal_files
+from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util.text import version_numbers
+from fleetrecover.util.text import parse_version_numbers
 
 
-def note_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:
+def warn_of_unsaved_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:
     """Read a running member's WAL, and report its clients' v2 keys. A failure stops no snapshot."""
-    if node.status is None or version_numbers(node.status.version, 2) >= (3, 6):  # it does not start with any
+    if node.status is None or parse_version_numbers(node.status.version, 2) >= (3, 6):  # it does not start with any
         return
     try:
-        if node.data is None or not node.has_member:
+        if node.data is None or not node.has_member_data:
             raise FormatError(_("its data directory cannot be read"))
-        log = read_remote_log(NodeReader(node.host, transport), wal_files(node, transport))
+        log = read_remote_log(NodeReader(node.host, transport), query_member_files(node, transport))
     except (FormatError, RemoteError) as error:
-        if _serves_v2(survey, node):
+        if _is_v2_api_enabled(survey, node):
             unknown = _(
                 "{node} serves the v2 API, whose keys are in no snapshot. Whether it has any is unknown: {reason}",
                 node=node.name,
@@ -34,12 +34,12 @@ def note_v2_keys(survey: Survey, transport: Transport, events: Events, node: Nod
             events.note(unknown)
         return
     if log.has_v2_keys:
-        events.note(V2_KEYS_UNSAVED.on(None).message)
+        events.note(V2_KEYS_UNSAVED.build_finding(None).message)
 
 
-def _serves_v2(survey: Survey, node: NodeFacts) -> bool:
+def _is_v2_api_enabled(survey: Survey, node: NodeFacts) -> bool:
     """The API is on by default up to 3.3."""
     own = own_container(survey, node)
     if own is not None and own.config is not None and "enable-v2" in own.config.given:
-        return is_true(own.config.given["enable-v2"])
-    return node.status is not None and version_numbers(node.status.version, 2) < (3, 4)
+        return parse_bool_flag(own.config.given["enable-v2"])
+    return node.status is not None and parse_version_numbers(node.status.version, 2) < (3, 4)

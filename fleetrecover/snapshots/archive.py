@@ -29,7 +29,7 @@ from typing import IO
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd.snapshot import has_trailer
+from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.language import _
 
 MAX_SIZE = 16 << 30
@@ -57,7 +57,7 @@ class ArchiveKind(StrEnum):
     TAR = "tar"
 
     @property
-    def packed(self) -> bool:
+    def needs_extraction(self) -> bool:
         """Whether the database must be extracted."""
         return self not in (ArchiveKind.BARE, ArchiveKind.RAW)
 
@@ -75,7 +75,7 @@ class Unpacked:
     notes: tuple[str, ...] = ()
 
 
-def check_name(name: str) -> str:
+def validate_snapshot_name(name: str) -> str:
     """Validate the name of a new snapshot, and return it without `.zip`. Raises InputError."""
     bare = name.removesuffix(".zip")
     if not _NAME.fullmatch(bare):
@@ -86,7 +86,7 @@ def check_name(name: str) -> str:
     return bare
 
 
-def recognise(head: bytes, size: int, name: str, *, source: str = "") -> ArchiveKind:
+def identify_archive_kind(head: bytes, size: int, name: str, *, source: str = "") -> ArchiveKind:
     """Identify the format from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
     source = source or name
     if size == 0:
@@ -100,8 +100,8 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
             return kind
     if head.startswith(b"\x28\xb5\x2f\xfd"):
         raise FormatError(_("zstd is not supported: decompress it first"), source=source)
-    if is_database(head):
-        return ArchiveKind.BARE if has_trailer(size) else ArchiveKind.RAW
+    if has_bbolt_magic(head):
+        return ArchiveKind.BARE if has_checksum_trailer(size) else ArchiveKind.RAW
     if name.endswith(".tar"):  # A tar's magic number is beyond HEAD.
         return ArchiveKind.TAR
     if not any(head):
@@ -109,15 +109,15 @@ def recognise(head: bytes, size: int, name: str, *, source: str = "") -> Archive
     raise FormatError(_("neither an etcd database nor a zip of one"), source=source)
 
 
-def is_database(head: bytes) -> bool:
+def has_bbolt_magic(head: bytes) -> bool:
     """Return whether these bytes start a bbolt file, which has its magic number after the page header."""
     return len(head) >= 20 and _META_MAGIC.unpack_from(head, 16)[0] == bbolt.MAGIC
 
 
-def base_name(name: str) -> str:
+def strip_archive_suffix(name: str) -> str:
     """Return the name without its archive suffix.
 
-    >>> base_name("c-x-rl-1.zip"), base_name("2019-01-01T00:00:00Z_etcd")
+    >>> strip_archive_suffix("c-x-rl-1.zip"), strip_archive_suffix("2019-01-01T00:00:00Z_etcd")
     ('c-x-rl-1', '2019-01-01T00:00:00Z_etcd')
     """
     for suffix in (".zip", ".gz"):
@@ -126,7 +126,7 @@ def base_name(name: str) -> str:
     return name
 
 
-def unpack(
+def extract_database(
     file: IO[bytes], sink: IO[bytes], name: str, *, limit: int = MAX_SIZE, progress: Callable[[int], None] | None = None
 ) -> Unpacked:
     """Write the database of a snapshot file to `sink`, including its checksum if it has one. Raises FormatError.
@@ -137,50 +137,50 @@ def unpack(
     size = file.seek(0, 2)
     file.seek(0)
     head = file.read(HEAD)
-    kind = recognise(head, size, name)
+    kind = identify_archive_kind(head, size, name)
     file.seek(0)
     if kind in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP):
         return _unpack_zip(file, sink, name, kind, min(limit, MAX_SIZE), progress)
-    if kind.packed:
-        start = next((chunk for chunk in _decompressed(file, kind, name) if chunk), b"")
+    if kind.needs_extraction:
+        start = next((chunk for chunk in _decompress_chunks(file, kind, name) if chunk), b"")
         file.seek(0)
-        kind = ArchiveKind.TAR if start[257:262] == b"ustar" and not is_database(start) else kind
-    chunks = _untar(file, name) if kind is ArchiveKind.TAR else _decompressed(file, kind, name)
-    return Unpacked(kind, _write(chunks, sink, name, min(limit, MAX_SIZE), progress))
+        kind = ArchiveKind.TAR if start[257:262] == b"ustar" and not has_bbolt_magic(start) else kind
+    chunks = _read_database_from_tar(file, name) if kind is ArchiveKind.TAR else _decompress_chunks(file, kind, name)
+    return Unpacked(kind, _write_database_chunks(chunks, sink, name, min(limit, MAX_SIZE), progress))
 
 
-def _decompressed(file: IO[bytes], kind: ArchiveKind, source: str) -> Iterator[bytes]:
+def _decompress_chunks(file: IO[bytes], kind: ArchiveKind, source: str) -> Iterator[bytes]:
     if kind not in (ArchiveKind.BZIP2, ArchiveKind.XZ):
-        yield from _gunzip(file, source) if kind is ArchiveKind.GZIP else _chunks(file)
+        yield from _gunzip(file, source) if kind is ArchiveKind.GZIP else _read_chunks(file)
         return
     try:
         with bz2.open(file) if kind is ArchiveKind.BZIP2 else lzma.open(file) as stream:
-            yield from _chunks(stream)
+            yield from _read_chunks(stream)
     except (OSError, EOFError, lzma.LZMAError) as error:
         raise FormatError(_("damaged {kind}: {error}", kind=kind.value, error=error), source=source) from error
 
 
-def _untar(file: IO[bytes], source: str) -> Iterator[bytes]:
+def _read_database_from_tar(file: IO[bytes], source: str) -> Iterator[bytes]:
     """Yield the only database in a tar. A `.snap.db` is one that a leader was sending, and does not count."""
     found = False
     try:
         with tarfile.open(fileobj=file, mode="r:*") as archive:
             for entry in archive:
                 stream = archive.extractfile(entry) if entry.isfile() and not entry.name.endswith(".snap.db") else None
-                if stream is None or not is_database(head := stream.read(HEAD)):
+                if stream is None or not has_bbolt_magic(head := stream.read(HEAD)):
                     continue
                 if found:
                     raise FormatError(_("the tar has several databases: extract the one to restore"), source=source)
                 found = True
                 yield head
-                yield from _chunks(stream)
+                yield from _read_chunks(stream)
             while archive.fileobj.read(_CHUNK):  # The compression's checksum is verified at the end of the stream.
                 continue
     except (tarfile.TarError, OSError, EOFError, zlib.error, lzma.LZMAError) as error:
         raise FormatError(_("damaged {kind}: {error}", kind="tar", error=error), source=source) from error
 
 
-def _chunks(file: IO[bytes]) -> Iterator[bytes]:
+def _read_chunks(file: IO[bytes]) -> Iterator[bytes]:
     while chunk := file.read(_CHUNK):
         yield chunk
 
@@ -189,7 +189,7 @@ def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
     """Decompress gzip in bounded chunks. Like gzip(1), accept several members and trailing zero padding."""
     stream = zlib.decompressobj(wbits=31)
     try:
-        for chunk in _chunks(file):
+        for chunk in _read_chunks(file):
             left = chunk
             while left:
                 if stream.eof:
@@ -205,7 +205,7 @@ def _gunzip(file: IO[bytes], source: str) -> Iterator[bytes]:
         raise FormatError(_("the gzip is truncated"), source=source)
 
 
-def _write(
+def _write_database_chunks(
     chunks: Iterator[bytes], sink: IO[bytes], source: str, limit: int, progress: Callable[[int], None] | None
 ) -> int:
     """Copy at most `limit` bytes, and only if they start like a database."""
@@ -214,7 +214,7 @@ def _write(
     for chunk in chunks:
         if len(head) < 20:
             head += chunk[:64]
-            if len(head) >= 20 and not is_database(head):
+            if len(head) >= 20 and not has_bbolt_magic(head):
                 raise FormatError(_("the archive does not contain an etcd database"), source=source)
         written += len(chunk)
         if written > limit:
@@ -222,7 +222,7 @@ def _write(
         sink.write(chunk)
         if progress is not None:
             progress(len(chunk))
-    if not is_database(head):
+    if not has_bbolt_magic(head):
         raise FormatError(_("the archive does not contain an etcd database"), source=source)
     return written
 
@@ -235,10 +235,12 @@ def _unpack_zip(
 ) -> Unpacked:
     try:
         with zipfile.ZipFile(file) as archive:
-            entry = choose_entry(archive.infolist(), name)
-            _check_sizes(entry, name, limit)
+            entry = choose_snapshot_zip_entry(archive.infolist(), name)
+            _refuse_unsafe_zip_entry(entry, name, limit)
             with archive.open(entry) as stream:
-                size = _write(_entry_chunks(stream, entry, name), sink, name, entry.file_size, progress)
+                size = _write_database_chunks(
+                    _read_zip_entry_chunks(stream, entry, name), sink, name, entry.file_size, progress
+                )
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
         raise FormatError(_("damaged zip: {error}", error=error), source=name) from error
     if size != entry.file_size:
@@ -246,12 +248,12 @@ def _unpack_zip(
             _("the zip unpacked to {size} bytes, but declares {file_size}", size=size, file_size=entry.file_size),
             source=name,
         )
-    return Unpacked(kind, size, entry.orig_filename, _zip_notes(entry, name))
+    return Unpacked(kind, size, entry.orig_filename, _rke_entry_name_warnings(entry, name))
 
 
-def _entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Iterator[bytes]:
+def _read_zip_entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Iterator[bytes]:
     try:
-        yield from _chunks(stream)
+        yield from _read_chunks(stream)
     except zipfile.BadZipFile as error:
         raise FormatError(
             _("{orig_filename} in the zip is damaged: {error}", orig_filename=entry.orig_filename, error=error),
@@ -259,7 +261,7 @@ def _entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: str) -> Ite
         ) from error
 
 
-def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
+def choose_snapshot_zip_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
     """Return the snapshot's entry. Raises FormatError unless the zip has the layout that RKE and Rancher write.
 
     Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored. In a zip of a
@@ -300,7 +302,7 @@ def choose_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo
     return found[0]
 
 
-def _check_sizes(entry: zipfile.ZipInfo, source: str, limit: int) -> None:
+def _refuse_unsafe_zip_entry(entry: zipfile.ZipInfo, source: str, limit: int) -> None:
     if entry.flag_bits & 0x1:
         raise FormatError(_("the zip is encrypted"), source=source)
     if entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED):
@@ -328,8 +330,8 @@ def _check_sizes(entry: zipfile.ZipInfo, source: str, limit: int) -> None:
         )
 
 
-def _zip_notes(entry: zipfile.ZipInfo, name: str) -> tuple[str, ...]:
-    wanted = f"/backup/{base_name(name)}"
+def _rke_entry_name_warnings(entry: zipfile.ZipInfo, name: str) -> tuple[str, ...]:
+    wanted = f"/backup/{strip_archive_suffix(name)}"
     if entry.orig_filename == wanted or not name.endswith(".zip"):
         return ()
     return (
@@ -356,8 +358,8 @@ class Attachments:
     pki_bundle: bytes = field(default=b"", repr=False, kw_only=True)
 
 
-def attachments(file: IO[bytes]) -> Attachments | None:
-    """Read the attachments of a zip that `unpack` has accepted. Return None for any other kind of snapshot."""
+def read_zip_attachments(file: IO[bytes]) -> Attachments | None:
+    """Read the attachments of a zip that `extract_database` has accepted. Return None for any other kind of snapshot."""
     file.seek(0)
     if file.read(4) != b"PK\x03\x04":
         return None
@@ -366,14 +368,14 @@ def attachments(file: IO[bytes]) -> Attachments | None:
         if entry is None:
             return Attachments(archive.comment)
         try:
-            _check_sizes(entry, entry.orig_filename, bounds.JSON)
+            _refuse_unsafe_zip_entry(entry, entry.orig_filename, bounds.JSON)
             with archive.open(entry) as stream:
                 return Attachments(archive.comment, stream.read(bounds.JSON))
         except (FormatError, zipfile.BadZipFile, zlib.error, EOFError) as error:
             return Attachments(archive.comment, problem=_("its RKE state file is unreadable: {error}", error=error))
 
 
-def pack(
+def write_snapshot_zip(
     source: IO[bytes],
     sink: IO[bytes],
     name: str,
@@ -393,7 +395,7 @@ def pack(
         archive.open(entry, "w", force_zip64=size >= (1 << 31)) as target,
     ):
         archive.comment = comment
-        for chunk in _chunks(source):
+        for chunk in _read_chunks(source):
             target.write(chunk)
             if progress is not None:
                 progress(len(chunk))

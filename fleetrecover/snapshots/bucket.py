@@ -25,14 +25,14 @@ from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
-from fleetrecover.planning.restore_inputs import are_strangers
+from fleetrecover.planning.restore_inputs import are_members_unknown
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
-from fleetrecover.snapshots.store import StoreError, inspected, is_snapshot_name, obtain_copy
-from fleetrecover.snapshots.transfer import Content, Obtained, Progress, silent
-from fleetrecover.util._secrets import remember
+from fleetrecover.snapshots.store import StoreError, fetch_and_inspect, fetch_and_unpack_copy, is_snapshot_name
+from fleetrecover.snapshots.transfer import Content, Obtained, Progress, ignore_progress
+from fleetrecover.util._secrets import register_secrets
 
 DOWNLOADS = 3
 """A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""
@@ -60,7 +60,7 @@ class BucketStore:
     """One folder of a bucket. `metadata` is stored with every upload, and `transport` shows transfers in the live view."""
 
     settings: S3Settings
-    progress: Progress = silent
+    progress: Progress = ignore_progress
     transport: Transport | None = None
     metadata: Mapping[str, str] = field(default_factory=dict)
     downloads: int = DOWNLOADS
@@ -72,31 +72,35 @@ class BucketStore:
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
-        found = self._objects()[:newest]
-        return [*(inspected(self, file) for file in found[: self.downloads]), *found[self.downloads :]]
+        found = self._list_objects()[:newest]
+        return [*(fetch_and_inspect(self, file) for file in found[: self.downloads]), *found[self.downloads :]]
 
-    def latest_of(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
+    def inspect_latest_of_cluster(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
         """Inspect the latest objects until `newest` are the surveyed cluster's. Other clusters may share the folder.
 
         An upload whose metadata names another cluster's members is not downloaded.
         """
         found: list[SnapshotCopy] = []
         own = downloaded = 0
-        for file in self._objects()[:_SEARCHED]:
+        for file in self._list_objects()[:_SEARCHED]:
             if own == newest or downloaded == self.downloads:
                 break
-            peers = (self._head(file.path) or {}).get("fleetrecover-peers", "").split()
-            if are_strangers(survey, named := tuple(Member(0, peer_urls=(url,)) for url in peers)):
+            peers = (self._fetch_object_metadata(file.path) or {}).get("fleetrecover-peers", "").split()
+            if are_members_unknown(survey, named := tuple(Member(0, peer_urls=(url,)) for url in peers)):
                 found.append(replace(file, members=named))
                 continue
-            found.append(inspected(self, file))
-            own, downloaded = own + (not are_strangers(survey, found[-1].members)), downloaded + 1
+            found.append(fetch_and_inspect(self, file))
+            own, downloaded = own + (not are_members_unknown(survey, found[-1].members)), downloaded + 1
         return found
 
-    def named(self, name: str) -> SnapshotCopy | None:
+    def find_object_by_name(self, name: str) -> SnapshotCopy | None:
         """Return the object of that name, not yet inspected; None if there is none."""
         url = f"{self.name}/{self._prefix}{name}"
-        return None if self._head(url) is None else SnapshotCopy(None, url, name, 0, 0, SnapshotState.NOT_READ)
+        return (
+            None
+            if self._fetch_object_metadata(url) is None
+            else SnapshotCopy(None, url, name, 0, 0, SnapshotState.NOT_READ)
+        )
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
@@ -113,26 +117,26 @@ class BucketStore:
     def sidecar(self, file: SnapshotCopy) -> bytes:
         """See SnapshotStore."""
         url, chunks = sidecar_path(file.path), list[bytes]()
-        if self._head(url) is not None:
+        if self._fetch_object_metadata(url) is not None:
             self._download(url, chunks.append, bounds.JSON)
         return b"".join(chunks)
 
     def put(self, source: Path, sha256: str) -> str:
         """See SnapshotStore. The object is read back. An existing one is never replaced, and must have these bytes."""
         url, size, sent = f"{self.name}/{self._prefix}{source.name}", source.stat().st_size, 0
-        if self._head(url) is not None:
-            if self._sha256(url) == sha256:
+        if self._fetch_object_metadata(url) is not None:
+            if self._download_and_hash(url) == sha256:
                 return url
             raise StoreError(_("{url} already exists", url=url), hint=_("save the snapshot under another name"))
 
-        def count(more: int) -> None:
+        def report_progress(more: int) -> None:
             nonlocal sent
             sent += more
             self.progress(url, sent, size)
 
         with (
-            self._errors(url),
-            self._shown(_("upload of {source}", source=source.name), size),
+            self._translate_boto_errors(url),
+            self._show_transfer(_("upload of {source}", source=source.name), size),
             source.open("rb") as file,
         ):
             from boto3.s3.transfer import TransferConfig  # noqa: PLC0415 - optional
@@ -142,9 +146,14 @@ class BucketStore:
                 PART, multipart_chunksize=PART, use_threads=False, preferred_transfer_client="classic"
             )
             self._client.upload_fileobj(
-                file, self.settings.bucket, self._key(url), {"Metadata": dict(self.metadata)}, count, config
+                file,
+                self.settings.bucket,
+                self._object_key(url),
+                {"Metadata": dict(self.metadata)},
+                report_progress,
+                config,
             )
-        if self._sha256(url) != sha256:
+        if self._download_and_hash(url) != sha256:
             self._delete(url)
             raise StoreError(_("{url} did not read back as it was written, and was deleted", url=url))
         return url
@@ -154,14 +163,14 @@ class BucketStore:
         for file in files:
             self._delete(file.path)
 
-    def written_for(self, cluster: str, cluster_id: int | None = None) -> list[SnapshotCopy]:
+    def list_cluster_uploads(self, cluster: str, cluster_id: int | None = None) -> list[SnapshotCopy]:
         """Return the objects that `snapshot save` uploaded for a cluster, as their metadata describes them.
 
         Many inventories have the same name, so the id must match too. Earlier releases stored none.
         """
-        objects = [file for file in self._objects() if file.name.endswith(".zip")]
+        objects = [file for file in self._list_objects() if file.name.endswith(".zip")]
         with ThreadPoolExecutor(8) as pool:
-            heads = list(pool.map(lambda file: self._head(file.path) or {}, objects))
+            heads = list(pool.map(lambda file: self._fetch_object_metadata(file.path) or {}, objects))
         return [
             replace(
                 file, state=SnapshotState.WHOLE, identity=head.get("fleetrecover-sha256", ""), revision=int(revision)
@@ -177,13 +186,13 @@ class BucketStore:
         folder = (self.settings.folder or "").strip("/")
         return f"{folder}/" if folder else ""
 
-    def _key(self, url: str) -> str:
+    def _object_key(self, url: str) -> str:
         return url.removeprefix(f"{self.name}/")
 
-    def _objects(self) -> list[SnapshotCopy]:
+    def _list_objects(self) -> list[SnapshotCopy]:
         """List the folder without its subfolders, latest first. S3 returns at most 1,000 keys per request."""
         found = []
-        with self._errors(self.name), self._shown(_("the list of objects"), 0):
+        with self._translate_boto_errors(self.name), self._show_transfer(_("the list of objects"), 0):
             pages = self._client.get_paginator("list_objects_v2")
             for page in pages.paginate(Bucket=self.settings.bucket, Prefix=self._prefix, Delimiter="/"):
                 for each in page.get("Contents", ()):
@@ -193,32 +202,32 @@ class BucketStore:
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
         return sorted(found, key=lambda file: file.time, reverse=True)
 
-    def _head(self, url: str) -> dict[str, str] | None:
+    def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""
-        with self._errors(url):
+        with self._translate_boto_errors(url):
             try:
-                answer = self._client.head_object(Bucket=self.settings.bucket, Key=self._key(url))
+                answer = self._client.head_object(Bucket=self.settings.bucket, Key=self._object_key(url))
             except self._client.exceptions.ClientError as error:
                 if error.response["ResponseMetadata"]["HTTPStatusCode"] == 404:
                     return None
                 raise
         return {name.lower(): value for name, value in answer.get("Metadata", {}).items()}
 
-    def _sha256(self, url: str) -> str:
+    def _download_and_hash(self, url: str) -> str:
         digest = hashlib.sha256()
         self._download(url, digest.update, MAX_SIZE)
         return digest.hexdigest()
 
     def _delete(self, url: str) -> None:
-        with self._errors(url):
-            self._client.delete_object(Bucket=self.settings.bucket, Key=self._key(url))
+        with self._translate_boto_errors(url):
+            self._client.delete_object(Bucket=self.settings.bucket, Key=self._object_key(url))
 
     def _download(self, url: str, write: Callable[[bytes], object], room: int) -> None:
         """Stream an object of at most `room` bytes. boto3 does not retry a body that breaks off, so that is resumed here."""
-        with self._errors(url):
+        with self._translate_boto_errors(url):
             from botocore.exceptions import HTTPClientError, IncompleteReadError  # noqa: PLC0415 - optional
 
-            request = {"Bucket": self.settings.bucket, "Key": self._key(url)}
+            request = {"Bucket": self.settings.bucket, "Key": self._object_key(url)}
             answer = self._client.get_object(**request)
             size, version, done = answer["ContentLength"], answer.get("ETag"), 0
             if size > room:
@@ -226,7 +235,7 @@ class BucketStore:
                     _("{url} has {size:,} bytes, and only {room:,} fit", url=url, size=size, room=room),
                     hint=_("set TMPDIR to a larger disk"),
                 )
-            with self._shown(_("download of {file}", file=posixpath.basename(url)), size):
+            with self._show_transfer(_("download of {file}", file=posixpath.basename(url)), size):
                 for attempt in range(1, limits.S3_ATTEMPTS + 1):
                     try:
                         for chunk in answer["Body"].iter_chunks(bounds.MIB):
@@ -249,17 +258,17 @@ class BucketStore:
                             _("{url} changed during the download", url=url), hint=_("run the same command again")
                         )
 
-    def _shown(self, what: str, size: int) -> AbstractContextManager[None]:
+    def _show_transfer(self, what: str, size: int) -> AbstractContextManager[None]:
         if isinstance(self.transport, ReportingTransport):
-            return self.transport.pausing([self.name], what, limits.for_line(size))
+            return self.transport.pausing([self.name], what, limits.download_timeout(size))
         return nullcontext()
 
     @cached_property
     def _client(self) -> Any:
-        return _connect(self.settings)
+        return _create_s3_client(self.settings)
 
     @contextmanager
-    def _errors(self, url: str) -> Iterator[None]:
+    def _translate_boto_errors(self, url: str) -> Iterator[None]:
         """Turn boto3's exceptions, and its absence, into StoreError."""
         try:
             from botocore import exceptions  # noqa: PLC0415 - optional
@@ -274,22 +283,22 @@ class BucketStore:
         except exceptions.ClientError as error:
             code = str(error.response.get("Error", {}).get("Code"))[:60]
             cause, hint = _ERRORS.get(code, (_("the server refused the request"), _SETTINGS))
-            raise StoreError(formatted("{}: {} ({})", url, cause, code), hint=hint) from None
+            raise StoreError(format_text("{}: {} ({})", url, cause, code), hint=hint) from None
         except exceptions.SSLError as error:
             hint = _("if the server's certificate is from a private CA, set ca_file in [snapshots.s3]")
-            raise StoreError(formatted("{}: {}", url, error), hint=hint) from None
+            raise StoreError(format_text("{}: {}", url, error), hint=hint) from None
         except (exceptions.ConnectionError, exceptions.ConnectionClosedError, exceptions.ReadTimeoutError) as error:
             raise StoreError(
-                formatted("{}: {}", url, error), hint=_("{steps}, then run the same command again", steps=_SETTINGS)
+                format_text("{}: {}", url, error), hint=_("{steps}, then run the same command again", steps=_SETTINGS)
             ) from None
         except (exceptions.BotoCoreError, ValueError) as error:  # These can quote a header or a credentials file.
             raise StoreError(
                 _("{url}: the request failed ({kind})", url=url, kind=type(error).__name__),
-                hint=formatted("{}; {}", _SETTINGS, _KEYS),
+                hint=format_text("{}; {}", _SETTINGS, _KEYS),
             ) from None
 
 
-def _connect(settings: S3Settings) -> Any:
+def _create_s3_client(settings: S3Settings) -> Any:
     """Create the client. Raises StoreError, and botocore's errors."""
     import boto3  # noqa: PLC0415 - optional
     from botocore.config import Config  # noqa: PLC0415
@@ -311,18 +320,18 @@ def _connect(settings: S3Settings) -> Any:
         response_checksum_validation="when_required",
         s3={"addressing_style": {None: "auto", True: "path", False: "virtual"}[settings.path_style]},
     )
-    remember(keys.secret_key, keys.token)
+    register_secrets(keys.secret_key, keys.token)
     session = boto3.Session(keys.access_key, keys.secret_key, keys.token, settings.region)
     verify = str(settings.ca_file) if settings.ca_file else None
     client = session.client(
         "s3", session.region_name or "us-east-1", endpoint_url=settings.url, verify=verify, config=config
     )
     for operation in ("PutObject", "UploadPart"):
-        client.meta.events.register(f"before-sign.s3.{operation}", _add_md5)
+        client.meta.events.register(f"before-sign.s3.{operation}", _add_content_md5_header)
     return client
 
 
-def _add_md5(request: Any, **_others: object) -> None:
+def _add_content_md5_header(request: Any, **_others: object) -> None:
     """Send Content-MD5, which every S3 server accepts. A bucket with Object Lock rejects an upload without a checksum."""
     body, digest = request.body, hashlib.md5(usedforsecurity=False)
     start = body.tell()
@@ -333,8 +342,8 @@ def _add_md5(request: Any, **_others: object) -> None:
     request.headers["Content-MD5"] = base64.b64encode(digest.digest()).decode()
 
 
-def upload_metadata(cluster: str, content: Content, cluster_id: int | None = None) -> dict[str, str]:
-    """Return the metadata by which `written_for` and `latest_of` recognise an upload."""
+def build_upload_metadata(cluster: str, content: Content, cluster_id: int | None = None) -> dict[str, str]:
+    """Return the metadata by which `list_cluster_uploads` and `inspect_latest_of_cluster` recognise an upload."""
     return {
         **({} if cluster_id is None else {"fleetrecover-cluster-id": f"{cluster_id:x}"}),
         "fleetrecover-peers": " ".join(url for member in content.members for url in member.peer_urls[:1]),
@@ -344,8 +353,8 @@ def upload_metadata(cluster: str, content: Content, cluster_id: int | None = Non
     }
 
 
-def object_at(
-    fleet: Fleet, transport: Transport, url: str, progress: Progress = silent
+def resolve_s3_url(
+    fleet: Fleet, transport: Transport, url: str, progress: Progress = ignore_progress
 ) -> tuple[BucketStore, SnapshotCopy]:
     """Return the store and the file for `s3://BUCKET/KEY`, with the inventory's endpoint if it has one. Raises InputError."""
     bucket, __, key = url.removeprefix(S3).partition("/")
@@ -355,6 +364,8 @@ def object_at(
     return store, SnapshotCopy(None, url, posixpath.basename(key), 0, 0, SnapshotState.NOT_READ)
 
 
-def obtain_url(fleet: Fleet, transport: Transport, url: str, directory: Path, progress: Progress = silent) -> Obtained:
+def fetch_snapshot_from_s3(
+    fleet: Fleet, transport: Transport, url: str, directory: Path, progress: Progress = ignore_progress
+) -> Obtained:
     """Prepare `s3://BUCKET/KEY` for a restore. Raises InputError, Refused."""
-    return obtain_copy(*object_at(fleet, transport, url, progress), directory)
+    return fetch_and_unpack_copy(*resolve_s3_url(fleet, transport, url, progress), directory)

@@ -10,13 +10,13 @@ from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
-from fleetrecover.cluster._revisions import revisions_since
+from fleetrecover.cluster._revisions import count_revisions_since
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, suggest
+from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
-from fleetrecover.language import N_, _, joined
-from fleetrecover.snapshots.archive import ArchiveKind, base_name
+from fleetrecover.language import N_, _, join_text
+from fleetrecover.snapshots.archive import ArchiveKind, strip_archive_suffix
 
 LOCAL = "(here)"
 S3 = "s3://"
@@ -72,19 +72,19 @@ class SnapshotCopy:
     index: int = 0  # the last entry that it has applied
 
     @property
-    def where(self) -> str:
+    def location(self) -> str:
         """The node's name, the bucket's URL, or LOCAL."""
-        return self.node or (S3 + self.path.split("/")[2] if self.in_bucket else LOCAL)
+        return self.node or (S3 + self.path.split("/")[2] if self.is_in_bucket else LOCAL)
 
     @property
-    def in_bucket(self) -> bool:
+    def is_in_bucket(self) -> bool:
         """Whether it is an object in S3. Its `path` is then its URL."""
         return self.path.startswith(S3)
 
     @property
     def time(self) -> datetime:
         """The time in its name, else the file's modification time."""
-        return named_time(self.name) or datetime.fromtimestamp(self.mtime, UTC)
+        return parse_time_in_name(self.name) or datetime.fromtimestamp(self.mtime, UTC)
 
 
 @dataclass(frozen=True)
@@ -104,7 +104,7 @@ class SnapshotRow:
     loss: RestoreLoss | None = None
 
     @property
-    def first(self) -> SnapshotCopy:
+    def first_copy(self) -> SnapshotCopy:
         """The copy that represents the row."""
         return self.files[0]
 
@@ -116,7 +116,7 @@ class SnapshotRow:
     @property
     def places(self) -> tuple[str, ...]:
         """The distinct nodes that have a copy."""
-        return tuple(dict.fromkeys(file.where for file in self.files))
+        return tuple(dict.fromkeys(file.location for file in self.files))
 
     @property
     def time(self) -> datetime:
@@ -126,12 +126,12 @@ class SnapshotRow:
     @property
     def state(self) -> SnapshotState:
         """Whether it can be restored."""
-        return self.first.state
+        return self.first_copy.state
 
     @property
-    def foreign(self) -> bool:
+    def is_from_other_cluster(self) -> bool:
         """Whether it is another cluster's. Such a snapshot is listed, but never counted, advised or pruned."""
-        return self.first.foreign
+        return self.first_copy.foreign
 
 
 @dataclass(frozen=True)
@@ -159,15 +159,15 @@ class Catalogue:
     problems: tuple[tuple[str, str], ...] = ()
 
     @property
-    def newest(self) -> SnapshotRow | None:
+    def newest_intact(self) -> SnapshotRow | None:
         """The newest row whose checksum is OK."""
         return next((row for row in self.rows if row.newest), None)
 
 
-def named_time(name: str) -> datetime | None:
+def parse_time_in_name(name: str) -> datetime | None:
     """The time in a snapshot's name, in UTC; None if there is none. Colons may have become `_`, `.` or `-`.
 
-    >>> named_time("rke_etcd_snapshot_2019-04-05T10:11:12+02:00").isoformat()
+    >>> parse_time_in_name("rke_etcd_snapshot_2019-04-05T10:11:12+02:00").isoformat()
     '2019-04-05T08:11:12+00:00'
     """
     match = _TIME.search(name)
@@ -189,7 +189,7 @@ def named_time(name: str) -> datetime | None:
     return moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
 
 
-def by_age(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
+def age_sort_key(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
     """Return the sort key for oldest first. A time in the future comes from a wrong clock, and sorts as oldest."""
     return lambda row: (row.time <= now + AHEAD, row.time)
 
@@ -209,32 +209,34 @@ def make_catalogue(
     for number, file in enumerate(files):
         key = (file.identity, file.state) if file.identity else number
         groups.setdefault(key, []).append(file)
-    age = by_age(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
+    age = age_sort_key(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
     rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
-    newest = next((row for row in rows if row.state is SnapshotState.WHOLE and not row.foreign), None)
-    done = tuple(SnapshotRow(row.files, row is newest, loss(row, best)) for row in rows)
+    newest = next((row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster), None)
+    done = tuple(SnapshotRow(row.files, row is newest, estimate_restore_loss(row, best)) for row in rows)
     return Catalogue(done, best, tuple(problems))
 
 
-def loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
+def estimate_restore_loss(row: SnapshotRow, best: LatestData | None) -> RestoreLoss | None:
     """Return what restoring a row would lose compared with the best survivor. It is negative if the snapshot is ahead."""
-    if best is None or row.foreign or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
+    if best is None or row.is_from_other_cluster or row.state not in (SnapshotState.WHOLE, SnapshotState.UNCHECKED):
         return None
-    revision = row.first.revision
+    revision = row.first_copy.revision
     revisions = None if revision is None or best.revision is None else best.revision - revision
     if revision is not None and revisions is not None and revision < best.raised <= revisions:
         revisions -= best.raised  # the snapshot predates the restore that bumped the revision
     minutes = None if best.written is None else round((best.written - row.time).total_seconds() / 60, 1)
     if revision is None or revisions is None:
         return RestoreLoss(None, minutes)
-    return RestoreLoss(revisions_since(revision, revision + revisions, best.index - row.first.index), minutes)
+    return RestoreLoss(
+        count_revisions_since(revision, revision + revisions, best.index - row.first_copy.index), minutes
+    )
 
 
-def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
+def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     """Return the row for a name. Raises InputError for none or several, and Refused if it is damaged.
 
     RKE takes a snapshot on every node, with one name and different contents. The name alone selects the one with the
-    most data, which `SnapshotRow.first` shows. `NAME@NODE` selects that node's. `latest` is the newest snapshot of this
+    most data, which `SnapshotRow.first_copy` shows. `NAME@NODE` selects that node's. `latest` is the newest snapshot of this
     cluster, unless one has that name.
     """
     name, at, node = wanted.rpartition("@")
@@ -243,15 +245,22 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
     matching = [
         row
         for row in catalogue.rows
-        if any(name in (file.name, base_name(file.name)) and (not node or file.where == node) for file in row.files)
-        or (len(name) >= 8 and row.first.identity.startswith(name))
+        if any(
+            name in (file.name, strip_archive_suffix(file.name)) and (not node or file.location == node)
+            for file in row.files
+        )
+        or (len(name) >= 8 and row.first_copy.identity.startswith(name))
     ]
     if not matching and wanted == _LATEST:
         candidates = (SnapshotState.WHOLE, SnapshotState.NOT_READ)
-        newest = next((row for row in catalogue.rows if row.state in candidates and not row.foreign), None)
+        newest = next(
+            (row for row in catalogue.rows if row.state in candidates and not row.is_from_other_cluster), None
+        )
         matching = [row for row in catalogue.rows if newest is not None and row.names[0] == newest.names[0]]
     if not matching:
-        raise InputError(_("there is no snapshot called {name}", name=wanted), hint=_near(catalogue, name))
+        raise InputError(
+            _("there is no snapshot called {name}", name=wanted), hint=_suggest_similar_names(catalogue, name)
+        )
     usable = (SnapshotState.WHOLE, SnapshotState.NOT_READ, SnapshotState.UNCHECKED)  # the last two are checked later
     whole = next((rows for state in usable if (rows := [row for row in matching if row.state is state])), None)
     if not whole:
@@ -261,36 +270,36 @@ def select(catalogue: Catalogue, wanted: str) -> SnapshotRow:
                 "{name} is {state}: {reason}; nothing was changed",
                 name=wanted,
                 state=row.state.value,
-                reason=row.first.reason or row.first.where,
+                reason=row.first_copy.reason or row.first_copy.location,
             ),
             hint=_("`fleetrecover snapshot list` shows which snapshots are intact"),
         )
-    return max(whole, key=lambda row: (not row.foreign, row.first.revision or 0, row.time))
+    return max(whole, key=lambda row: (not row.is_from_other_cluster, row.first_copy.revision or 0, row.time))
 
 
-def _near(catalogue: Catalogue, name: str) -> str:
+def _suggest_similar_names(catalogue: Catalogue, name: str) -> str:
     known = list(dict.fromkeys(known for row in catalogue.rows for known in row.names))
-    near = difflib.get_close_matches(name, [*known, *(base_name(each) for each in known)], n=3)
+    near = difflib.get_close_matches(name, [*known, *(strip_archive_suffix(each) for each in known)], n=3)
     if near:
-        return _("did you mean {suggestion}?", suggestion=joined(_(" or "), dict.fromkeys(near)))
+        return _("did you mean {suggestion}?", suggestion=join_text(_(" or "), dict.fromkeys(near)))
     return _("`fleetrecover snapshot list` shows the available snapshots")
 
 
-def _told(row: SnapshotRow) -> str:
+def _describe_snapshot_row(row: SnapshotRow) -> str:
     return _(
         "{names} on {places}, revision {revision}, taken {time:%Y-%m-%d %H:%M:%S} UTC",
         names=row.names[0],
         places=", ".join(row.places),
-        revision=row.first.revision,
+        revision=row.first_copy.revision,
         time=row.time,
     )
 
 
-NOTHING_TO_RESTORE = NO_SNAPSHOT.variant(
+NOTHING_TO_RESTORE = NO_SNAPSHOT.with_wording(
     N_("no WAL is readable, and there is no intact snapshot either"), "", severity=Severity.ERROR
 )
 
-_ONLY_FOREIGN = NOTHING_TO_RESTORE.variant(
+_ONLY_FOREIGN = NOTHING_TO_RESTORE.with_wording(
     N_("no WAL is readable, and no intact snapshot has a member with this cluster's ids or addresses"),
     N_("`fleetrecover snapshot list` shows the snapshots of other members"),
 )
@@ -299,7 +308,7 @@ RESTORE_INSTEAD = FindingType(
     "snapshot-instead", Severity.WARNING, N_("no WAL is readable; the best intact snapshot is {snapshot}"), "{restore}"
 )
 
-RESTORE_LATEST = RESTORE_INSTEAD.variant(
+RESTORE_LATEST = RESTORE_INSTEAD.with_wording(
     N_(
         "no WAL is readable. The latest intact snapshot is {latest}. The one with the highest revision is {snapshot}, "
         "so older data may have been restored after it"
@@ -307,7 +316,7 @@ RESTORE_LATEST = RESTORE_INSTEAD.variant(
     N_("to restore the latest, run `{restore}`"),
 )
 
-_RESTORE_COPY = RESTORE_INSTEAD.variant(
+_RESTORE_COPY = RESTORE_INSTEAD.with_wording(
     N_("no WAL is readable; the latest backup is a copy of a database without a checksum: {snapshot}"),
     N_("to check every page and restore it, run `{restore}`"),
 )
@@ -319,7 +328,7 @@ SNAPSHOT_AHEAD = FindingType(
     N_("{restore}, if that history is the right one"),
 )
 
-_DATABASE_IS_NEWER = RESTORE_INSTEAD.variant(
+_DATABASE_IS_NEWER = RESTORE_INSTEAD.with_wording(
     N_(
         "no WAL is readable, but the database of {host} (revision {revision}) is newer than the best snapshot: {snapshot}"
     ),
@@ -332,39 +341,50 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
 
     The finding gives the numbers and the command that restores it.
     """
-    own = [row for row in catalogue.rows if not row.foreign]
-    whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first.revision is not None]
+    own = [row for row in catalogue.rows if not row.is_from_other_cluster]
+    whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first_copy.revision is not None]
     if not whole:
         copy = next((row for row in own if row.state is SnapshotState.UNCHECKED), None)
         if copy is not None and not log_readable:
-            if (newer := _newer_database(copy, catalogue.best)) is not None:
+            if (newer := _newer_database_finding(copy, catalogue.best)) is not None:
                 return newer
-            return _RESTORE_COPY.on(None, snapshot=_told(copy), restore=Rerun(("snapshot", "restore", copy.names[0])))
+            return _RESTORE_COPY.build_finding(
+                None, snapshot=_describe_snapshot_row(copy), restore=Rerun(("snapshot", "restore", copy.names[0]))
+            )
         nothing = NOTHING_TO_RESTORE if len(own) == len(catalogue.rows) else _ONLY_FOREIGN
-        return None if log_readable else nothing.on(None)
-    row = max(whole, key=lambda each: (each.first.revision or 0, each.time))
-    restore = suggest("to restore it, run `{restore}`", restore=Rerun(("snapshot", "restore", row.names[0])))
+        return None if log_readable else nothing.build_finding(None)
+    row = max(whole, key=lambda each: (each.first_copy.revision or 0, each.time))
+    restore = render_advice("to restore it, run `{restore}`", restore=Rerun(("snapshot", "restore", row.names[0])))
     if not log_readable:
-        if (newer := _newer_database(row, catalogue.best)) is not None:
+        if (newer := _newer_database_finding(row, catalogue.best)) is not None:
             return newer
         latest = whole[0]  # the rows are sorted newest first
-        if latest.first.revision == row.first.revision:
-            return RESTORE_INSTEAD.on(None, snapshot=_told(row), restore=restore)
+        if latest.first_copy.revision == row.first_copy.revision:
+            return RESTORE_INSTEAD.build_finding(None, snapshot=_describe_snapshot_row(row), restore=restore)
         command = Rerun(("snapshot", "restore", latest.names[0]))
-        return RESTORE_LATEST.on(None, latest=_told(latest), snapshot=_told(row), restore=command)
+        return RESTORE_LATEST.build_finding(
+            None, latest=_describe_snapshot_row(latest), snapshot=_describe_snapshot_row(row), restore=command
+        )
     lost, best = row.loss.revisions if row.loss else None, catalogue.best
-    if best is not None and best.unapplied[0] < row.first.index <= best.unapplied[1]:
+    if best is not None and best.unapplied[0] < row.first_copy.index <= best.unapplied[1]:
         return None  # etcd replays that disk's WAL to the snapshot and beyond
     # Across a bump, `lost` is a guess, and the data that the snapshot has was given up on purpose.
-    if lost is not None and best is not None and lost < 0 < (row.first.revision or 0) - (best.revision or 0):
-        return SNAPSHOT_AHEAD.on(
-            None, lead=-lost, host=best.node, revision=best.revision, snapshot=_told(row), restore=restore
+    if lost is not None and best is not None and lost < 0 < (row.first_copy.revision or 0) - (best.revision or 0):
+        return SNAPSHOT_AHEAD.build_finding(
+            None,
+            lead=-lost,
+            host=best.node,
+            revision=best.revision,
+            snapshot=_describe_snapshot_row(row),
+            restore=restore,
         )
     return None
 
 
-def _newer_database(row: SnapshotRow, best: LatestData | None) -> Finding | None:
+def _newer_database_finding(row: SnapshotRow, best: LatestData | None) -> Finding | None:
     """Return a finding without a restore command if a readable database is newer. The diagnosis says how to restore that."""
-    if best is None or (best.revision or 0) <= (row.first.revision or 0):
+    if best is None or (best.revision or 0) <= (row.first_copy.revision or 0):
         return None
-    return _DATABASE_IS_NEWER.on(None, host=best.node, revision=best.revision, snapshot=_told(row))
+    return _DATABASE_IS_NEWER.build_finding(
+        None, host=best.node, revision=best.revision, snapshot=_describe_snapshot_row(row)
+    )

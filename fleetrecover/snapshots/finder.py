@@ -13,17 +13,17 @@ from fleetrecover.apply.events import Events
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
-from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, obtain_url
-from fleetrecover.snapshots.catalogue import S3, select
+from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
+from fleetrecover.snapshots.catalogue import S3, select_snapshot
 from fleetrecover.snapshots.listing import (
-    bucket_problem,
+    bucket_listing_error,
     hosts_by_name,
-    list_path,
     list_snapshots,
-    local_file,
-    named_by_path,
+    list_snapshots_at_path,
+    resolve_local_file,
+    snapshot_name_from_path,
 )
-from fleetrecover.snapshots.store import obtain, obtain_local
+from fleetrecover.snapshots.store import fetch_first_readable_copy, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, Progress
 
 
@@ -38,14 +38,16 @@ class SnapshotFinder:
     local: Path | None = None
     survey: Survey | None = None
 
-    def fetch(self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None) -> tuple[str, Obtained]:
+    def find_and_fetch(
+        self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None
+    ) -> tuple[str, Obtained]:
         """Return the name under which a run records the snapshot, and its file. `note` is the record of an open restore."""
         fleet, transport, progress = self.fleet, self.transport, self.progress
-        if (path := local_file(wanted)) is not None:
-            return str(path), obtain_local(path, directory)
+        if (path := resolve_local_file(wanted)) is not None:
+            return str(path), unpack_local_snapshot(path, directory)
         if wanted.startswith(S3):
-            return wanted, obtain_url(fleet, transport, wanted, directory, progress)
-        name, found = wanted, list_path(fleet, transport, wanted, progress)
+            return wanted, fetch_snapshot_from_s3(fleet, transport, wanted, directory, progress)
+        name, found = wanted, list_snapshots_at_path(fleet, transport, wanted, progress)
         listed = posixpath.basename(posixpath.normpath(name))
         if not found.rows:
             by_hash = re.fullmatch("[0-9a-f]{8,64}", name)  # only a download tells an object's hash
@@ -58,10 +60,12 @@ class SnapshotFinder:
                 survey=self.survey,
                 losses=False,
             )
-            name = listed = named_by_path(found, name, fleet.etcd.snapshots)
-        if problem := bucket_problem(found):
+            name = listed = snapshot_name_from_path(found, name, fleet.etcd.snapshots)
+        if problem := bucket_listing_error(found):
             self.events.note(_("the bucket is not searched: {problem}", problem=problem))
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
-        row = select(found, noted if noted and any(row.first.identity == noted for row in found.rows) else listed)
+        row = select_snapshot(
+            found, noted if noted and any(row.first_copy.identity == noted for row in found.rows) else listed
+        )
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
-        return name, obtain(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
+        return name, fetch_first_readable_copy(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)

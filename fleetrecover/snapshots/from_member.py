@@ -15,14 +15,21 @@ from typing import Any
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import RestoreState
-from fleetrecover.diagnosis.advice import to_stop
+from fleetrecover.diagnosis.advice import format_stop_etcd_line
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
-from fleetrecover.etcd.snapshot import TRAILER, has_trailer
+from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
 from fleetrecover.planning.ending import reconnect_advice
-from fleetrecover.snapshots.transfer import Obtained, Progress, accepted, fetch, look_inside, sha256_of
+from fleetrecover.snapshots.transfer import (
+    Obtained,
+    Progress,
+    download_from_node,
+    extract_and_inspect_db,
+    require_restorable,
+    sha256_of,
+)
 from fleetrecover.survey.reader import NodeReader
 
 END = "/member/snap/db"
@@ -30,7 +37,7 @@ END = "/member/snap/db"
 _ATTEMPTS = 3
 
 
-def named_member(survey: Survey, wanted: str) -> tuple[str, str] | None:
+def parse_member_db_location(survey: Survey, wanted: str) -> tuple[str, str] | None:
     """Parse `NODE:/…/member/snap/db` into (host, path); None if `wanted` has another form."""
     node, colon, path = wanted.partition(":")
     known = any(each.name == node for each in survey.nodes)
@@ -46,15 +53,15 @@ class MemberFetcher:
     directory: Path
     progress: Progress
 
-    def database(self, name: str, path: str) -> Obtained:
+    def fetch_member_database(self, name: str, path: str) -> Obtained:
         """Fetch a member's own database. Raises Undetermined, Refused, or InputError if it does not exist."""
         node, wanted, reason = self.survey.node(name), f"{name}:{path}", ""
-        if not node.accessible:
+        if not node.is_accessible:
             why = node.problem.message if node.problem else _("{name} cannot be inspected", name=name)
             raise Undetermined(
                 _("{message}; nothing was changed", message=why), hint=reconnect_advice(self.survey, [node])
             )
-        size = NodeReader(node.host, self.transport).read(commands.file_size(path))
+        size = NodeReader(node.host, self.transport).read(commands.read_file_size(path))
         if not size:
             raise InputError(
                 _("{path}: there is no such file", path=wanted),
@@ -62,18 +69,20 @@ class MemberFetcher:
             )
         for __ in range(_ATTEMPTS):
             try:
-                return self._obtained(node, path, size, sealed=False)
+                return self._download_and_verify(node, path, size, sealed=False)
             except FormatError as error:
                 reason = error.message
         raise Refused(
             _("{path} could not be read: {reason}; nothing was changed", path=wanted, reason=reason),
             hint=_(
                 "if etcd is writing to it, stop etcd with `{stop_command}`, then run the same command again",
-                stop_command=to_stop(self.survey, node),
+                stop_command=format_stop_etcd_line(self.survey, node),
             ),
         )
 
-    def sent(self, run: str, states: Mapping[str, RestoreState], note: Mapping[str, Any]) -> Obtained | None:
+    def fetch_uploaded_snapshot(
+        self, run: str, states: Mapping[str, RestoreState], note: Mapping[str, Any]
+    ) -> Obtained | None:
         """Fetch the snapshot that an interrupted restore uploaded to a node, since the source database may have moved.
 
         Returns None if no node has a complete copy. Raises Refused if it cannot be restored.
@@ -81,20 +90,26 @@ class MemberFetcher:
         for name in (name for name, state in states.items() if "snapshot.db" in state.parts):
             node = self.survey.node(name)
             try:
-                found = self._obtained(node, run_paths(node, run).at("snapshot.db"), int(note["size"]), sealed=True)
+                found = self._download_and_verify(
+                    node, run_paths(node, run).path_of("snapshot.db"), int(note["size"]), sealed=True
+                )
             except FormatError:
                 continue  # the upload may have been interrupted here and be complete elsewhere
             if found.content.identity == note["identity"]:
                 return found
         return None
 
-    def _obtained(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:
+    def _download_and_verify(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:
         """Fetch a file, which is a snapshot if `sealed` and else a member's database. Raises FormatError, Refused."""
         packed, plain, name = self.directory / "fetched", self.directory / "snapshot.db", f"{node.name}:{path}"
-        digest = NodeReader(node.host, self.transport).read(commands.digest(path, size, checksum=False)).body
-        fetch(node.host, self.transport, path, size, digest, packed, self.progress)
-        if not sealed and has_trailer(size):  # a snapshot that was copied into place, and that etcd may have changed
+        digest = (
+            NodeReader(node.host, self.transport).read(commands.hash_snapshot_file(path, size, checksum=False)).body
+        )
+        download_from_node(node.host, self.transport, path, size, digest, packed, self.progress)
+        if not sealed and has_checksum_trailer(
+            size
+        ):  # a snapshot that was copied into place, and that etcd may have changed
             os.truncate(packed, size - TRAILER)
-        content = look_inside(packed, name, plain)
+        content = extract_and_inspect_db(packed, name, plain)
         packed.unlink()
-        return accepted(Obtained(plain, name, plain.stat().st_size, sha256_of(plain), content, name))
+        return require_restorable(Obtained(plain, name, plain.stat().st_size, sha256_of(plain), content, name))

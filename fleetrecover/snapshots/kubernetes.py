@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.etcd import bbolt, protobuf, snapshot
-from fleetrecover.etcd.clock import LEASES, Renewal, read_renewal, without_fast_clocks
+from fleetrecover.etcd.clock import LEASES, Renewal, drop_fast_clock_renewals, parse_lease_renewal
 
 _ENCRYPTED = re.compile(rb"k8s:enc:(aescbc|aesgcm|secretbox|kms):v[12]:([ -9;-~]{1,253}):")
 """The start of an encrypted value (k8s.io/apiserver, pkg/server/options/encryptionconfig/config.go)."""
@@ -25,28 +25,28 @@ class KubernetesContent:
     encrypted: Mapping[str, int]
 
 
-def encryption_key(value: bytes) -> str:
+def parse_encryption_key_name(value: bytes) -> str:
     """Return the `PROVIDER:KEY-NAME` that encrypts a value; empty if it is not encrypted."""
     match = _ENCRYPTED.match(value)
     return f"{match[1].decode()}:{match[2].decode()}" if match else ""
 
 
-def read_content(path: Path) -> KubernetesContent:
+def read_kubernetes_content(path: Path) -> KubernetesContent:
     """Read every stored value of a database. Raises FormatError."""
     renewals: deque[Renewal] = deque(maxlen=_RENEWALS)
     encrypted: dict[bytes, str] = {}
     with path.open("rb") as file:
-        for name, rows in bbolt.walk_buckets(snapshot.reader(file), path.name):
+        for name, rows in bbolt.walk_buckets(snapshot.file_range_reader(file), path.name):
             for __, row in rows if name == b"key" else ():
                 if not encrypted and b"k8s:enc:" not in row and LEASES not in row:
                     continue
-                found = protobuf.message(row, {1: protobuf.BYTES, 5: protobuf.BYTES}, source=path.name)
-                key, value = protobuf.content(found, 1), protobuf.content(found, 5)
-                if renewal := read_renewal(key, value):
+                found = protobuf.parse_message(row, {1: protobuf.BYTES, 5: protobuf.BYTES}, source=path.name)
+                key, value = protobuf.bytes_in_field(found, 1), protobuf.bytes_in_field(found, 5)
+                if renewal := parse_lease_renewal(key, value):
                     renewals.append(renewal)
-                if used := encryption_key(value):
+                if used := parse_encryption_key_name(value):
                     encrypted[key] = used
                 else:  # The rows are in order of revision, so this one replaces or deletes the object.
                     encrypted.pop(key, None)
-    times = [each.time for each in without_fast_clocks(list(renewals))]
+    times = [each.time for each in drop_fast_clock_renewals(list(renewals))]
     return KubernetesContent(times[-1] if times else None, Counter(encrypted.values()))

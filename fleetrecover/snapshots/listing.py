@@ -10,8 +10,8 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 from fleetrecover import bounds
-from fleetrecover.cluster.histories import History, best_disk, best_history
-from fleetrecover.cluster.lineage import revision_bump
+from fleetrecover.cluster.histories import History, best_history, best_node_ahead_of_cluster
+from fleetrecover.cluster.lineage import revision_bump_of_restore
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands import snapshots as commands
@@ -20,9 +20,9 @@ from fleetrecover.errors import FleetRecoverError, FormatError, InputError, Remo
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.restore_inputs import are_strangers
-from fleetrecover.remote import look_at
-from fleetrecover.snapshots.archive import base_name
+from fleetrecover.planning.restore_inputs import are_members_unknown
+from fleetrecover.remote import probe_hosts
+from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore
 from fleetrecover.snapshots.catalogue import (
     S3,
@@ -31,10 +31,10 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     make_catalogue,
 )
-from fleetrecover.snapshots.store import ContentCache, HostStore, StoreError, list_local
-from fleetrecover.snapshots.transfer import Progress, silent
+from fleetrecover.snapshots.store import ContentCache, HostStore, StoreError, list_local_snapshots
+from fleetrecover.snapshots.transfer import Progress, ignore_progress
 from fleetrecover.survey.reader import NodeReader, ReadCache
-from fleetrecover.util.parsing import moment
+from fleetrecover.util.parsing import clamp_timestamp
 
 
 def list_snapshots(
@@ -43,9 +43,9 @@ def list_snapshots(
     local: Path | None = None,
     *,
     survey: Survey | None = None,
-    progress: Progress = silent,
+    progress: Progress = ignore_progress,
     newest: int | None = None,
-    memory: ReadCache | None = None,
+    cache: ReadCache | None = None,
     downloads: int = DOWNLOADS,
     only: str = "",
     inspects: bool = True,
@@ -55,20 +55,20 @@ def list_snapshots(
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
-    `memory` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
+    `cache` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
     on the nodes is opened. A file that is in `contents` is not downloaded.
     """
-    reads, known = memory or ReadCache(), contents or ContentCache()
+    reads, known = cache or ReadCache(), contents or ContentCache()
 
-    def of_host(host: Host) -> list[SnapshotCopy] | str:
+    def list_on_host(host: Host) -> list[SnapshotCopy] | str:
         try:
             store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, known, only, inspects)
             return store.files(newest)
         except StoreError as error:
             return error.message
 
-    found = look_at(fleet.hosts, of_host, timeout=bounds.SNAPSHOTS)
+    found = probe_hosts(fleet.hosts, list_on_host, timeout=bounds.SNAPSHOTS)
     files: list[SnapshotCopy] = []
     problems: list[tuple[str, str]] = []
     for name, value in found.items():
@@ -81,55 +81,67 @@ def list_snapshots(
     if fleet.s3 is not None:
         bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads)
         try:
-            files += bucket.files(newest) if survey is None or newest is None else bucket.latest_of(survey, newest)
+            files += (
+                bucket.files(newest)
+                if survey is None or newest is None
+                else bucket.inspect_latest_of_cluster(survey, newest)
+            )
         except StoreError as error:
             problems.append((bucket.name, error.summary))
     if fleet.etcd.distribution:  # the notes say what RKE's own restore would not find
         files = [replace(file, notes=()) for file in files]
     if local is not None:
-        files += list_local(local)
+        files += list_local_snapshots(local)
     if survey is not None:
         # Hosts without an etcd or its data have no identity, and a file on them was put there to be restored.
-        empty = not any(node.has_member or node.containers for node in survey.nodes)
-        files = [replace(f, foreign=are_strangers(survey, f.members) and (f.in_bucket or not empty)) for f in files]
+        empty = not any(node.has_member_data or node.containers for node in survey.nodes)
+        files = [
+            replace(f, foreign=are_members_unknown(survey, f.members) and (f.is_in_bucket or not empty)) for f in files
+        ]
     # With `newest` and no snapshots, there is nothing to compare the latest data with.
-    best = best_of(survey, transport) if survey is not None and losses and (files or newest is None) else None
-    return make_catalogue(files, best, problems, time_there(survey) if survey is not None else None)
+    best = (
+        find_most_recent_data(survey, transport)
+        if survey is not None and losses and (files or newest is None)
+        else None
+    )
+    return make_catalogue(files, best, problems, furthest_ahead_clock_time(survey) if survey is not None else None)
 
 
-def list_path(fleet: Fleet, transport: Transport, wanted: str, progress: Progress = silent) -> Catalogue:
+def list_snapshots_at_path(
+    fleet: Fleet, transport: Transport, name_or_path: str, progress: Progress = ignore_progress
+) -> Catalogue:
     """List the copies of a file that is given as `NODE:/PATH`, or as a `/PATH` on any node. Empty for any other form."""
-    node, path = _split(wanted)
+    node, path = _split_node_and_path(name_or_path)
     directory, name = posixpath.split(posixpath.normpath(path))
     hosts = tuple(host for host in fleet.hosts if node in ("", host.name) and path.startswith("/") and name)
     there = replace(fleet, hosts=hosts, s3=None, etcd=replace(fleet.etcd, snapshots=directory))
     return list_snapshots(there, transport, progress=progress, only=name)
 
 
-def _split(wanted: str) -> tuple[str, str]:
+def _split_node_and_path(name_or_path: str) -> tuple[str, str]:
     """Split `NODE:/PATH`. The node is empty if none is given."""
-    node, colon, path = wanted.partition(":/")
-    return (node, "/" + path) if colon and "/" not in node else ("", wanted)
+    node, colon, path = name_or_path.partition(":/")
+    return (node, "/" + path) if colon and "/" not in node else ("", name_or_path)
 
 
-def bucket_problem(catalogue: Catalogue) -> str:
+def bucket_listing_error(catalogue: Catalogue) -> str:
     """Return why the bucket could not be listed, or "" if it could or there is none."""
     return next((why for place, why in catalogue.problems if place.startswith(S3)), "")
 
 
-def time_there(survey: Survey) -> datetime:
+def furthest_ahead_clock_time(survey: Survey) -> datetime:
     """Return the current time by the clock that is furthest ahead, because the local one may be behind the nodes'."""
     return datetime.now(UTC) + timedelta(seconds=max([0.0, *(node.clock_offset or 0.0 for node in survey.nodes)]))
 
 
-def best_of(survey: Survey, transport: Transport) -> LatestData | None:
+def find_most_recent_data(survey: Survey, transport: Transport) -> LatestData | None:
     """Return the revision and last write time of the best data: the live cluster's, unless a readable disk has more."""
-    living = [(status.revision, node.name) for node in survey.nodes if (status := node.serves) is not None]
-    chosen = best_disk(survey) if living else _best_stopped(survey)
-    if living and (chosen is None or not _leads(History((chosen,)), History(survey.healthy))):
+    living = [(status.revision, node.name) for node in survey.nodes if (status := node.status_if_healthy) is not None]
+    chosen = best_node_ahead_of_cluster(survey) if living else _choose_best_stopped_node(survey)
+    if living and (chosen is None or not _is_disk_ahead_of_cluster(History((chosen,)), History(survey.healthy_nodes))):
         revision, name = max(living)
-        index = max(status.commit for status in survey.serving)
-        return LatestData(name, revision, datetime.now(UTC), revision_bump(survey), index=index)
+        index = max(status.commit for status in survey.healthy_statuses)
+        return LatestData(name, revision, datetime.now(UTC), revision_bump_of_restore(survey), index=index)
     if chosen is None:
         return None
     known = chosen.status or chosen.db
@@ -137,25 +149,25 @@ def best_of(survey: Survey, transport: Transport) -> LatestData | None:
     if chosen.log_path:
         try:
             seconds = NodeReader(chosen.host, transport).read(
-                commands.last_written(chosen.log_path, chosen.log_wal or "")
+                commands.read_last_write_time(chosen.log_path, chosen.log_wal or "")
             )
         except (FormatError, RemoteError):
             seconds = None
-        written = datetime.fromtimestamp(moment(seconds), UTC) if seconds else None
+        written = datetime.fromtimestamp(clamp_timestamp(seconds), UTC) if seconds else None
     unapplied = (0, 0)
     # A wiped member's WAL is of another history, however long it is.
-    if chosen.db is not None and chosen.log is not None and Replica.of(chosen).has_revisions:
+    if chosen.db is not None and chosen.log is not None and Replica.from_node(chosen).has_revisions:
         unapplied = (chosen.db.consistent_index, chosen.log.last.index)
     index = max(chosen.status.commit if chosen.status else 0, chosen.db.consistent_index if chosen.db else 0)
     return LatestData(chosen.name, known.revision if known else None, written, unapplied=unapplied, index=index)
 
 
-def _leads(disk: History, serving: History) -> bool:
+def _is_disk_ahead_of_cluster(disk: History, serving: History) -> bool:
     """Return whether a disk is further than the cluster. One that has merely diverged from it can be behind."""
     return best_history((disk, serving)) is disk
 
 
-def _best_stopped(survey: Survey) -> NodeFacts | None:
+def _choose_best_stopped_node(survey: Survey) -> NodeFacts | None:
     """Return the survivor that would be chosen, unless another node's database has a higher revision."""
     try:
         choice = diagnose(survey, RecoverOptions()).choice
@@ -163,43 +175,46 @@ def _best_stopped(survey: Survey) -> NodeFacts | None:
         choice = None
     nodes = [survey.node(choice.survivor)] if choice is not None else []
     nodes += [node for node in survey.nodes if node.db is not None]
-    return History(tuple(nodes)).richest if nodes else None
+    return History(tuple(nodes)).highest_revision_node if nodes else None
 
 
-def readable_log(survey: Survey) -> bool:
+def has_readable_wal(survey: Survey) -> bool:
     """Return whether any node's log could be read."""
     return any(node.log is not None for node in survey.nodes)
 
 
-def local_file(wanted: str) -> Path | None:
-    """Return the local file that `wanted` names; None if there is none, in which case it names a snapshot on the nodes."""
-    path = Path(os.path.expanduser(wanted))  # noqa: PTH111  # raises nothing for a home of nobody
+def resolve_local_file(name_or_path: str) -> Path | None:
+    """Return the local file that `name_or_path` names; None if there is none, in which case it names a snapshot on the nodes."""
+    path = Path(os.path.expanduser(name_or_path))  # noqa: PTH111  # raises nothing for a home of nobody
     # Path.is_file raises before Python 3.14 if this account may not look, as for a node's /root/monday.zip
     return path if os.path.isfile(path) else None  # noqa: PTH113
 
 
-def named_by_path(catalogue: Catalogue, wanted: str, directory: str) -> str:
+def snapshot_name_from_path(catalogue: Catalogue, name_or_path: str, directory: str) -> str:
     """Convert a path on the nodes, or `NODE:PATH`, to a snapshot name. A name is returned as is. Raises InputError.
 
     `directory` is the inventory's snapshot directory, which on a node may be a link to another path.
     """
-    if "/" not in wanted:
-        return wanted
-    node, path = _split(wanted)
+    if "/" not in name_or_path:
+        return name_or_path
+    node, path = _split_node_and_path(name_or_path)
     here = [f for row in catalogue.rows for f in row.files if f.node is not None and node in ("", f.node)]
     match = posixpath.basename(posixpath.normpath(path))
-    if not any(_same_path(path, file, directory) for file in here):
+    if not any(_is_path_of_snapshot(path, file, directory) for file in here):
         raise InputError(
-            _("{path}: there is no such file here or on the nodes", path=wanted),
+            _("{path}: there is no such file here or on the nodes", path=name_or_path),
             hint=_("`fleetrecover snapshot list` shows what is on the nodes. Pass a snapshot's name without the path"),
         )
     return f"{match}@{node}" if node else match
 
 
-def _same_path(path: str, file: SnapshotCopy, directory: str) -> bool:
-    wanted = posixpath.normpath(path)
+def _is_path_of_snapshot(path: str, file: SnapshotCopy, directory: str) -> bool:
+    name_or_path = posixpath.normpath(path)
     folders = {posixpath.normpath(directory), posixpath.normpath(posixpath.dirname(file.path))}
-    return posixpath.dirname(wanted) in folders and posixpath.basename(wanted) in (file.name, base_name(file.name))
+    return posixpath.dirname(name_or_path) in folders and posixpath.basename(name_or_path) in (
+        file.name,
+        strip_archive_suffix(file.name),
+    )
 
 
 def hosts_by_name(hosts: Sequence[Host]) -> dict[str, Host]:

@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.diagnosis.advice import permission_advice, refuse
+from fleetrecover.diagnosis.advice import permission_advice, refuse_denied_logins
 from fleetrecover.errors import RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.survey.reader import NodeReader
 
 
-def may_not_read(directory: commands.SnapshotDirectory) -> str:
+def describe_read_denial(directory: commands.SnapshotDirectory) -> str:
     """Return the message for a directory that the login user may not read; empty if it is readable."""
     if not directory.forbidden:
         return ""
@@ -25,14 +25,14 @@ def may_not_read(directory: commands.SnapshotDirectory) -> str:
     )
 
 
-def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
+def require_snapshot_dir_access(fleet: Fleet, transport: Transport) -> None:
     """Raise Refused if a non-root login may not read or write the snapshot directory of a reachable node."""
 
-    def one(host: Host) -> commands.SnapshotDirectory:
-        return NodeReader(host, transport).read(commands.listing(fleet.etcd.snapshots))
+    def list_snapshot_dir(host: Host) -> commands.SnapshotDirectory:
+        return NodeReader(host, transport).read(commands.list_snapshot_dir(fleet.etcd.snapshots))
 
     lacking: dict[str, tuple[str, str, str]] = {}
-    for name, found in look_at(fleet.hosts, one).items():
+    for name, found in probe_hosts(fleet.hosts, list_snapshot_dir).items():
         if isinstance(found, RemoteError) or not found.who or found.who.endswith(ROOT):
             continue
         if found.forbidden or found.unwritable:
@@ -44,4 +44,4 @@ def refuse_without_snapshots(fleet: Fleet, transport: Transport) -> None:
                 )
             )
             lacking[name] = (found.who, reason, found.no_engine)
-    refuse(lacking)
+    refuse_denied_logins(lacking)

@@ -8,33 +8,33 @@ from dataclasses import dataclass, replace
 
 from fleetrecover.checks.base import HistoryReach
 from fleetrecover.commands import probes
-from fleetrecover.commands.history import file_times
+from fleetrecover.commands.history import read_file_times
 from fleetrecover.errors import FormatError, RemoteError
 from fleetrecover.etcd import wal
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Transport
-from fleetrecover.remote import look_at
-from fleetrecover.snapshots.archive import base_name
+from fleetrecover.remote import probe_hosts
+from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.reader import NodeReader
 
 
-def wal_files(node: NodeFacts, transport: Transport) -> tuple[probes.WalFile, ...]:
+def query_member_files(node: NodeFacts, transport: Transport) -> tuple[probes.WalFile, ...]:
     """Query a node for its member's files: its WAL segments in order, its `.snap` files and its database."""
     assert node.data is not None
-    listing = probes.member_files(posixpath.join(node.data.real, "member"), node.data.wal)
+    listing = probes.list_member_files(posixpath.join(node.data.real, "member"), node.data.wal)
     return NodeReader(node.host, transport).read(listing)
 
 
-def snapshots_by_name(survey: Survey, transport: Transport) -> list[SnapshotRow]:
+def list_snapshots_unopened(survey: Survey, transport: Transport) -> list[SnapshotRow]:
     """List the snapshots on the nodes and in the bucket without opening them, oldest first."""
     there = replace(survey.fleet, hosts=tuple(each.host for each in survey.nodes if each.reachable))
     copies: dict[str, list[SnapshotCopy]] = {}
     for row in list_snapshots(there, transport, downloads=0, inspects=False).rows:
-        copies.setdefault(base_name(row.first.name), []).append(row.first)
+        copies.setdefault(strip_archive_suffix(row.first_copy.name), []).append(row.first_copy)
     rows = (SnapshotRow(tuple(sorted(each, key=lambda file: file.mtime))) for each in copies.values())
-    return sorted(rows, key=lambda row: row.first.mtime)
+    return sorted(rows, key=lambda row: row.first_copy.mtime)
 
 
 @dataclass(frozen=True)
@@ -46,37 +46,39 @@ class _Segment:
     first: int
 
 
-def _oldest_segment(node: NodeFacts, transport: Transport) -> _Segment:
+def _query_oldest_segment(node: NodeFacts, transport: Transport) -> _Segment:
     """Return the segment with which a member's WAL begins. Raises FormatError or RemoteError."""
-    paths = [file.path for file in wal_files(node, transport)]
-    first = wal.first_index(map(posixpath.basename, paths))
+    paths = [file.path for file in query_member_files(node, transport)]
+    first = wal.oldest_segment_index(map(posixpath.basename, paths))
     return _Segment(node, paths[0], first)
 
 
-def _start_of_longest_wal(members: Sequence[NodeFacts], transport: Transport) -> _Segment | None:
+def _find_start_of_longest_wal(members: Sequence[NodeFacts], transport: Transport) -> _Segment | None:
     """Return the oldest segment of all members; None if one member's WAL cannot be listed."""
     by_name = {node.name: node for node in members}
-    found = look_at([node.host for node in members], lambda host: _oldest_segment(by_name[host.name], transport))
+    found = probe_hosts(
+        [node.host for node in members], lambda host: _query_oldest_segment(by_name[host.name], transport)
+    )
     segments = [each for each in found.values() if isinstance(each, _Segment)]
     if len(segments) < len(members):
         return None
     return min(segments, key=lambda segment: segment.first)
 
 
-def history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> HistoryReach | None:
+def probe_history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> HistoryReach | None:
     """Return the reach of the longest WAL, given the latest snapshots. None without quorum, a snapshot or a readable WAL."""
-    newest, members = latest.newest, [node for node in survey.healthy if node.has_member]
-    if newest is None or not newest.first.index or not members:
+    newest, members = latest.newest_intact, [node for node in survey.healthy_nodes if node.has_member_data]
+    if newest is None or not newest.first_copy.index or not members:
         return None
-    start = _start_of_longest_wal(members, transport)
+    start = _find_start_of_longest_wal(members, transport)
     if start is None:
         return None
     try:
-        created, closed = NodeReader(start.node.host, transport).read(file_times(start.path))
+        created, closed = NodeReader(start.node.host, transport).read(read_file_times(start.path))
     except (FormatError, RemoteError):
         return None
     since = closed if start.first else created or closed  # a segment that follows another is created in advance
-    status, snapshot = start.node.serves, newest.first
+    status, snapshot = start.node.status_if_healthy, newest.first_copy
     assert status is not None
     # Each entry makes at most one revision. The snapshot may be newer than the survey.
     older = snapshot.revision is not None and snapshot.revision < status.revision
@@ -84,7 +86,7 @@ def history_reach(survey: Survey, transport: Transport, latest: Catalogue) -> Hi
     if is_new or snapshot.index < start.first - 1:
         return HistoryReach("", 0, since, is_new)
     # After a recovery, only the latest snapshot is known to be of the new history.
-    recovered = any(each.keeps for each in survey.nodes)
-    rows = [] if recovered else snapshots_by_name(survey, transport)
+    recovered = any(each.run_dirs for each in survey.nodes)
+    rows = [] if recovered else list_snapshots_unopened(survey, transport)
     oldest = next((row for row in rows if since <= row.time.timestamp() < newest.time.timestamp()), newest)
-    return HistoryReach(base_name(oldest.names[0]), oldest.time.timestamp(), since)
+    return HistoryReach(strip_archive_suffix(oldest.names[0]), oldest.time.timestamp(), since)

@@ -13,11 +13,11 @@ from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from pathlib import Path
 
-from fleetrecover.apply.distributions import provide_binaries
+from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.etcdctl import is_denial
-from fleetrecover.diagnosis.advice import refuse_without_rights
+from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.errors import (
     CommandFailed,
@@ -28,29 +28,29 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.facts import EtcdStatus, NodeFacts, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.restore_inputs import are_strangers
-from fleetrecover.remote import fan_out, look_at
+from fleetrecover.planning.restore_inputs import are_members_unknown
+from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
-from fleetrecover.snapshots._v2_keys import note_v2_keys
-from fleetrecover.snapshots.bucket import BucketStore, upload_metadata
+from fleetrecover.snapshots._v2_keys import warn_of_unsaved_v2_keys
+from fleetrecover.snapshots.bucket import BucketStore, build_upload_metadata
 from fleetrecover.snapshots.catalogue import SnapshotState
-from fleetrecover.snapshots.permissions import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import require_snapshot_dir_access
 from fleetrecover.snapshots.store import HostStore, LocalStore, StoreError
 from fleetrecover.snapshots.transfer import (
     Content,
     Progress,
-    fetch,
-    look_inside,
+    download_from_node,
+    extract_and_inspect_db,
+    ignore_progress,
     sha256_of,
-    silent,
 )
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.status import running_container
-from fleetrecover.util.signals import scratch
+from fleetrecover.survey.status import find_running_etcd
+from fleetrecover.util.signals import scratch_directory
 
 
 @dataclass(frozen=True)
@@ -70,26 +70,26 @@ class SavedSnapshot:
     upload_error: str = ""
 
 
-def default_name(now: datetime | None = None) -> str:
+def default_snapshot_name(now: datetime | None = None) -> str:
     """Return a name in the format that RKE uses for on-demand snapshots."""
     return f"rke_etcd_snapshot_{now or datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}"
 
 
-def source_of(survey: Survey, named: str | None = None) -> NodeFacts:
-    """Return the member `named`, or choose one: with quorum, else with the highest revision. Raises Refused.
+def choose_source_member(survey: Survey, member_name: str | None = None) -> NodeFacts:
+    """Return the member `member_name`, or choose one: with quorum, else with the highest revision. Raises Refused.
 
     A learner is never chosen, because in etcd 3.4 a snapshot request to a learner hangs.
     """
     asked = [
         node
         for node in survey.nodes
-        if node.status is not None and not node.status.is_learner and running_container(survey.fleet, node)
+        if node.status is not None and not node.status.is_learner and find_running_etcd(survey.fleet, node)
     ]
-    if named is not None:
-        asked = [node for node in asked if node.name == named]
+    if member_name is not None:
+        asked = [node for node in asked if node.name == member_name]
         if not asked:
-            raise Refused.unchanged(
-                _("{node} has no running voter that can provide a snapshot", node=named),
+            raise Refused.with_nothing_changed(
+                _("{node} has no running voter that can provide a snapshot", node=member_name),
                 hint=_("`fleetrecover diagnose` shows why"),
             )
     if not asked:
@@ -98,28 +98,28 @@ def source_of(survey: Survey, named: str | None = None) -> NodeFacts:
             hint=_("`fleetrecover survey` shows why; to bring the cluster back: `fleetrecover recover`"),
         )
 
-    def worth(node: NodeFacts) -> tuple[bool, int, bool]:
+    def rank_member(node: NodeFacts) -> tuple[bool, int, bool]:
         assert node.status is not None
-        return (node.healthy, node.status.revision, not node.status.leader)
+        return (node.is_healthy, node.status.revision, not node.status.is_leader)
 
-    return max(asked, key=worth)
+    return max(asked, key=rank_member)
 
 
-def save(
+def save_snapshot(
     fleet: Fleet,
     transport: Transport,
     events: Events,
     name: str | None = None,
     *,
     fetch_to: Path | None = None,
-    progress: Progress = silent,
+    progress: Progress = ignore_progress,
     member: str | None = None,
 ) -> SavedSnapshot:
     """Take a snapshot now, or finish storing the one of that name. `member` is the host to take it from.
 
     Raises Refused before anything is written, and StoppedPartWay if no node received it.
     """
-    bare = archive.check_name(name or default_name())
+    bare = archive.validate_snapshot_name(name or default_snapshot_name())
     if fetch_to is not None and not fetch_to.is_dir():
         raise InputError(_("--fetch {fetch_to}: there is no such directory", fetch_to=fetch_to))
     if member is not None and member not in (hosts := [host.name for host in fleet.hosts]):
@@ -128,86 +128,91 @@ def save(
             hint=_("one of: {choices}", choices=", ".join(hosts)),
         )
     survey = take_survey(fleet, transport, logs=False)
-    node = source_of(survey, member)
-    refuse_without_rights([node], write=False)
-    refuse_without_snapshots(fleet, transport)
-    provide_binaries(survey, transport, events, [node])
-    if not node.healthy:
+    node = choose_source_member(survey, member)
+    refuse_missing_permissions([node], write=False)
+    require_snapshot_dir_access(fleet, transport)
+    upload_missing_binaries(survey, transport, events, [node])
+    if not node.is_healthy:
         events.note(
             _("there is no quorum: saving {node}'s applied state, which may lack the latest writes", node=node.name)
         )
-    with scratch() as directory:
-        raw, plain, packed = directory / "raw", directory / "db", directory / f"{bare}.zip"
-        if name and (place_of := _begun(survey, transport, packed, progress)):
+    with scratch_directory() as directory:
+        raw, plain, zip_path = directory / "raw", directory / "db", directory / f"{bare}.zip"
+        if name and (place_of := _fetch_partly_saved_snapshot(survey, transport, zip_path, progress)):
             if member is not None:  # the earlier file may hold another member's content
-                raise _name_taken(packed.name)
+                raise _name_taken_error(zip_path.name)
             events.note(
                 _("{name} was saved before: copying it from {place} to the other places", name=bare, place=place_of)
             )
-            source, content = place_of, look_inside(packed, packed.name, plain)
-            if content.state is not SnapshotState.WHOLE or are_strangers(survey, content.members):
-                raise _name_taken(packed.name)
+            source, content = place_of, extract_and_inspect_db(zip_path, zip_path.name, plain)
+            if content.state is not SnapshotState.WHOLE or are_members_unknown(survey, content.members):
+                raise _name_taken_error(zip_path.name)
         else:
-            take(fleet, transport, node, bare, raw, progress)
-            source, content = node.name, look_inside(raw, bare, plain)
+            take_and_download_snapshot(fleet, transport, node, bare, raw, progress)
+            source, content = node.name, extract_and_inspect_db(raw, bare, plain)
             if content.state is not SnapshotState.WHOLE:
                 raise CommandFailed(
                     node.name, _("the snapshot that etcdctl wrote is {state}", state=content.state.value), exit_code=0
                 )
-            with raw.open("rb") as database, packed.open("wb") as sink:
+            with raw.open("rb") as database, zip_path.open("wb") as sink:
                 folder = "" if fleet.etcd.distribution else "/backup/"  # k3s unpacks to the name of the entry
-                archive.pack(
-                    database, sink, bare, content.size, comment=recorded_members(survey, events), folder=folder
+                archive.write_snapshot_zip(
+                    database,
+                    sink,
+                    bare,
+                    content.size,
+                    comment=serialize_member_definitions(survey, events),
+                    folder=folder,
                 )
-            check_packed(packed, content, plain)
-        size, digest = packed.stat().st_size, sha256_of(packed)
-        fetched = Path(LocalStore(fetch_to).put(packed, digest)) if fetch_to is not None else None
-        uploaded, upload_error = upload(fleet, transport, packed, digest, content, progress, node.status)
+            verify_snapshot_zip(zip_path, content, plain)
+        size, digest = zip_path.stat().st_size, sha256_of(zip_path)
+        fetched = Path(LocalStore(fetch_to).put(zip_path, digest)) if fetch_to is not None else None
+        uploaded, upload_error = upload_to_bucket(fleet, transport, zip_path, digest, content, progress, node.status)
         if uploaded:
             events.note(_("uploaded to {url}", url=uploaded))  # reported now, because the next step can fail
-        placed = place(fleet, transport, survey, packed, digest, progress)
-        path = posixpath.join(fleet.etcd.snapshots, packed.name)
-    note_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
+        placed = upload_to_nodes(fleet, transport, survey, zip_path, digest, progress)
+        path = posixpath.join(fleet.etcd.snapshots, zip_path.name)
+    warn_of_unsaved_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
     return SavedSnapshot(
-        bare, source, node.healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
+        bare, source, node.is_healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
     )
 
 
-def _begun(survey: Survey, transport: Transport, packed: Path, progress: Progress) -> str:
-    """If an earlier save left `packed`'s name in only some places, download that file and return where it was.
+def _fetch_partly_saved_snapshot(survey: Survey, transport: Transport, zip_path: Path, progress: Progress) -> str:
+    """If an earlier save left `zip_path`'s name in only some places, download that file and return where it was.
 
     Raises Refused if every place has the name: a script that reuses it must not take an old snapshot for a new one.
     """
     fleet = survey.fleet
     hosts = [node.host for node in survey.nodes if node.reachable]
-    probe = commands.file_size(path := posixpath.join(fleet.etcd.snapshots, packed.name))
-    sizes = look_at(hosts, lambda host: NodeReader(host, transport).read(probe))
+    probe = commands.read_file_size(path := posixpath.join(fleet.etcd.snapshots, zip_path.name))
+    sizes = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(probe))
     having = [(host, size) for host in hosts if isinstance(size := sizes[host.name], int) and size]
     bucket, uploaded = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None, None
     with suppress(StoreError):  # the upload reports it
-        uploaded = bucket.named(packed.name) if bucket else None
+        uploaded = bucket.find_object_by_name(zip_path.name) if bucket else None
     if len(having) == len(hosts) and (bucket is None or uploaded is not None):
-        raise _name_taken(packed.name)
+        raise _name_taken_error(zip_path.name)
     if having:
-        fetch(having[0][0], transport, path, having[0][1], "", packed, progress)
+        download_from_node(having[0][0], transport, path, having[0][1], "", zip_path, progress)
         return having[0][0].name
     if bucket is not None and uploaded is not None:
-        bucket.fetch(uploaded, packed)
+        bucket.fetch(uploaded, zip_path)
         return bucket.name
     return ""
 
 
-def _name_taken(name: str) -> Refused:
+def _name_taken_error(name: str) -> Refused:
     return Refused(
         _("a snapshot named {name} already exists; nothing was changed", name=name),
         hint=_("save the snapshot under another name"),
     )
 
 
-def upload(
+def upload_to_bucket(
     fleet: Fleet,
     transport: Transport,
-    packed: Path,
+    zip_path: Path,
     sha256: str,
     content: Content,
     progress: Progress,
@@ -217,15 +222,15 @@ def upload(
     if fleet.s3 is None:
         return "", ""
     try:
-        metadata = upload_metadata(fleet.cluster, content, status.cluster_id if status else None)
-        return BucketStore(fleet.s3, progress, transport, metadata).put(packed, sha256), ""
+        metadata = build_upload_metadata(fleet.cluster, content, status.cluster_id if status else None)
+        return BucketStore(fleet.s3, progress, transport, metadata).put(zip_path, sha256), ""
     except StoreError as error:
         return "", error.summary
 
 
-def recorded_members(survey: Survey, events: Events) -> bytes:
+def serialize_member_definitions(survey: Survey, events: Events) -> bytes:
     """Return the members' definitions to store with a snapshot, and report those that cannot be stored."""
-    document, skipped = definitions.record(survey.fleet, survey.nodes)
+    document, skipped = definitions.build_definitions_document(survey.fleet, survey.nodes)
     for host, reason in skipped.items():
         events.note(
             _("{host}: its etcd definition is not stored with the snapshot: {reason}", host=host, reason=reason)
@@ -233,24 +238,26 @@ def recorded_members(survey: Survey, events: Events) -> bytes:
     return document
 
 
-def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target: Path, progress: Progress) -> None:
+def take_and_download_snapshot(
+    fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target: Path, progress: Progress
+) -> None:
     """Have the node's etcd write a snapshot, verify it, download it, and remove it from the node."""
-    container = running_container(fleet, node)
+    container = find_running_etcd(fleet, node)
     if container is None or node.status is None:
         raise Refused(_("{node}: its etcd is not running", node=node.name))
-    ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.healthy)  # a login needs quorum
+    ctl = replace(runtime_of(fleet, node.host).ctl(container), anonymous=not node.is_healthy)  # a login needs quorum
     work = posixpath.join(fleet.etcd.snapshots, f".fleetrecover-{name}")
     need = node.status.db_size
     if container.config is not None and container.config.data_dir and container.data_path:
         file = f".fleetrecover-{name}"
         inside, outside = posixpath.join(container.config.data_dir, file), posixpath.join(container.data_path, file)
-        action = commands.save_in_data_dir(ctl, inside, outside, work, need=need)
+        action = commands.save_snapshot_via_data_dir(ctl, inside, outside, work, need=need)
     else:
         action = runtime_of(fleet, node.host).save_by_copy(ctl, f"/tmp/fleetrecover-{name}", work, need=need)
     [result] = transport.batch(node.host, [action.command])
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        reason = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
+        reason = join_text("; ", (part for part in (why, result.error_text[-300:]) if part))
         if is_denial(result.error_text):
             raise Refused(
                 _(
@@ -258,50 +265,50 @@ def take(fleet: Fleet, transport: Transport, node: NodeFacts, name: str, target:
                     node=node.name,
                 ),
                 hint=AUTH_ENABLED.advice
-                if node.healthy
+                if node.is_healthy
                 else _("a login needs quorum, so run `fleetrecover recover` first"),
             )
-        raise CommandFailed(node.name, formatted("snapshot save: {}", reason), exit_code=result.exit_code)
+        raise CommandFailed(node.name, format_text("snapshot save: {}", reason), exit_code=result.exit_code)
     try:
         reader = NodeReader(node.host, transport)
-        found = reader.read(commands.file_size(work))
+        found = reader.read(commands.read_file_size(work))
         if not found:
             raise CommandFailed(node.name, _("snapshot save: the file is missing afterwards"), exit_code=0)
-        digest = reader.read(commands.digest(work, found))
-        if not digest.sound:
+        digest = reader.read(commands.hash_snapshot_file(work, found))
+        if not digest.has_valid_checksum:
             raise CommandFailed(node.name, _("snapshot save: the file's checksum is wrong on the node"), exit_code=0)
-        fetch(node.host, transport, work, found, "", target, progress)
+        download_from_node(node.host, transport, work, found, "", target, progress)
     finally:
         transport.batch(node.host, [commands.remove_file(work).command])
 
 
-def check_packed(packed: Path, content: Content, plain: Path) -> None:
+def verify_snapshot_zip(zip_path: Path, content: Content, plain: Path) -> None:
     """Read the zip back. Raises FormatError if its contents differ from the original."""
-    again = look_inside(packed, packed.name, plain, count_keys=False)
+    again = extract_and_inspect_db(zip_path, zip_path.name, plain, count_keys=False)
     if (again.identity, again.state, again.size) != (content.identity, SnapshotState.WHOLE, content.size):
-        raise FormatError(_("the zip does not match the snapshot that was packed"), source=packed.name)
+        raise FormatError(_("the zip does not match the snapshot that was packed"), source=zip_path.name)
 
 
-def place(
-    fleet: Fleet, transport: Transport, survey: Survey, packed: Path, sha256: str, progress: Progress
+def upload_to_nodes(
+    fleet: Fleet, transport: Transport, survey: Survey, zip_path: Path, sha256: str, progress: Progress
 ) -> dict[str, str]:
     """Upload the zip to every reachable node and verify it there. Return, by node, "" or the reason for a failure."""
     hosts = [node.host for node in survey.nodes if node.reachable]
 
-    def one(host: Host) -> str:
+    def upload_to_host(host: Host) -> str:
         try:
-            HostStore(host, transport, fleet.etcd.snapshots, progress).put(packed, sha256)
+            HostStore(host, transport, fleet.etcd.snapshots, progress).put(zip_path, sha256)
         except (CommandFailed, FormatError, StoreError) as error:
             return error.message
         return ""
 
-    done = fan_out(hosts, one)
+    done = fan_out(hosts, upload_to_host)
     placed = {name: value.reason if isinstance(value, RemoteError) else value for name, value in done.items()}
     for node in survey.nodes:
         if not node.reachable:
             placed[node.name] = node.problem.message if node.problem else _("not reachable")
     if all(placed.values()):
-        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in placed.items()))
+        reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in placed.items()))
         raise StoppedPartWay(
             _("the snapshot could not be stored on any node: {details}", details=reasons),
             hint=_("`--fetch DIR` saves it on this machine"),
@@ -309,4 +316,11 @@ def place(
     return placed
 
 
-__all__ = ["SavedSnapshot", "default_name", "place", "save", "source_of", "take"]
+__all__ = [
+    "SavedSnapshot",
+    "choose_source_member",
+    "default_snapshot_name",
+    "save_snapshot",
+    "take_and_download_snapshot",
+    "upload_to_nodes",
+]

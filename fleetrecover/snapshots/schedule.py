@@ -5,9 +5,9 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass
 
-from fleetrecover.apply.distributions import provide_binaries
+from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.instances import own_of
+from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.restore import Dependent
@@ -17,19 +17,19 @@ from fleetrecover.commands.schedule import (
     SchedulePaths,
     ScheduleStatus,
     install_schedule,
+    read_schedule_status,
     remove_schedule,
-    schedule_status,
 )
 from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError, StoppedPartWay
 from fleetrecover.facts import NodeFacts
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.ending import advice_of
-from fleetrecover.remote import fan_out, look_at
+from fleetrecover.planning.ending import failed_results_advice
+from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots._v2_keys import note_v2_keys
-from fleetrecover.snapshots.permissions import refuse_without_snapshots
-from fleetrecover.snapshots.save import recorded_members
+from fleetrecover.snapshots._v2_keys import warn_of_unsaved_v2_keys
+from fleetrecover.snapshots.permissions import require_snapshot_dir_access
+from fleetrecover.snapshots.save import serialize_member_definitions
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
@@ -48,24 +48,26 @@ class ScheduleRow:
     problem: str = ""
 
 
-def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedule) -> tuple[ScheduleRow, ...]:
+def install_schedules(
+    fleet: Fleet, transport: Transport, events: Events, settings: Schedule
+) -> tuple[ScheduleRow, ...]:
     """Install the schedule on every accessible node. Raises Refused if there is none, and StoppedPartWay if any fails."""
-    if wanted.keep_for and wanted.keep_for < wanted.every:
+    if settings.keep_for and settings.keep_for < settings.every:
         raise InputError(_("--for is shorter than --every: each snapshot would be removed before the next one"))
     survey = take_survey(fleet, transport, logs=False)
-    nodes = {node.name: node for node in survey.nodes if node.accessible}
+    nodes = {node.name: node for node in survey.nodes if node.is_accessible}
     if not nodes:
         raise Refused(_("no node can be reached; nothing was changed"), hint=_("`fleetrecover survey` shows why"))
-    refuse_without_snapshots(fleet, transport)
-    provide_binaries(survey, transport, events)
-    paths, members = SchedulePaths(fleet.etcd.snapshots), recorded_members(survey, events)
+    require_snapshot_dir_access(fleet, transport)
+    upload_missing_binaries(survey, transport, events)
+    paths, members = SchedulePaths(fleet.etcd.snapshots), serialize_member_definitions(survey, events)
 
-    def one(host: Host) -> str:
-        return install(fleet, transport, nodes[host.name], paths, wanted, members)
+    def install_on_host(host: Host) -> str:
+        return install_node_schedule(fleet, transport, nodes[host.name], paths, settings, members)
 
-    found = fan_out([node.host for node in nodes.values()], one)
+    found = fan_out([node.host for node in nodes.values()], install_on_host)
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
-    failed |= {n.name: n.problem.message if n.problem else "away" for n in survey.nodes if not n.accessible}
+    failed |= {n.name: n.problem.message if n.problem else "away" for n in survey.nodes if not n.is_accessible}
     for name, scheduler in found.items():
         if scheduler == LOOP:
             events.note(
@@ -80,14 +82,14 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
             _(
                 "the password of etcd user {user} is stored on each node in {login} (mode 0600)",
                 user=fleet.etcd.user,
-                login=paths.login,
+                login=paths.login_file,
             )
         )
-    for node in survey.healthy[:1]:
-        note_v2_keys(survey, transport, events, node)
-    rows = status(fleet, transport)
+    for node in survey.healthy_nodes[:1]:
+        warn_of_unsaved_v2_keys(survey, transport, events, node)
+    rows = query_schedule_statuses(fleet, transport)
     for row in rows:
-        if row.rolling is not None and row.rolling.running:
+        if row.rolling is not None and row.rolling.is_running:
             events.note(
                 _(
                     "{node}: RKE's {rolling} also runs there. Each schedule removes only its own snapshots",
@@ -96,16 +98,18 @@ def schedule(fleet: Fleet, transport: Transport, events: Events, wanted: Schedul
                 )
             )
     if failed:
-        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
-        raise StoppedPartWay(_("not scheduled everywhere: {details}", details=reasons), hint=advice_of(found.values()))
+        reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in failed.items()))
+        raise StoppedPartWay(
+            _("not scheduled everywhere: {details}", details=reasons), hint=failed_results_advice(found.values())
+        )
     return rows
 
 
-def install(
-    fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, wanted: Schedule, members: bytes = b""
+def install_node_schedule(
+    fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, settings: Schedule, members: bytes = b""
 ) -> str:
     """Install the schedule on one node, and return the scheduler that runs it. Raises CommandFailed."""
-    own = own_of(fleet, node)
+    own = own_container_in_fleet(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
         why = own.spec_problem if own else _("there is no etcd {noun}", noun=runtime_of(fleet, node.host).hand.noun)
         raise CommandFailed(
@@ -117,57 +121,57 @@ def install(
     inside, outside = posixpath.join(own.config.data_dir, file), posixpath.join(own.data_path, file)
     rt = runtime_of(fleet, node.host)
     ctl = rt.ctl(own)
-    script = rt.schedule_script(ctl, own.given_name, inside, outside, paths, wanted)
+    script = rt.schedule_script(ctl, own.original_name, inside, outside, paths, settings)
     scheduler = NodeReader(node.host, transport).read(rt.scheduler())
-    action = install_schedule(paths, script, scheduler, wanted.every, members, ctl.logs_in)
-    _run(transport, node.host, action)
+    action = install_schedule(paths, script, scheduler, settings.every, members, ctl.logs_in)
+    _run_action_or_raise(transport, node.host, action)
     return scheduler
 
 
-def unschedule(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
+def remove_schedules(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     """Remove the schedule from every node, keeping the snapshots. Raises Refused, StoppedPartWay."""
-    refuse_without_snapshots(fleet, transport)
+    require_snapshot_dir_access(fleet, transport)
     action = remove_schedule(SchedulePaths(fleet.etcd.snapshots))
-    found = fan_out(fleet.hosts, lambda host: _run(transport, host, action))
+    found = fan_out(fleet.hosts, lambda host: _run_action_or_raise(transport, host, action))
     failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
-    rows = status(fleet, transport)
+    rows = query_schedule_statuses(fleet, transport)
     if failed:
-        reasons = joined("; ", (formatted("{}: {}", name, why) for name, why in failed.items()))
+        reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
             _("the schedule is still on some nodes: {details}", details=reasons),
-            hint=advice_of(found.values()),
+            hint=failed_results_advice(found.values()),
         )
     return rows
 
 
-def _run(transport: Transport, host: Host, action: Action) -> None:
+def _run_action_or_raise(transport: Transport, host: Host, action: Action) -> None:
     [result] = transport.batch(host, [action.command])
     if not result.ok:
         reason = result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code)
         raise CommandFailed(
-            host.name, formatted("{}: {}", action.command.name, reason), exit_code=result.exit_code, stderr=reason
+            host.name, format_text("{}: {}", action.command.name, reason), exit_code=result.exit_code, stderr=reason
         )
 
 
-def status(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
+def query_schedule_statuses(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     """Return every node's schedule and its latest result. Read-only."""
-    probe = schedule_status(SchedulePaths(fleet.etcd.snapshots))
+    probe = read_schedule_status(SchedulePaths(fleet.etcd.snapshots))
 
-    def one(host: Host) -> ScheduleRow:
+    def query_host(host: Host) -> ScheduleRow:
         reader, around = NodeReader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])
-        results = reader.batch([probe, around])
+        results = reader.run_batch([probe, around])
         found = reader.parse(probe, results[0])
-        rolling, _ = reader.attempt(around, results[1])
-        return ScheduleRow(host.name, found, next(iter(rolling or ()), None), problem_of(found))
+        rolling, _ = reader.try_parse(around, results[1])
+        return ScheduleRow(host.name, found, next(iter(rolling or ()), None), describe_schedule_problem(found))
 
-    found = look_at(fleet.hosts, one)
+    found = probe_hosts(fleet.hosts, query_host)
     return tuple(
         ScheduleRow(name, None, problem=value.reason) if isinstance(value, RemoteError) else value
         for name, value in found.items()
     )
 
 
-def problem_of(status: ScheduleStatus) -> str:
+def describe_schedule_problem(status: ScheduleStatus) -> str:
     """Return what is wrong with a node's schedule; empty if it is fine or not installed."""
     if not status.installed:
         return ""

@@ -14,33 +14,33 @@ from typing import Protocol
 
 from fleetrecover import bounds
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.probes import file_bytes, ranges
+from fleetrecover.commands.probes import read_byte_ranges, read_file_head
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.permissions import may_not_read
+from fleetrecover.snapshots.permissions import describe_read_denial
 from fleetrecover.snapshots.transfer import (
     Content,
     Obtained,
     Progress,
-    accepted,
-    fetch,
-    look_inside,
-    push,
+    download_from_node,
+    extract_and_inspect_db,
+    ignore_progress,
+    require_restorable,
     sha256_of,
-    silent,
+    upload_to_node,
     with_content,
 )
 from fleetrecover.survey.reader import NodeReader, ReadCache
-from fleetrecover.util.codec import Malformed, decode, encode
+from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from fleetrecover.util.files import read_bytes, write_private
 from fleetrecover.util.parsing import load_json
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 COUNTED = 64 << 20
 """Bare files up to this many bytes are fetched so that their keys can be counted. Of larger files, only a few pages are."""
@@ -53,7 +53,7 @@ class StoreError(InputError):
     @property
     def summary(self) -> str:
         """The message and the hint in one line, for a report that continues after the error."""
-        return formatted("{}; {}", self.message, self.hint) if self.hint else self.message
+        return format_text("{}; {}", self.message, self.hint) if self.hint else self.message
 
 
 class SnapshotStore(Protocol):
@@ -85,13 +85,13 @@ def is_snapshot_name(name: str) -> bool:
     return not name.startswith(".") and name not in NOT_SNAPSHOTS
 
 
-def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
+def fetch_and_unpack_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
     """Fetch one file and unpack it into `directory`, ready for a restore. Raises FormatError, StoreError, Refused."""
     packed, plain = directory / "fetched", directory / "snapshot.db"
     path = store.fetch(file, packed)
-    content = look_inside(path, file.name, plain)
+    content = extract_and_inspect_db(path, file.name, plain)
     with path.open("rb") as opened:
-        attached = archive.attachments(opened)
+        attached = archive.read_zip_attachments(opened)
     packed.unlink(missing_ok=True)
     if file.identity and content.identity != file.identity:
         raise FormatError(_("it changed after it was listed"), source=file.path)
@@ -100,19 +100,19 @@ def obtain_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Ob
     except InputError as error:
         attached = Attachments(problem=error.message)
     size = plain.stat().st_size
-    return accepted(
-        Obtained(plain, file.name, size, sha256_of(plain), content, file.where, attached, file.mtime, original=file)
+    return require_restorable(
+        Obtained(plain, file.name, size, sha256_of(plain), content, file.location, attached, file.mtime, original=file)
     )
 
 
-def obtain_local(path: Path, directory: Path) -> Obtained:
+def unpack_local_snapshot(path: Path, directory: Path) -> Obtained:
     """Prepare a local snapshot for a restore. Raises InputError, FormatError, Refused."""
     if not path.is_file():
         raise InputError(_("{path}: there is no such file", path=path))
-    return obtain_copy(LocalStore(path.parent), _local_copy(path), directory)
+    return fetch_and_unpack_copy(LocalStore(path.parent), _stat_local_snapshot(path), directory)
 
 
-def obtain(
+def fetch_first_readable_copy(
     row: SnapshotRow,
     hosts: dict[str, Host],
     transport: Transport,
@@ -123,18 +123,18 @@ def obtain(
     """Fetch a row's snapshot from the first place where it is unchanged. Raises Refused with every place's reason."""
     reasons = []
     for file in row.files:
-        store = bucket if bucket is not None and file.in_bucket else LocalStore(Path(file.path).parent)
+        store = bucket if bucket is not None and file.is_in_bucket else LocalStore(Path(file.path).parent)
         if file.node is not None:
             store = HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
         try:
-            return obtain_copy(store, file, directory)
+            return fetch_and_unpack_copy(store, file, directory)
         except (FormatError, StoreError) as error:
-            reasons.append(formatted("{}: {}", file.where, error.message))
+            reasons.append(format_text("{}: {}", file.location, error.message))
     raise Refused(
         _(
             "{path} could not be read: {reason}; nothing was changed",
             path=row.names[0],
-            reason=joined("; ", reasons),
+            reason=join_text("; ", reasons),
         )
     )
 
@@ -153,7 +153,7 @@ class LocalStore:
         paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
         if newest is not None:
             paths = sorted(paths, key=lambda path: path.stat().st_mtime, reverse=True)[:newest]
-        return [inspected(self, _local_copy(path)) for path in paths]
+        return [fetch_and_inspect(self, _stat_local_snapshot(path)) for path in paths]
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
@@ -185,23 +185,25 @@ class LocalStore:
             Path(sidecar_path(file.path)).unlink(missing_ok=True)
 
 
-def list_local(directory: Path) -> list[SnapshotCopy]:
+def list_local_snapshots(directory: Path) -> list[SnapshotCopy]:
     """Return the snapshots in a local directory, including unreadable ones. Raises InputError."""
     if not directory.is_dir():
         raise InputError(_("--local {directory}: there is no such directory", directory=directory))
     return LocalStore(directory).files()
 
 
-def _local_copy(path: Path) -> SnapshotCopy:
+def _stat_local_snapshot(path: Path) -> SnapshotCopy:
     status = path.stat()
     return SnapshotCopy(None, str(path), path.name, status.st_size, status.st_mtime, SnapshotState.UNREADABLE)
 
 
-def inspected(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
+def fetch_and_inspect(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
     """Fetch a file and add its contents to the row, or the reason why it is no readable snapshot."""
-    with scratch() as directory:
+    with scratch_directory() as directory:
         try:
-            return with_content(file, look_inside(store.fetch(file, directory / "file"), file.name, directory / "db"))
+            return with_content(
+                file, extract_and_inspect_db(store.fetch(file, directory / "file"), file.name, directory / "db")
+            )
         except StoreError as error:
             return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
         except (FormatError, OSError) as error:
@@ -220,7 +222,7 @@ class ContentCache:
     _lock: threading.Lock = field(default_factory=threading.Lock)
     _busy: dict[tuple[str, int], threading.Lock] = field(default_factory=dict)
 
-    def get(self, key: tuple[str, int], read: Callable[[], Content | FormatError]) -> Content | FormatError:
+    def get_or_read(self, key: tuple[str, int], read: Callable[[], Content | FormatError]) -> Content | FormatError:
         """Return the cached value, calling `read` only the first time."""
         with self._lock:
             busy = self._busy.setdefault(key, threading.Lock())
@@ -231,7 +233,7 @@ class ContentCache:
 
     @classmethod
     @contextmanager
-    def kept_in(cls, path: Path) -> Iterator[ContentCache]:
+    def persist_in_file(cls, path: Path) -> Iterator[ContentCache]:
         """Yield a cache that starts with the file `path`, and then store the intact snapshots that were asked for there.
 
         A node hashes its file on every use, so later damage is still found. A cache that fails only costs a download.
@@ -239,7 +241,7 @@ class ContentCache:
         stored: tuple[tuple[str, int, Content], ...] = ()
         with suppress(OSError, FormatError, Malformed):
             document = load_json(read_bytes(path, bounds.JSON), str(path))
-            stored = decode(document, tuple[tuple[str, int, Content], ...], path.name)
+            stored = decode_json_value(document, tuple[tuple[str, int, Content], ...], path.name)
         cache = cls({(digest, size): content for digest, size, content in stored})
         yield cache
         intact = []
@@ -251,7 +253,7 @@ class ContentCache:
             with suppress(OSError, InputError):
                 for directory in (path.parent.parent, path.parent):  # `parents` would not make them private
                     directory.mkdir(0o700, parents=True, exist_ok=True)
-                write_private(path, json.dumps(encode(tuple(intact))))
+                write_private(path, json.dumps(encode_json_value(tuple(intact))))
 
 
 @dataclass(frozen=True)
@@ -261,41 +263,44 @@ class HostStore:
     host: Host
     transport: Transport
     directory: str
-    progress: Progress = silent
-    memory: ReadCache = field(default_factory=ReadCache)
+    progress: Progress = ignore_progress
+    cache: ReadCache = field(default_factory=ReadCache)
     contents: ContentCache = field(default_factory=ContentCache)
     only: str = ""
     inspects: bool = True
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
-        reader = NodeReader(self.host, self.transport, self.memory.by_the_way(self.host.name))
+        reader = NodeReader(self.host, self.transport, self.cache.pop_extra_results(self.host.name))
         try:
-            directory = reader.read(commands.listing(self.directory))
+            directory = reader.read(commands.list_snapshot_dir(self.directory))
         except FormatError as error:
             raise StoreError(error.message) from error
-        if why := may_not_read(directory):
-            raise StoreError(formatted("{}: {}", self.host.name, why))
+        if why := describe_read_denial(directory):
+            raise StoreError(format_text("{}: {}", self.host.name, why))
         wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
         if newest is not None:
             wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[:newest]
-        return [self._inspect(reader, file) for file in wanted]
+        return [self._inspect_file(reader, file) for file in wanted]
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
-        fetch(self.host, self.transport, file.path, file.size, "", target, self.progress)
+        download_from_node(self.host, self.transport, file.path, file.size, "", target, self.progress)
         return target
 
     def sidecar(self, file: SnapshotCopy) -> bytes:
         """See SnapshotStore."""
         reader, path = NodeReader(self.host, self.transport), sidecar_path(file.path)
-        return reader.read(file_bytes(path, bounds.JSON)) if reader.read(commands.file_size(path)) else b""
+        return reader.read(read_file_head(path, bounds.JSON)) if reader.read(commands.read_file_size(path)) else b""
 
     def put(self, source: Path, sha256: str) -> str:
         """See SnapshotStore."""
         path, size = posixpath.join(self.directory, source.name), source.stat().st_size
-        push(self.host, self.transport, commands.receive(path, size, sha256), source, self.progress)
-        if NodeReader(self.host, self.transport).read(commands.digest(path, size, checksum=False)).body != sha256:
+        upload_to_node(self.host, self.transport, commands.receive_snapshot(path, size, sha256), source, self.progress)
+        if (
+            NodeReader(self.host, self.transport).read(commands.hash_snapshot_file(path, size, checksum=False)).body
+            != sha256
+        ):
             raise StoreError(_("it did not read back as it was written"))
         return path
 
@@ -306,7 +311,7 @@ class HostStore:
         if not result.ok:
             raise CommandFailed(self.host.name, result.error_text[-300:], exit_code=result.exit_code)
 
-    def _inspect(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
+    def _inspect_file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
         """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
         row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
@@ -316,40 +321,52 @@ class HostStore:
         if not self.inspects:
             return replace(row, state=SnapshotState.NOT_READ)
         try:
-            kind = archive.recognise(file.head, file.size, file.name)
+            kind = archive.identify_archive_kind(file.head, file.size, file.name)
             row = replace(row, kind=kind)
-            if kind.packed or file.size <= COUNTED:
-                return with_content(row, self._content(reader, file))
-            return self._from_pages(reader, file, row, kind)
+            if kind.needs_extraction or file.size <= COUNTED:
+                return with_content(row, self._read_content_cached(reader, file))
+            return self._inspect_without_download(reader, file, row, kind)
         except FormatError as error:
             return replace(row, reason=error.reason)
 
-    def _content(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
+    def _read_content_cached(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
         """Return a file's contents, fetching it unless an identical file was fetched from another node."""
-        digest = reader.read(commands.digest(file.path, file.size, checksum=False))
-        content = self.contents.get((digest.body, file.size), lambda: self._fetched(reader, file, digest.body))
+        digest = reader.read(commands.hash_snapshot_file(file.path, file.size, checksum=False))
+        content = self.contents.get_or_read(
+            (digest.body, file.size), lambda: self._download_and_inspect(reader, file, digest.body)
+        )
         if isinstance(content, FormatError):
             raise content
         return content
 
-    def _fetched(self, reader: NodeReader, file: commands.SnapshotFile, sha256: str) -> Content | FormatError:
-        with scratch() as directory:
+    def _download_and_inspect(
+        self, reader: NodeReader, file: commands.SnapshotFile, sha256: str
+    ) -> Content | FormatError:
+        with scratch_directory() as directory:
             try:
-                fetch(reader.host, self.transport, file.path, file.size, sha256, directory / "file", self.progress)
-                return look_inside(directory / "file", file.name, directory / "db")
+                download_from_node(
+                    reader.host, self.transport, file.path, file.size, sha256, directory / "file", self.progress
+                )
+                return extract_and_inspect_db(directory / "file", file.name, directory / "db")
             except FormatError as error:
                 return error
 
-    def _from_pages(
+    def _inspect_without_download(
         self, reader: NodeReader, file: commands.SnapshotFile, row: SnapshotCopy, kind: ArchiveKind
     ) -> SnapshotCopy:
         """Inspect a large bare snapshot: verify its checksum on the node, and read its facts from a few pages."""
-        digest = reader.read(commands.digest(file.path, file.size))
-        trailing = snapshot.has_trailer(file.size)
-        state = SnapshotState.WHOLE if digest.sound else SnapshotState.DAMAGED if trailing else SnapshotState.UNCHECKED
+        digest = reader.read(commands.hash_snapshot_file(file.path, file.size))
+        trailing = snapshot.has_checksum_trailer(file.size)
+        state = (
+            SnapshotState.WHOLE
+            if digest.has_valid_checksum
+            else SnapshotState.DAMAGED
+            if trailing
+            else SnapshotState.UNCHECKED
+        )
         body = file.size - snapshot.TRAILER if trailing else file.size
-        db = bbolt.read_facts(
-            lambda wanted: reader.read(ranges(file.path, wanted)), source=file.name, size=body, attempts=1
+        db = bbolt.read_db_facts(
+            lambda wanted: reader.read(read_byte_ranges(file.path, wanted)), source=file.name, size=body, attempts=1
         )
         reasons = {
             SnapshotState.DAMAGED: _(

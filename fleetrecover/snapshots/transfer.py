@@ -17,13 +17,13 @@ from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refu
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd._writes import count_existing_keys
 from fleetrecover.etcd.membership import Member
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 Progress = Callable[[str, int, int], None]
 """Receives a description of the transfer, the bytes done and the total bytes."""
@@ -32,13 +32,13 @@ __all__ = [
     "Content",
     "Obtained",
     "Progress",
-    "accepted",
-    "fetch",
-    "look_inside",
-    "push",
-    "scratch",
+    "download_from_node",
+    "extract_and_inspect_db",
+    "ignore_progress",
+    "require_restorable",
+    "scratch_directory",
     "sha256_of",
-    "silent",
+    "upload_to_node",
     "with_content",
 ]
 
@@ -83,7 +83,7 @@ class Obtained:
     original: SnapshotCopy | None = field(default=None, kw_only=True)
 
 
-def silent(_what: str, _done: int, _all: int) -> None:
+def ignore_progress(_what: str, _done: int, _all: int) -> None:
     """Discard a progress report."""
 
 
@@ -93,18 +93,18 @@ def sha256_of(path: Path) -> str:
         return hashlib.file_digest(file, "sha256").hexdigest()
 
 
-def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) -> Content:
-    """Extract the database from the file at `path` into `plain`, and read it. Raises FormatError if it is unreadable."""
-    room = shutil.disk_usage(plain.parent).free - _SPARE
-    with path.open("rb") as file, _private(plain) as sink:
-        unpacked = archive.unpack(file, sink, name, limit=max(1, min(room, archive.MAX_SIZE)))
-    with plain.open("rb") as database:
+def extract_and_inspect_db(path: Path, name: str, db_path: Path, *, count_keys: bool = True) -> Content:
+    """Extract the database from the file at `path` into `db_path`, and read it. Raises FormatError if it is unreadable."""
+    room = shutil.disk_usage(db_path.parent).free - _SPARE
+    with path.open("rb") as file, _open_private_file(db_path) as sink:
+        unpacked = archive.extract_database(file, sink, name, limit=max(1, min(room, archive.MAX_SIZE)))
+    with db_path.open("rb") as database:
         size = database.seek(0, 2)
-        checksum = snapshot.verify(database)
+        checksum = snapshot.verify_snapshot_checksum(database)
         body = size - snapshot.TRAILER if checksum.present else size
         try:
-            db = bbolt.read_facts(snapshot.reader(database), source=name, size=body, attempts=1)
-            keys = count_existing_keys(snapshot.reader(database), name) if count_keys else None
+            db = bbolt.read_db_facts(snapshot.file_range_reader(database), source=name, size=body, attempts=1)
+            keys = count_existing_keys(snapshot.file_range_reader(database), name) if count_keys else None
         except FormatError as error:
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
@@ -122,7 +122,9 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
         SnapshotState.UNCHECKED: _("a copy of a database; a restore checks every page of it first"),
     }[state]
     return Content(
-        kind=ArchiveKind.RAW if state is SnapshotState.UNCHECKED and not unpacked.kind.packed else unpacked.kind,
+        kind=ArchiveKind.RAW
+        if state is SnapshotState.UNCHECKED and not unpacked.kind.needs_extraction
+        else unpacked.kind,
         state=state,
         identity=checksum.sha256,
         size=size,
@@ -139,10 +141,10 @@ def look_inside(path: Path, name: str, plain: Path, *, count_keys: bool = True) 
     )
 
 
-def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
+def with_content(copy: SnapshotCopy, content: Content) -> SnapshotCopy:
     """Return the file's row with its contents filled in."""
     return replace(
-        found,
+        copy,
         kind=content.kind,
         state=content.state,
         identity=content.identity,
@@ -159,8 +161,14 @@ def with_content(found: SnapshotCopy, content: Content) -> SnapshotCopy:
     )
 
 
-def fetch(
-    host: Host, transport: Transport, path: str, size: int, sha256: str, target: Path, progress: Progress = silent
+def download_from_node(
+    host: Host,
+    transport: Transport,
+    path: str,
+    size: int,
+    sha256: str,
+    target: Path,
+    progress: Progress = ignore_progress,
 ) -> None:
     """Download a file from a node, and check it if `sha256` is given. A broken transfer restarts. Raises FormatError."""
     if shutil.disk_usage(target.parent).free < size + _SPARE:
@@ -174,13 +182,13 @@ def fetch(
             hint=_("set TMPDIR to a directory with more free space"),
         )
 
-    def attempt() -> Result:
-        with _private(target) as sink:
+    def try_download() -> Result:
+        with _open_private_file(target) as sink:
             return transport.download(
-                host, commands.fetch(path, size), sink, lambda done: progress(f"{host.name}:{path}", done, size)
+                host, commands.stream_file(path, size), sink, lambda done: progress(f"{host.name}:{path}", done, size)
             )
 
-    result = READ_POLICY.run(attempt)
+    result = READ_POLICY.run(try_download)
     if not result.ok:
         raise FormatError(
             result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code),
@@ -194,20 +202,22 @@ def fetch(
 
 
 @contextmanager
-def _private(path: Path) -> Iterator[IO[bytes]]:
+def _open_private_file(path: Path) -> Iterator[IO[bytes]]:
     handle = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
     with os.fdopen(handle, "wb") as sink:
         yield sink
 
 
-def push(host: Host, transport: Transport, action: Action, source: Path, progress: Progress = silent) -> Result:
-    """Upload a file to a node with an action from `commands.snapshots.receive`. Raises CommandFailed.
+def upload_to_node(
+    host: Host, transport: Transport, action: Action, source: Path, progress: Progress = ignore_progress
+) -> Result:
+    """Upload a file to a node with an action from `commands.snapshots.receive_snapshot`. Raises CommandFailed.
 
     The action checks the state first and writes the file atomically, so an unknown outcome is simply retried.
     """
     size = source.stat().st_size
 
-    def attempt() -> Result:
+    def try_upload() -> Result:
         with source.open("rb") as file:
             result = transport.upload(
                 host, action.command, file, lambda done: progress(_("to {node}", node=host.name), done, size)
@@ -216,52 +226,52 @@ def push(host: Host, transport: Transport, action: Action, source: Path, progres
             raise OutcomeUnknown(host.name, _("{command} timed out", command=action.command.name))
         return result
 
-    result = RECONNECT_POLICY.run(attempt)
+    result = RECONNECT_POLICY.run(try_upload)
     if not result.ok:
         why = commands.REFUSALS.get(result.exit_code, "")
-        reason = joined("; ", (part for part in (why, result.error_text[-300:]) if part))
+        reason = join_text("; ", (part for part in (why, result.error_text[-300:]) if part))
         raise CommandFailed(
             host.name,
-            formatted("{}: {}", action.command.name, reason),
+            format_text("{}: {}", action.command.name, reason),
             exit_code=result.exit_code,
             stderr=result.error_text,
         )
     return result
 
 
-def accepted(found: Obtained) -> Obtained:
+def require_restorable(obtained: Obtained) -> Obtained:
     """Return the snapshot if it can be restored. Raises Refused if it is damaged.
 
     A database without a checksum is checked page by page, and then gets the checksum that etcd's restore asks for. Its
     state stays UNCHECKED, because a changed byte inside a value passes that check.
     """
-    if found.content.state is SnapshotState.UNCHECKED:
-        if not (damage := _damage(found.path)):
-            with found.path.open("r+b") as file:
-                snapshot.seal(file)
+    if obtained.content.state is SnapshotState.UNCHECKED:
+        if not (damage := _check_database_pages(obtained.path)):
+            with obtained.path.open("r+b") as file:
+                snapshot.append_snapshot_checksum(file)
                 size = file.tell()
-                content = replace(found.content, identity=snapshot.verify(file).sha256)
-            return replace(found, size=size, sha256=sha256_of(found.path), content=content)
-        found = replace(found, content=replace(found.content, state=SnapshotState.DAMAGED, reason=damage))
-    if found.content.state is not SnapshotState.WHOLE:
+                content = replace(obtained.content, identity=snapshot.verify_snapshot_checksum(file).sha256)
+            return replace(obtained, size=size, sha256=sha256_of(obtained.path), content=content)
+        obtained = replace(obtained, content=replace(obtained.content, state=SnapshotState.DAMAGED, reason=damage))
+    if obtained.content.state is not SnapshotState.WHOLE:
         raise Refused(
             _(
                 "{name} ({source}) is damaged: {reason}; nothing was changed",
-                name=found.name,
-                source=found.source,
-                reason=found.content.reason,
+                name=obtained.name,
+                source=obtained.source,
+                reason=obtained.content.reason,
             ),
             hint=_("choose another snapshot: `fleetrecover snapshot list` shows the state of each"),
         )
-    return found
+    return obtained
 
 
-def _damage(path: Path) -> str:
+def _check_database_pages(path: Path) -> str:
     """Return what is wrong with a database's pages; empty if nothing. A copy of a running etcd's file can be torn."""
     with path.open("rb") as file:
-        read = snapshot.reader(file)
+        read = snapshot.file_range_reader(file)
         try:
-            tree = integrity.walk(read, bbolt.read_facts(read, attempts=1))
+            tree = integrity.verify_page_tree(read, bbolt.read_db_facts(read, attempts=1))
         except FormatError as error:
             return error.reason
     return _("its writes from revision {revision} on have a gap", revision=tree.first_missing) if tree.missing else ""

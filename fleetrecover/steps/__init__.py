@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, stage, together
+from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, build_stage, reunite_wal_actions
 from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RestoreAndBump
 from fleetrecover.steps.containers import (
     AwaitApiServer,
@@ -32,7 +32,7 @@ from fleetrecover.steps.data import (
     PutDataBack,
     Quarantine,
     RaiseCommit,
-    quarantine_removed,
+    remove_isolated_actions,
 )
 from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
 from fleetrecover.steps.distributions import KeepServerFiles, Rejoin
@@ -47,7 +47,7 @@ from fleetrecover.steps.snapshots import (
     SendSnapshot,
     StartNew,
     TrialBoot,
-    trial_identity,
+    trial_boot_identity,
 )
 from fleetrecover.steps.units import HoldUnit, ReleaseUnit, StopUnit
 
@@ -119,8 +119,8 @@ __all__ = [
     "StopUnit",
     "TrialBoot",
     "UpdateMember",
-    "quarantine_removed",
-    "stage",
-    "together",
-    "trial_identity",
+    "build_stage",
+    "remove_isolated_actions",
+    "reunite_wal_actions",
+    "trial_boot_identity",
 ]

@@ -8,7 +8,7 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Step, said
+from fleetrecover.steps.base import Explained, Step, build_explanation
 
 
 @dataclass(frozen=True)
@@ -23,4 +23,4 @@ class RestartHung(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("restart {name}, which runs but does not answer", name=self.name)
-        return said(title, [rt.restart(self.name)], _("it is not loading data"), _("etcd is running"))
+        return build_explanation(title, [rt.restart(self.name)], _("it is not loading data"), _("etcd is running"))

@@ -14,7 +14,7 @@ from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Definition
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.runtime import Runtime
 
 
@@ -82,13 +82,15 @@ class ActionStep(Step):
         """Return the actions in order. Each checks the node's state first, so it is safe to repeat."""
         raise NotImplementedError(f"{type(self).__name__} defines no actions")
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         """Return the detail that the progress line shows when the step is done."""
         return self.node
 
-    def said(self, title: str, before: str = "", after: str = "", *, rt: Runtime, undo: str | None = None) -> Explained:
+    def explain_actions(
+        self, title: str, before: str = "", after: str = "", *, rt: Runtime, undo: str | None = None
+    ) -> Explained:
         """Return the description of this step's actions, with the given title and checks."""
-        return said(title, self.actions(rt), before, after, undo)
+        return build_explanation(title, self.actions(rt), before, after, undo)
 
 
 class OwnAffair:
@@ -117,39 +119,41 @@ class Stage:
         """All steps, lane by lane."""
         return tuple(step for lane in self.lanes for step in lane)
 
-    def without(self, failed: Collection[str]) -> Stage | None:
+    def without_nodes(self, failed: Collection[str]) -> Stage | None:
         """Return the stage without the steps on failed nodes; None if no step is left."""
         lanes = [[step for step in lane if step.node not in failed] for lane in self.lanes]
-        return stage(self.name, self.title, lanes, tuple(self.essential))
+        return build_stage(self.name, self.title, lanes, tuple(self.essential))
 
 
-def stage(name: str, title: str, lanes: Sequence[Sequence[Step]], essential: Sequence[str] = ()) -> Stage | None:
+def build_stage(name: str, title: str, lanes: Sequence[Sequence[Step]], essential: Sequence[str] = ()) -> Stage | None:
     """Return a stage of the non-empty lanes; None if all are empty."""
     filled = tuple(tuple(lane) for lane in lanes if lane)
     return Stage(name, title, filled, frozenset(essential)) if filled else None
 
 
-def said(title: str, did: Sequence[Action], before: str, after: str, undo: str | None = None) -> Explained:
+def build_explanation(
+    title: str, sent_actions: Sequence[Action], before: str, after: str, undo: str | None = None
+) -> Explained:
     """Return the description of a step that sends these actions. `undo` defaults to the actions' own undo texts."""
-    commands = tuple(action.command.display for action in did)
-    seconds = sum(action.command.timeout for action in did)
-    how = joined("; ", (action.undo for action in did if action.undo)) if undo is None else undo
-    return Explained(title, commands, before, after, how, seconds, outline=outline_of(*did))
+    commands = tuple(action.command.display_text for action in sent_actions)
+    seconds = sum(action.command.timeout for action in sent_actions)
+    how = join_text("; ", (action.undo for action in sent_actions if action.undo)) if undo is None else undo
+    return Explained(title, commands, before, after, how, seconds, outline=outline_commands(*sent_actions))
 
 
-def outline_of(*did: Action) -> tuple[str, ...]:
+def outline_commands(*sent_actions: Action) -> tuple[str, ...]:
     """Return the commands that an operator would type for these actions."""
     commands: list[str] = []
-    for action in did:
-        commands += [action.command.display] if action.outline is None else action.outline
+    for action in sent_actions:
+        commands += [action.command.display_text] if action.outline is None else action.outline
     return tuple(commands)
 
 
-def derived_with(replacements: Sequence[str]) -> tuple[str, ...]:
+def derived_definition_note(replacements: Sequence[str]) -> tuple[str, ...]:
     """Return the outline's line for a definition that was derived from another member's, if it was."""
     return (_("# another member's flags, with this host's name and address"),) if replacements else ()
 
 
-def together(step: Step, rt: Runtime) -> tuple[Action, ...]:
+def reunite_wal_actions(step: Step, rt: Runtime) -> tuple[Action, ...]:
     """Return the action that reunites a separate WAL directory with its data, due before etcd starts or a run closes."""
-    return (actions.reunite(rt.quiet, step.paths, step.data),) if step.paths.wal else ()
+    return (actions.restore_separated_wal(rt.quiet, step.paths, step.data),) if step.paths.wal else ()

@@ -9,14 +9,14 @@ from fleetrecover.commands import actions, bump, seed
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, remove_part
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, remove_run_subdirs
 from fleetrecover.etcd.log import Position
 from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
 from fleetrecover.steps.base import Explained, Step
-from fleetrecover.steps.data import bump_in_place, quarantine_removed
+from fleetrecover.steps.data import format_bump_commands, remove_isolated_actions
 
 
 @dataclass(frozen=True)
@@ -36,7 +36,7 @@ class BumpBooted(Step):
     def explain(self, rt: Runtime) -> Explained:
         return Explained(
             _("raise the revision by {bump:,} and mark older revisions compacted", bump=self.bump),
-            bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)),
+            format_bump_commands(self, rt, self.container, "booted", rt.shown(self.spec)),
             _("the isolated etcd has applied its whole log"),
             _("it has the new revision and the same keys"),
             _("only the copy is changed"),
@@ -79,37 +79,39 @@ class BumpSeed(Step):
         """The log of the copy that is bumped."""
         return self.applied.seed
 
-    def begin(self, copy: IsolatedCopy) -> Action:
+    def create_dirs_action(self, copy: IsolatedCopy) -> Action:
         """Return the action that replaces a copy, and any result of an earlier attempt, with empty directories."""
-        return seed.begin(self.paths, copy.part, (copy.part, bump.BUMPED), need=self.need)
+        return seed.create_staging_dirs(self.paths, copy.part, (copy.part, bump.BUMPED), need=self.need)
 
-    def remove(self, rt: Runtime) -> tuple[Action, ...]:
+    def remove_containers_actions(self, rt: Runtime) -> tuple[Action, ...]:
         """Return the actions that stop both copies."""
-        return quarantine_removed(self, rt, (self.reference.container, self.applied.container))
+        return remove_isolated_actions(self, rt, (self.reference.container, self.applied.container))
 
-    def finish(self) -> tuple[Action, ...]:
+    def finish_copy_actions(self) -> tuple[Action, ...]:
         """Return the actions that delete the reference and name the finished copy."""
-        done = actions.rename_part(self.paths, self.applied.part, bump.BUMPED)
-        return seed.throw_away(self.paths, self.reference.part), done
+        done = actions.rename_run_subdir(self.paths, self.applied.part, bump.BUMPED)
+        return seed.remove_temporary_copy(self.paths, self.reference.part), done
 
     def explain(self, rt: Runtime) -> Explained:
-        def boot(copy: IsolatedCopy) -> tuple[str, ...]:
+        def format_boot_commands(copy: IsolatedCopy) -> tuple[str, ...]:
             copied = _(
                 "copy {source} to {target}, with commit index {end}",
-                source=self.kept.at(self.part),
-                target=self.paths.at(copy.part),
-                end=copy.seed.end,
+                source=self.kept.path_of(self.part),
+                target=self.paths.path_of(copy.part),
+                end=copy.seed.new_last_index,
             )
-            return self.begin(copy).command.display, copied, rt.shown(copy.spec)
+            return self.create_dirs_action(copy).command.display_text, copied, rt.shown(copy.spec)
 
         commands = (
-            *(action.command.display for action in quarantine_removed(self, rt, self.quarantine)),
-            *boot(self.applied),
-            *boot(self.reference),
-            bump.content(Etcdctl(rt, self.reference.container, LOOPBACK, anonymous=True)).command.display.strip(),
-            *(action.command.display for action in self.remove(rt)),
-            bump.patch_shown(self.paths, self.applied.part),
-            *(action.command.display for action in self.finish()),
+            *(action.command.display_text for action in remove_isolated_actions(self, rt, self.quarantine)),
+            *format_boot_commands(self.applied),
+            *format_boot_commands(self.reference),
+            bump.hash_unleased_keys(
+                Etcdctl(rt, self.reference.container, LOOPBACK, anonymous=True)
+            ).command.display_text.strip(),
+            *(action.command.display_text for action in self.remove_containers_actions(rt)),
+            bump.describe_database_patch(self.paths, self.applied.part),
+            *(action.command.display_text for action in self.finish_copy_actions()),
         )
         return Explained(
             _("{step} by {bump:,} on a copy, and mark older revisions compacted", step=self.words, bump=self.bump),
@@ -138,23 +140,27 @@ class RestoreAndBump(Step):
     bump: int
     owner: str
 
-    def restore(self, rt: Runtime) -> tuple[Action, ...]:
+    def restore_actions(self, rt: Runtime) -> tuple[Action, ...]:
         """Return the actions that restore the snapshot, replacing what an earlier attempt has left."""
         restore = rt.restore_into(
             self.image, self.tool, self.paths, self.staged, self.identity, size=self.size, bump=0, owner=self.owner
         )
-        return remove_part(self.paths, self.staged), restore
+        return remove_run_subdirs(self.paths, self.staged), restore
 
-    def finish(self) -> Action:
+    def rename_restored_action(self) -> Action:
         """Return the action that names the finished data."""
-        return actions.rename_part(self.paths, self.staged, "restored")
+        return actions.rename_run_subdir(self.paths, self.staged, "restored")
 
     def explain(self, rt: Runtime) -> Explained:
-        restore = (action.command.display for action in self.restore(rt))
+        restore = (action.command.display_text for action in self.restore_actions(rt))
         return Explained(
             _("{step} by {bump:,}, next to the old data", step=self.words, bump=self.bump),
-            (*restore, bump.patch_shown(self.paths, self.staged), self.finish().command.display),
+            (
+                *restore,
+                bump.describe_database_patch(self.paths, self.staged),
+                self.rename_restored_action().command.display_text,
+            ),
             "",
             _("the database has the new revision"),
-            _("rm -rf {target} (made from the snapshot)", target=self.paths.at("restored")),
+            _("rm -rf {target} (made from the snapshot)", target=self.paths.path_of("restored")),
         )

@@ -14,7 +14,15 @@ from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime
 from fleetrecover.runtime._grace import with_grace
-from fleetrecover.steps.base import ActionStep, Explained, Launch, OwnAffair, Step, said, together
+from fleetrecover.steps.base import (
+    ActionStep,
+    Explained,
+    Launch,
+    OwnAffair,
+    Step,
+    build_explanation,
+    reunite_wal_actions,
+)
 
 
 @dataclass(frozen=True)
@@ -51,14 +59,14 @@ class Fence(ActionStep):
                 names=names,
                 seconds=grace,
             )
-        return self.said(
+        return self.explain_actions(
             title,
             _("the nodes were just re-checked"),
             _("no etcd runs on the node, and its WAL is read again"),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return ", ".join(target.keep_as for target in self.targets)
 
 
@@ -82,16 +90,16 @@ class Preserve(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         if self.new:
-            return self.said(_("create a stopped container, which becomes {name}", name=self.name), rt=rt)
+            return self.explain_actions(_("create a stopped container, which becomes {name}", name=self.name), rt=rt)
         title = _(
             "create {keep_as} as a stopped copy of {name}, which is deleted when it stops",
             keep_as=self.keep_as,
             name=self.name,
         )
         create = f"{rt.cli} create … --name={self.keep_as}"
-        return replace(self.said(title, after=_("the copy exists"), rt=rt), outline=(create,))
+        return replace(self.explain_actions(title, after=_("the copy exists"), rt=rt), outline=(create,))
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.keep_as
 
 
@@ -112,13 +120,13 @@ class EnsureImage(Step, OwnAffair):
 
     def explain(self, rt: Runtime) -> Explained:
         commands = (
-            rt.has_image(self.image).command.display.strip(),
+            rt.has_image(self.image).command.display_text.strip(),
             _(
                 "{command}   (on {source}, piped to this node)",
-                command=rt.save_image(self.image).display.strip(),
+                command=rt.save_image(self.image).display_text.strip(),
                 source=self.source,
             ),
-            rt.load_image(self.image, self.image_id).command.display,
+            rt.load_image(self.image, self.image_id).command.display_text,
         )
         return Explained(
             _(
@@ -175,7 +183,7 @@ class InstallCertificates(Step):
     def explain(self, rt: Runtime) -> Explained:
         title = _("install the missing certificates from {source}", source=self.source)
         writes = [actions.install_file(path, self.owner) for path in self.files]
-        return said(title, writes, _("each file is missing"), "", _("the files stay"))
+        return build_explanation(title, writes, _("each file is missing"), "", _("the files stay"))
 
 
 @dataclass(frozen=True)
@@ -199,19 +207,19 @@ class StartOriginal(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
-        called = [election.call(self.candidate)] if self.candidate is not None else []
-        return said(
+        called = [election.trigger_election(self.candidate)] if self.candidate is not None else []
+        return build_explanation(
             _(
                 "start {name} with its original command, restart policy {restart_policy}",
                 name=self.name,
                 restart_policy=self.restart_policy,
             ),
-            [*gone, *together(self, rt), self.start(rt), *called],
+            [*gone, *reunite_wal_actions(self, rt), self.start_action(rt), *called],
             _("the name is free"),
             _("a linearizable read succeeds") if self.waits_for == "health" else _("etcd is running"),
         )
 
-    def start(self, rt: Runtime) -> Action:
+    def start_action(self, rt: Runtime) -> Action:
         """Return the action that starts the container."""
         return rt.start_own(self.container_id, self.name, self.restart_policy, self.data)
 
@@ -277,7 +285,9 @@ class AwaitQuorum(Step):
             len(self.nodes),
             nodes=", ".join(self.nodes),
         )
-        commands = (election.call(self.candidate).command.display,) if self.candidate is not None else ()
+        commands = (
+            (election.trigger_election(self.candidate).command.display_text,) if self.candidate is not None else ()
+        )
         return Explained(title, commands, "", _("a linearizable read succeeds"), "")
 
 
@@ -303,9 +313,9 @@ class GiveNameBack(ActionStep):
             old_name=self.was,
             name=self.name,
         )
-        return self.said(title, _("the name is free"), _("the name is restored"), rt=rt)
+        return self.explain_actions(title, _("the name is free"), _("the name is restored"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("{name}, was {old_name}", name=self.name, old_name=self.was)
 
 
@@ -324,7 +334,7 @@ class RestorePolicy(ActionStep):
         return (rt.autostart(self.name, self.restart_policy),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _(
                 "set the restart policy of {name} to {restart_policy}",
                 name=self.name,
@@ -334,7 +344,7 @@ class RestorePolicy(ActionStep):
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.restart_policy
 
 
@@ -354,14 +364,14 @@ class Reopen(Step):
     spec: Definition
     name: str
 
-    def restart(self, rt: Runtime) -> Action:
+    def restart_action(self, rt: Runtime) -> Action:
         """Return the action that restarts the container."""
         return rt.restart(self.name)
 
     def explain(self, rt: Runtime) -> Explained:
-        return said(
+        return build_explanation(
             _("check that {name} accepts clients, and restart it as a voter if not", name=self.name),
-            [self.restart(rt)],
+            [self.restart_action(rt)],
             _("`etcdctl endpoint status` gets no response"),
             _("a linearizable read succeeds"),
         )
@@ -383,9 +393,9 @@ class RemoveLeftover(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("stop and remove {name}, left by run {made_by}", name=self.name, made_by=self.made_by)
-        return self.said(title, _("it has that run's label"), rt=rt)
+        return self.explain_actions(title, _("it has that run's label"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("{name} of run {run}", name=self.name, run=self.made_by)
 
 
@@ -403,9 +413,9 @@ class RemoveOurs(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("stop and remove {names}, created by the run", names=", ".join(self.names))
-        return self.said(title, _("they have the run's label"), rt=rt)
+        return self.explain_actions(title, _("they have the run's label"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return ", ".join(self.names)
 
 
@@ -427,7 +437,7 @@ class PutContainerBack(ActionStep):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         back = rt.put_back(self.container_id, self.name, self.restart_policy, start=self.start)
-        return (*together(self, rt), back) if self.start else (back,)
+        return (*reunite_wal_actions(self, rt), back) if self.start else (back,)
 
     def explain(self, rt: Runtime) -> Explained:
         title = (
@@ -443,9 +453,9 @@ class PutContainerBack(ActionStep):
                 restart_policy=self.restart_policy,
             )
         )
-        return self.said(title, _("the name is free"), rt=rt)
+        return self.explain_actions(title, _("the name is free"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return (
             _("{name}, restart policy {restart_policy}, started", name=self.name, restart_policy=self.restart_policy)
             if self.start
@@ -470,9 +480,12 @@ class RemoveKept(ActionStep):
         return tuple(rt.remove_kept(cid, name) for cid, name in self.containers)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
-            _("remove {containers}", containers=self.told()), _("it is not running"), _("it is removed"), rt=rt
+        return self.explain_actions(
+            _("remove {containers}", containers=self.describe_result()),
+            _("it is not running"),
+            _("it is removed"),
+            rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return ", ".join(name for _, name in self.containers)

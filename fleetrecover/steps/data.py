@@ -9,25 +9,25 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import actions, bump
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.distributions import restore_bootstrap
+from fleetrecover.commands.distributions import restore_bootstrap_files
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.etcd.log import Append
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import LOOPBACK, Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 
 
-def quarantine_removed(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
+def remove_isolated_actions(step: Step, rt: Runtime, names: Iterable[str]) -> tuple[Action, ...]:
     """Return the actions that remove containers left by an interrupted run, so that none runs on a copy that is changed."""
-    return tuple(rt.remove(name, step.paths.run).outlined() for name in names)
+    return tuple(rt.remove(name, step.paths.run).with_outline() for name in names)
 
 
-def bump_in_place(step: Step, rt: Runtime, container: str, part: str, boot: str) -> tuple[str, ...]:
+def format_bump_commands(step: Step, rt: Runtime, container: str, part: str, boot: str) -> tuple[str, ...]:
     """Return the commands that raise the revision of a booted copy, as a plan shows them. `boot` starts it again."""
-    content = bump.content(Etcdctl(rt, container, LOOPBACK, anonymous=True)).command.display.strip()
-    remove = rt.remove(container, step.paths.run).command.display
-    return content, remove, bump.patch_shown(step.paths, part), boot, content
+    content = bump.hash_unleased_keys(Etcdctl(rt, container, LOOPBACK, anonymous=True)).command.display_text.strip()
+    remove = rt.remove(container, step.paths.run).command.display_text
+    return content, remove, bump.describe_database_patch(step.paths, part), boot, content
 
 
 @dataclass(frozen=True)
@@ -40,18 +40,18 @@ class KeepData(ActionStep):
     part: str = "original"
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.move_aside(rt.quiet, self.paths, self.data, self.part),)
+        return (actions.move_data_to_backup(rt.quiet, self.paths, self.data, self.part),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
-            _("move the contents of the data directory to {path}", path=self.paths.at(self.part)),
+        return self.explain_actions(
+            _("move the contents of the data directory to {path}", path=self.paths.path_of(self.part)),
             _("no etcd is using the data"),
             _("the backup exists and the data directory is empty"),
             rt=rt,
         )
 
-    def told(self) -> str:
-        return self.paths.at(self.part)
+    def describe_result(self) -> str:
+        return self.paths.path_of(self.part)
 
 
 @dataclass(frozen=True)
@@ -66,9 +66,9 @@ class ProbeReflink(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("check reflink support, because there is no space for a full copy")
-        return self.said(title, after=_("a reflink copy succeeds"), rt=rt)
+        return self.explain_actions(title, after=_("a reflink copy succeeds"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("reflinks supported")
 
 
@@ -88,11 +88,11 @@ class KeepElsewhere(ActionStep):
     quarantine: tuple[str, ...] = ()
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        did = actions.keep_elsewhere(rt.quiet, self.paths, self.data, work=self.work, need=self.need)
-        return (*quarantine_removed(self, rt, self.quarantine), did)
+        did = actions.back_up_to_work_dir(rt.quiet, self.paths, self.data, work_dir=self.work, need=self.need)
+        return (*remove_isolated_actions(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("copy the data to {work} as the backup, and use the data in place as the working copy", work=self.work),
             _(
                 "no etcd is using the data, and {work} has {need:,.0f} MB free plus a margin",
@@ -103,7 +103,7 @@ class KeepElsewhere(ActionStep):
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("{need:,.1f} MB to {work}, verified byte for byte", need=self.need / 1e6, work=self.work)
 
 
@@ -124,21 +124,21 @@ class CopyData(ActionStep):
     first_segment: str = ""
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        did = actions.copy_original(
+        did = actions.make_working_copy(
             self.paths, self.data, need=self.need, reflink=self.reflink, first_segment=self.first_segment
         )
-        return (*quarantine_removed(self, rt, self.quarantine), did)
+        return (*remove_isolated_actions(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
         enough = _("{need:,.0f} MB plus a margin is free", need=self.need / 1e6)
-        return self.said(
+        return self.explain_actions(
             _("make a working copy of the backup, which is only read"),
             _("the filesystem supports reflinks") if self.reflink else enough,
             _("the copy matches byte for byte"),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("{need:,.1f} MB, verified byte for byte", need=self.need / 1e6)
 
 
@@ -158,8 +158,8 @@ class RaiseCommit(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = [actions.append_to_wal(self.paths, self.append)] if self.append else []
-        did.append(actions.rename_part(self.paths, "partial", "work"))
-        return said(
+        did.append(actions.rename_run_subdir(self.paths, "partial", "work"))
+        return build_explanation(
             _(
                 "advance the commit index of the copy to its last entry: term {term}, index {last}",
                 term=self.term,
@@ -182,7 +182,7 @@ class Quarantine(Step):
 
     words: ClassVar[str] = _("reset the copy in isolation")
     tasks: ClassVar[tuple[str, ...]] = ("reset",)
-    patience: ClassVar[float] = limits.QUARANTINE
+    patience: ClassVar[float] = limits.ISOLATED_BOOT
 
     spec: Definition
     container: str
@@ -199,7 +199,7 @@ class Quarantine(Step):
     def explain(self, rt: Runtime) -> Explained:
         etcdctl = " ".join(rt.exec(self.container, (), ("etcdctl",)))
         asked = f"{etcdctl} … endpoint health; endpoint status; member list"
-        stop = rt.stop(self.container).command.display
+        stop = rt.stop(self.container).command.display_text
         proves: tuple[str, ...] = (f"{asked}; endpoint hashkv", stop)
         raises = ""
         if self.boots_once:
@@ -207,21 +207,21 @@ class Quarantine(Step):
             hashed = "compact <its revision>; endpoint hashkv"
             if self.lists_keys:
                 hashed = 'get --from-key --keys-only "" | sha256sum'
-            proves = (f"{asked}; {hashed}", stop, bump.patch_shown(self.paths, "booted"))
+            proves = (f"{asked}; {hashed}", stop, bump.describe_database_patch(self.paths, "booted"))
         elif self.bump:
             raises = _("; raise its revision by {bump:,} and compare its keys", bump=self.bump)
-            proves = (*bump_in_place(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)
-        before = actions.rename_part(self.paths, "work", "booted")
-        after = actions.rename_part(self.paths, "booted", "reset")
+            proves = (*format_bump_commands(self, rt, self.container, "booted", rt.shown(self.spec)), *proves)
+        before = actions.rename_run_subdir(self.paths, "work", "booted")
+        after = actions.rename_run_subdir(self.paths, "booted", "reset")
         remove = rt.remove(self.container, self.paths.run)
         commands = (
-            before.command.display,
+            before.command.display_text,
             rt.shown(self.spec),
             *([f"{etcdctl} … compact --physical <its revision>; defrag"] if self.shrinks else ()),
             *proves,
-            _("write {path}", path=self.paths.proof),
-            after.command.display,
-            remove.command.display,
+            _("write {path}", path=self.paths.proof_file),
+            after.command.display_text,
+            remove.command.display_text,
         )
         outline = [_("# etcd runs once on the copy, with --force-new-cluster and without a network")]
         if self.bump:
@@ -249,18 +249,18 @@ class Adopt(ActionStep):
     quarantine: tuple[str, ...] = ()
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        did = actions.adopt(self.paths, self.data)
-        return (*quarantine_removed(self, rt, self.quarantine), did)
+        did = actions.install_verified_copy(self.paths, self.data)
+        return (*remove_isolated_actions(self, rt, self.quarantine), did)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("install the verified copy in the data directory"),
             _("the data directory is empty"),
             _("the data is installed"),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.data
 
 
@@ -273,19 +273,19 @@ class PutDataBack(ActionStep):
     server: str = ""  # the `server` directory of k3s or RKE2
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        files = (restore_bootstrap(rt.quiet, self.paths, self.data, self.server),) if self.server else ()
+        files = (restore_bootstrap_files(rt.quiet, self.paths, self.data, self.server),) if self.server else ()
         return (
             *files,
-            actions.put_data_back(rt.quiet, self.paths, self.data),
+            actions.restore_original_data(rt.quiet, self.paths, self.data),
         )
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("move the run's data out of the data directory, and the backup back in"),
             _("no etcd is using the data"),
             _("the original data is in the data directory"),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.data

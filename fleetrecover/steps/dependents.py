@@ -8,7 +8,7 @@ from typing import ClassVar
 from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 
 ROLLING = "etcd-rolling-snapshots"
 """RKE's snapshot container. Before rke-tools v0.1.80, it keeps deleting old snapshots while it can take no new ones."""
@@ -27,11 +27,11 @@ class StopNeighbours(ActionStep):
         return (rt.stop_neighbours(self.paths, self.names),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("stop {names}, if running", names=", ".join(self.names)), _("the running ones are recorded"), rt=rt
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return ", ".join(self.names)
 
 
@@ -45,7 +45,7 @@ class StartNeighbours(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         did = [rt.start_neighbours(self.names)]
-        return said(_("start etcd's dependents that the run stopped"), did, "", _("they stay up"))
+        return build_explanation(_("start etcd's dependents that the run stopped"), did, "", _("they stay up"))
 
 
 @dataclass(frozen=True)

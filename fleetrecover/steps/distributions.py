@@ -23,13 +23,13 @@ class KeepServerFiles(ActionStep):
     server: str
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (distributions.keep_bootstrap(self.paths, self.data, self.server),)
+        return (distributions.back_up_bootstrap_files(self.paths, self.data, self.server),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(_("back up the server's certificates, which are another cluster's"), rt=rt)
+        return self.explain_actions(_("back up the server's certificates, which are another cluster's"), rt=rt)
 
-    def told(self) -> str:
-        return self.paths.at(distributions.KEPT)
+    def describe_result(self) -> str:
+        return self.paths.path_of(distributions.KEPT)
 
 
 @dataclass(frozen=True)
@@ -53,18 +53,18 @@ class Rejoin(ActionStep):
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         unit = self.service_id.partition("+")[0]
         return (
-            distributions.begin_join(self.config, self.url, unit),
+            distributions.write_join_config(self.config, self.url, unit),
             rt.start_own(self.service_id, self.name, self.restart_policy, self.data),
-            distributions.end_join(self.config, unit),
+            distributions.remove_join_config(self.config, unit),
         )
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("start {name}, which joins {leader} as a learner under a new name", name=self.name, leader=self.leader),
             _("its old member is removed"),
             _("it is a voter, and a linearizable read succeeds there"),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.name

@@ -9,55 +9,55 @@ from collections.abc import Iterator
 
 from fleetrecover import steps as s
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import runtime_of
 
 
-def kinds(of: type[s.Step] = s.Step) -> Iterator[type[s.Step]]:
+def list_step_classes(base: type[s.Step] = s.Step) -> Iterator[type[s.Step]]:
     """Yield every step class that a plan can contain."""
-    for kind in of.__subclasses__():
+    for kind in base.__subclasses__():
         if kind is not s.ActionStep and kind.__module__.startswith("fleetrecover."):
             yield kind
-        yield from kinds(kind)
+        yield from list_step_classes(kind)
 
 
-def name_of(step: s.Step | str) -> str:
+def step_display_name(step: s.Step | str) -> str:
     """Return the display name of a step or step class name. An unknown class name is split into words.
 
-    >>> name_of("AwaitQuorum"), name_of("SomethingNew")
+    >>> step_display_name("AwaitQuorum"), step_display_name("SomethingNew")
     ('wait for a leader', 'something new')
     """
     if not isinstance(step, str):
         return step.words
-    kind = kind_called(step)
+    kind = find_step_class(step)
     return kind.words if kind is not None else "".join(f" {c.lower()}" if c.isupper() else c for c in step).strip()
 
 
-def kind_called(name: str) -> type[s.Step] | None:
+def find_step_class(name: str) -> type[s.Step] | None:
     """Return the step class of that name; None if there is none, as in a journal from another version."""
-    return next((kind for kind in kinds() if kind.__name__ == name), None)
+    return next((kind for kind in list_step_classes() if kind.__name__ == name), None)
 
 
-def waits(name: str) -> bool:
+def is_waiting_step(name: str) -> bool:
     """Return whether the step class of that name spends most of its time waiting.
 
-    >>> waits("AwaitQuorum"), waits("KeepData")
+    >>> is_waiting_step("AwaitQuorum"), is_waiting_step("KeepData")
     (True, False)
     """
-    kind = kind_called(name)
+    kind = find_step_class(name)
     return kind is not None and (kind.patience > 0 or kind.longest_wait is not s.Step.longest_wait)
 
 
-def headline(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
+def headline_and_explanation(step: s.Step, fleet: Fleet) -> tuple[str, s.Explained]:
     """Return a step's headline for a plan, and its full description."""
     explained, name = step.explain(runtime_of(fleet, step.node)), step.words
     return (
-        explained.title if explained.title.startswith(name) else formatted("{}: {}", name, explained.title)
+        explained.title if explained.title.startswith(name) else format_text("{}: {}", name, explained.title)
     ), explained
 
 
-def limit_of(step: s.Step, fleet: Fleet) -> float | None:
+def step_time_limit(step: s.Step, fleet: Fleet) -> float | None:
     """Return a step's time limit in seconds; None if it depends on the amount of data to transfer."""
     if step.moves:
         return None
@@ -69,10 +69,10 @@ def limit_of(step: s.Step, fleet: Fleet) -> float | None:
     return waiting + acts or None
 
 
-def limit_text(seconds: float | None) -> str:
+def format_time_limit(seconds: float | None) -> str:
     """Format a time limit.
 
-    >>> limit_text(90.0), limit_text(3600.0), limit_text(None)
+    >>> format_time_limit(90.0), format_time_limit(3600.0), format_time_limit(None)
     ('at most 90 s', 'at most 60 min', 'no timeout while data is transferred')
     """
     if seconds is None:

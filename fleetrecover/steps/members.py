@@ -9,17 +9,17 @@ from fleetrecover import limits
 from fleetrecover.commands import actions
 from fleetrecover.commands.base import Action
 from fleetrecover.facts import Definition
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Launch, Step, derived_with
+from fleetrecover.steps.base import Explained, Launch, Step, derived_definition_note
 
 
-def asked(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
+def format_etcdctl_on_leader(rt: Runtime, leader: str, words: str) -> tuple[str, ...]:
     """Return the etcdctl command that runs on the leader's node, for display only."""
-    return (joined(" ", (*rt.exec("…", (), ("etcdctl", words)), _("  (on {leader})", leader=leader))),)
+    return (join_text(" ", (*rt.exec("…", (), ("etcdctl", words)), _("  (on {leader})", leader=leader))),)
 
 
-def _typed(step: Step, host: str, request: str) -> str:
+def _format_etcdctl_outline(step: Step, host: str, request: str) -> str:
     """Return an etcdctl command for an outline. Its host is named unless it is the step's own."""
     command = f"etcdctl {request}"
     return command if host == step.node else _("{command} (on {host})", command=command, host=host)
@@ -42,11 +42,11 @@ class RemoveMember(Step):
         request = f"member remove {self.member_id:x}"
         return Explained(
             _("remove member {member_name}: {reason}", member_name=self.member_name, reason=self.why),
-            asked(rt, self.leader, request),
+            format_etcdctl_on_leader(rt, self.leader, request),
             _("it is in the member list"),
             _("it is not in the member list"),
             _("add it again as a new member"),
-            outline=(_typed(self, self.leader, request),),
+            outline=(_format_etcdctl_outline(self, self.leader, request),),
         )
 
 
@@ -76,11 +76,11 @@ class UpdateMember(Step):
         request = f"member update {self.member_id:x} --peer-urls={urls}"
         return Explained(
             title,
-            asked(rt, self.leader, request),
+            format_etcdctl_on_leader(rt, self.leader, request),
             _("no other member has that URL"),
             _("the member list shows the new URL"),
             _("member update with the previous URL"),
-            outline=(_typed(self, self.leader, request),),
+            outline=(_format_etcdctl_outline(self, self.leader, request),),
         )
 
 
@@ -96,11 +96,11 @@ class DisarmAlarm(Step):
         request = "alarm disarm"
         return Explained(
             _("disarm the alarm CORRUPT"),
-            asked(rt, self.node, request),
+            format_etcdctl_on_leader(rt, self.node, request),
             _("every remaining member has the same content hash"),
             _("no alarm is raised"),
             _("etcd raises it again if members differ"),
-            outline=(_typed(self, self.node, request),),
+            outline=(_format_etcdctl_outline(self, self.node, request),),
         )
 
 
@@ -119,11 +119,11 @@ class FreeSpace(Step):
         words = ("compact --physical <its revision>", "defrag", *(["alarm disarm"] if self.last else []))
         return Explained(
             _("compact and defragment the database, which discards its history"),
-            tuple(command for each in words for command in asked(rt, self.node, each)),
+            tuple(command for each in words for command in format_etcdctl_on_leader(rt, self.node, each)),
             _("the alarm NOSPACE is raised"),
             _("the database is below its quota"),
             _("not possible; every key keeps its current value"),
-            outline=tuple(_typed(self, self.node, each) for each in words),
+            outline=tuple(_format_etcdctl_outline(self, self.node, each) for each in words),
         )
 
 
@@ -148,13 +148,13 @@ class AddMember(Step):
             _("add {member_name} as a learner", member_name=self.member_name)
             if self.learner
             else _("add {member_name} as a voter", member_name=self.member_name),
-            asked(rt, self.leader, request),
+            format_etcdctl_on_leader(rt, self.leader, request),
             _(
                 "it is not in the member list, the members reach its peer port, and etcd is ready for a membership change"
             ),
             _("it is in the member list"),
             "member remove",
-            outline=(_typed(self, self.leader, request),),
+            outline=(_format_etcdctl_outline(self, self.leader, request),),
         )
 
 
@@ -182,9 +182,9 @@ class Join(Step):
     received: int = 0
 
     @property
-    def completion(self) -> tuple[Action, ...]:
+    def resume_join_actions(self) -> tuple[Action, ...]:
         """The actions that complete the data of an interrupted join before etcd starts on it."""
-        return (actions.install_received(self.data, self.received),) if self.received else ()
+        return (actions.install_received_database(self.data, self.received),) if self.received else ()
 
     def explain(self, rt: Runtime) -> Explained:
         shaped = rt.joiner(
@@ -197,14 +197,14 @@ class Join(Step):
             _("start {name} with no data, as the member {member_name}", name=self.name, member_name=self.member_name),
             (
                 *(_("create the empty WAL directory {wal}", wal=self.paths.wal) for __ in self.paths.wal[:1]),
-                *(action.command.display for action in self.completion),
+                *(action.command.display_text for action in self.resume_join_actions),
                 rt.shown(shaped),
                 *diff,
             ),
             _("the image and files exist, and the data directory is empty"),
             _("etcd has started with its member id"),
             _("stop and remove it, and back up its data"),
-            outline=(Launch(shaped, self.spec), *derived_with(self.replacements)),
+            outline=(Launch(shaped, self.spec), *derived_definition_note(self.replacements)),
         )
 
 
@@ -224,9 +224,9 @@ class Promote(Step):
         request = "member promote <its id>"
         return Explained(
             _("promote the learner once it has caught up"),
-            asked(rt, self.leader, request),
+            format_etcdctl_on_leader(rt, self.leader, request),
             _("it is a learner and has started"),
             _("it is a voter, and a linearizable read succeeds there") if self.waits else _("it is a voter"),
             "member remove",
-            outline=(_typed(self, self.leader, request),),
+            outline=(_format_etcdctl_outline(self, self.leader, request),),
         )

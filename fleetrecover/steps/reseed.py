@@ -9,7 +9,7 @@ from typing import ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import actions, peer_copy, seed
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.distributions import keep_bootstrap
+from fleetrecover.commands.distributions import back_up_bootstrap_files
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.peer_copy import PeerRoute
 from fleetrecover.commands.shell import quote
@@ -18,11 +18,11 @@ from fleetrecover.etcd.seed import Seed
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import Explained, Step, said
-from fleetrecover.steps.data import quarantine_removed
+from fleetrecover.steps.base import Explained, Step, build_explanation
+from fleetrecover.steps.data import remove_isolated_actions
 
 
-def removals(made: Seed) -> str:
+def describe_removed_members(made: Seed) -> str:
     """Describe which members the seed's log removes."""
     names = ", ".join(f"{member:x}" for member in made.removed)
     return _("removes {names}", names=names) if names else _("removes no member")
@@ -55,17 +55,20 @@ class SeedData(Step):
     part: str = "original"
     route: PeerRoute | None = None
 
-    def begin(self) -> Action:
+    def create_dirs_action(self) -> Action:
         """Return the action that creates the directories. It spares `booted/` on the survivor, where that may be in use."""
         booted = () if self.node == self.source else ("booted",)
-        return seed.begin(self.paths, "partial", ("partial", "work", *booted), need=self.need)
+        return seed.create_staging_dirs(self.paths, "partial", ("partial", "work", *booted), need=self.need)
 
     def explain(self, rt: Runtime) -> Explained:
-        source, part = posixpath.join(self.kept.at(self.part), "member"), self.paths.at("partial")
-        direct = () if self.route is None else (peer_copy.receive(self.paths, "partial", 0, self.route),)
+        source, part = posixpath.join(self.kept.path_of(self.part), "member"), self.paths.path_of("partial")
+        direct = () if self.route is None else (peer_copy.receive_from_peer(self.paths, "partial", 0, self.route),)
         commands = (
-            *(action.command.display for action in (*quarantine_removed(self, rt, self.quarantine), self.begin())),
-            *(action.command.display for action in direct),
+            *(
+                action.command.display_text
+                for action in (*remove_isolated_actions(self, rt, self.quarantine), self.create_dirs_action())
+            ),
+            *(action.command.display_text for action in direct),
             _(
                 "cat {source}/snap/db   (on {host}) > {part}/member/snap/db   (its SHA-256 is compared)",
                 source=quote(source),
@@ -79,10 +82,10 @@ class SeedData(Step):
                 source=self.source,
                 node_id=self.seed.node_id,
                 term=self.seed.term,
-                removals=removals(self.seed),
-                end=self.seed.end,
+                removals=describe_removed_members(self.seed),
+                end=self.seed.new_last_index,
             ),
-            actions.rename_part(self.paths, "partial", "work").command.display,
+            actions.rename_run_subdir(self.paths, "partial", "work").command.display_text,
         )
         return Explained(
             _(
@@ -98,7 +101,12 @@ class SeedData(Step):
             ),
             _("rm -rf {part} (only a copy)", part=quote(part)),
             outline=(
-                _("copy {host}:{source} to {target}", host=self.source, source=source, target=self.paths.at("work")),
+                _(
+                    "copy {host}:{source} to {target}",
+                    host=self.source,
+                    source=source,
+                    target=self.paths.path_of("work"),
+                ),
             ),
         )
 
@@ -124,19 +132,19 @@ class BootSeed(Step):
     itself: bool = False
     part: str = "original"
 
-    def boot(self) -> tuple[Action, ...]:
+    def prepare_boot_actions(self) -> tuple[Action, ...]:
         """Return the actions that prepare to boot the new data itself."""
-        return seed.throw_away(self.paths, "booted"), actions.rename_part(self.paths, "work", "booted")
+        return seed.remove_temporary_copy(self.paths, "booted"), actions.rename_run_subdir(self.paths, "work", "booted")
 
     def explain(self, rt: Runtime) -> Explained:
         copied = _(
             "copy the staged data to {path}, with its WAL in term {term}: {removals}",
-            path=self.paths.at("booted"),
+            path=self.paths.path_of("booted"),
             term=self.seed.term,
-            removals=removals(self.seed),
+            removals=describe_removed_members(self.seed),
         )
-        made = [action.command.display for action in self.boot()] if self.itself else [copied]
-        removed = (action.command.display for action in quarantine_removed(self, rt, self.quarantine))
+        made = [action.command.display_text for action in self.prepare_boot_actions()] if self.itself else [copied]
+        removed = (action.command.display_text for action in remove_isolated_actions(self, rt, self.quarantine))
         return Explained(
             _("boot the staged data in isolation: no network, no restart policy")
             if self.itself
@@ -159,7 +167,7 @@ class ProveSeed(Step):
     """
 
     words: ClassVar[str] = _("verify the staged data")
-    patience: ClassVar[float] = limits.QUARANTINE
+    patience: ClassVar[float] = limits.ISOLATED_BOOT
 
     container: str
     member_id: int
@@ -171,10 +179,12 @@ class ProveSeed(Step):
     bump: int = 0
     last: int = field(default=0, kw_only=True)  # the index at which it ends
 
-    def afterwards(self) -> Action:
+    def retain_or_delete_action(self) -> Action:
         """Return the action that keeps the booted data as `work/`, or deletes it if it was a copy."""
         return (
-            actions.rename_part(self.paths, "booted", "work") if self.itself else seed.throw_away(self.paths, "booted")
+            actions.rename_run_subdir(self.paths, "booted", "work")
+            if self.itself
+            else seed.remove_temporary_copy(self.paths, "booted")
         )
 
     def explain(self, rt: Runtime) -> Explained:
@@ -182,9 +192,9 @@ class ProveSeed(Step):
         remove = rt.remove(self.container, self.paths.run)
         commands = (
             f"{etcdctl} … endpoint health; endpoint status; member list; endpoint hashkv",
-            remove.command.display,
-            self.afterwards().command.display,
-            _("write {path}", path=self.paths.proof),
+            remove.command.display_text,
+            self.retain_or_delete_action().command.display_text,
+            _("write {path}", path=self.paths.proof_file),
         )
         return Explained(
             _("verify the staged data (revision and hash), then stop the isolated etcd"),
@@ -213,19 +223,25 @@ class AdoptSeed(Step):
     quarantine: tuple[str, ...] = ()
     foreign_server: str = ""  # the `server` directory of a k3s or RKE2 with another cluster's certificates
 
-    def server_files(self) -> tuple[Action, ...]:
+    def back_up_certificates_actions(self) -> tuple[Action, ...]:
         """Return the actions that first back up the other cluster's certificates."""
-        return (keep_bootstrap(self.paths, self.data, self.foreign_server),) if self.foreign_server else ()
+        return (back_up_bootstrap_files(self.paths, self.data, self.foreign_server),) if self.foreign_server else ()
 
-    def adopt(self) -> Action:
+    def install_action(self) -> Action:
         """Return the action that installs the staged data after it has been checked."""
-        return actions.adopt(self.paths, self.data, "work")
+        return actions.install_verified_copy(self.paths, self.data, "work")
 
     def explain(self, rt: Runtime) -> Explained:
-        did = (*quarantine_removed(self, rt, self.quarantine), *self.server_files(), self.adopt())
+        did = (
+            *remove_isolated_actions(self, rt, self.quarantine),
+            *self.back_up_certificates_actions(),
+            self.install_action(),
+        )
         before = _(
             "the data directory is empty, and the staged WAL belongs to member {member_id:x}, in term {term}",
             member_id=self.member_id,
             term=self.term,
         )
-        return said(_("install the staged data in the data directory"), did, before, _("the data is installed"))
+        return build_explanation(
+            _("install the staged data in the data directory"), did, before, _("the data is installed")
+        )

@@ -12,7 +12,7 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Proof, RunManifest
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, together
+from fleetrecover.steps.base import ActionStep, Explained, reunite_wal_actions
 
 
 @dataclass(frozen=True)
@@ -27,15 +27,15 @@ class OpenRun(ActionStep):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (
-            actions.open_run(self.paths, asdict(replace(self.pin, host=self.node))),
+            actions.create_run_dir(self.paths, asdict(replace(self.pin, host=self.node))),
             rt.record(self.paths, self.containers, self.data),
         )
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("record run state and the current containers")
-        return replace(self.said(title, after=_("the record can be read back"), rt=rt), outline=())
+        return replace(self.explain_actions(title, after=_("the record can be read back"), rt=rt), outline=())
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.paths.root
 
 
@@ -49,13 +49,13 @@ class FinishRun(ActionStep):
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         proof = asdict(self.proof) if self.proof is not None else None
-        staged = (seed.throw_away(self.paths, BUMPED),) if self.proof is not None and self.proof.bump else ()
-        return (*together(self, rt), *staged, actions.mark(self.paths, "finished", proof))
+        staged = (seed.remove_temporary_copy(self.paths, BUMPED),) if self.proof is not None and self.proof.bump else ()
+        return (*reunite_wal_actions(self, rt), *staged, actions.mark_run_state(self.paths, "finished", proof))
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(_("mark the run as finished"), _("the final verification passed"), rt=rt)
+        return self.explain_actions(_("mark the run as finished"), _("the final verification passed"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.paths.run
 
 
@@ -69,13 +69,13 @@ class CloseEarlier(ActionStep):
     earlier: RunPaths
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (*together(self, rt), actions.mark(self.earlier, "finished"))
+        return (*reunite_wal_actions(self, rt), actions.mark_run_state(self.earlier, "finished"))
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("mark the earlier run {run} as finished", run=self.earlier.run)
-        return self.said(title, _("that run has no work left"), rt=rt)
+        return self.explain_actions(title, _("that run has no work left"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.earlier.run
 
 
@@ -86,12 +86,12 @@ class BeginUndo(ActionStep):
     words: ClassVar[str] = _("record the start of the undo")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (actions.mark(self.paths, "undoing"),)
+        return (actions.mark_run_state(self.paths, "undoing"),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(self.words, rt=rt)
+        return self.explain_actions(self.words, rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.paths.run
 
 
@@ -102,12 +102,12 @@ class MarkUndone(ActionStep):
     words: ClassVar[str] = _("mark the run as undone")
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (*together(self, rt), actions.mark(self.paths, "undone"))
+        return (*reunite_wal_actions(self, rt), actions.mark_run_state(self.paths, "undone"))
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(_("mark the run as undone"), rt=rt)
+        return self.explain_actions(_("mark the run as undone"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.paths.run
 
 
@@ -124,7 +124,7 @@ class RemoveRun(ActionStep):
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("remove {root} ({frees:,.1f} MB)", root=self.paths.root, frees=self.frees / 1e6)
-        return self.said(title, _("the cluster is healthy"), _("it is removed"), rt=rt)
+        return self.explain_actions(title, _("the cluster is healthy"), _("it is removed"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return f"{self.frees / 1e6:,.1f} MB"

@@ -29,17 +29,17 @@ class AssemblePair(Step):
 
     def explain(self, rt: Runtime) -> Explained:
         base = self.pair.base
-        copy = _("copy {base} to {path}/member/snap/db", base=base.label, path=self.paths.at(salvage.SCRATCH))
+        copy = _("copy {base} to {path}/member/snap/db", base=base.label, path=self.paths.path_of(salvage.SCRATCH))
         commands = (
-            salvage.begin(self.paths, self.need).command.display,
+            salvage.create_salvage_dirs(self.paths, self.need).command.display_text,
             copy,
-            salvage.assemble(self.paths, self.pair, self.need).command.display,
+            salvage.assemble_salvaged_data(self.paths, self.pair, self.need).command.display_text,
         )
         return Explained(
             _("assemble a copy from {base} and its WAL", base=base.label),
             commands,
             _("{need:,.0f} MB and a margin are free", need=self.need / 1e6),
             _("the database has the SHA-256 of the file that was checked"),
-            _("rm -rf {part} (only a copy)", part=quote(self.paths.at(salvage.PART))),
+            _("rm -rf {part} (only a copy)", part=quote(self.paths.path_of(salvage.PART))),
             outline=(copy,),
         )

@@ -9,12 +9,12 @@ from typing import Any, ClassVar
 from fleetrecover import limits
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
-from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, adopt_restored, write_note
+from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, install_restored_data, write_run_json_file
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, derived_with, said
-from fleetrecover.steps.data import bump_in_place
+from fleetrecover.steps.base import ActionStep, Explained, Launch, Step, build_explanation, derived_definition_note
+from fleetrecover.steps.data import format_bump_commands
 
 
 @dataclass(frozen=True)
@@ -26,14 +26,14 @@ class NoteRestore(ActionStep):
     note: Mapping[str, Any]
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (write_note(self.paths, "restore.json", self.note),)
+        return (write_run_json_file(self.paths, "restore.json", self.note),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("record the restore: snapshot, cluster token and members"), undo=_("only a record is written"), rt=rt
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return _("token {token}", token=self.note["token"])
 
 
@@ -49,8 +49,8 @@ class SendSnapshot(Step):
     sha256: str
 
     def explain(self, rt: Runtime) -> Explained:
-        did = [commands.receive(self.paths.at("snapshot.db"), self.size, self.sha256)]
-        return said(_("upload the snapshot {name}", name=self.name), did, "", _("size and SHA-256 match"))
+        did = [commands.receive_snapshot(self.paths.path_of("snapshot.db"), self.size, self.sha256)]
+        return build_explanation(_("upload the snapshot {name}", name=self.name), did, "", _("size and SHA-256 match"))
 
 
 @dataclass(frozen=True)
@@ -71,19 +71,19 @@ class TrialBoot(Step):
     environment: tuple[str, ...]
     bump: int = 0
 
-    def make(self, rt: Runtime) -> Action:
+    def restore_action(self, rt: Runtime) -> Action:
         """Return the action that restores into the scratch directory."""
-        identity = trial_identity(self.paths.run)
+        identity = trial_boot_identity(self.paths.run)
         return rt.restore_into(self.image, self.tool, self.paths, "trial", identity, size=self.size, bump=0, owner="")
 
-    def boot(self, rt: Runtime) -> Action:
+    def boot_action(self, rt: Runtime) -> Action:
         """Return the action that boots the scratch directory."""
         return rt.boot_proof(self.image, self.paths, self.container, self.environment)
 
     def explain(self, rt: Runtime) -> Explained:
-        trial = said(
+        trial = build_explanation(
             _("restore into a scratch directory and boot it without a network"),
-            [self.make(rt), self.boot(rt)],
+            [self.restore_action(rt), self.boot_action(rt)],
             "",
             _(
                 "etcd reports revision {revision}, its content hash is recorded, and the test copy is removed",
@@ -93,7 +93,7 @@ class TrialBoot(Step):
         )
         if not self.bump:
             return trial
-        bumping = bump_in_place(self, rt, self.container, "trial", self.boot(rt).command.display)
+        bumping = format_bump_commands(self, rt, self.container, "trial", self.boot_action(rt).command.display_text)
         after = _("{after}; it has the same keys after a bump", after=trial.after)
         return replace(trial, commands=(*trial.commands, *bumping), after=after)
 
@@ -125,11 +125,11 @@ class RestoreData(ActionStep):
         return (made,)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("restore the snapshot next to the old data"), after=_("a database and a WAL exist there"), rt=rt
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         raised = _(", revision bumped by {bump}", bump=self.bump) if self.bump else ""
         return _("{tool}, as {identity}{raised}", tool=self.tool.name, identity=self.identity.name, raised=raised)
 
@@ -143,12 +143,12 @@ class AdoptRestored(ActionStep):
     label: str = field(default="", kw_only=True)  # the SELinux label for a data directory that has to be created
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (adopt_restored(self.paths, self.data, self.label),)
+        return (install_restored_data(self.paths, self.data, self.label),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(_("install the restored data in the data directory"), rt=rt)
+        return self.explain_actions(_("install the restored data in the data directory"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.data
 
 
@@ -180,11 +180,11 @@ class StartNew(Step):
             "",
             "",
             _("remove it"),
-            outline=(Launch(self.spec, self.spec if changed else None), *derived_with(self.replacements)),
+            outline=(Launch(self.spec, self.spec if changed else None), *derived_definition_note(self.replacements)),
         )
 
 
-def trial_identity(run: str) -> RestoredIdentity:
+def trial_boot_identity(run: str) -> RestoredIdentity:
     """Return the identity of a trial boot: a one-member cluster on its own loopback."""
     url = "http://127.0.0.1:2380"
     return RestoredIdentity("trial", (url,), (("trial", (url,)),), f"trial-{run}")

@@ -11,7 +11,7 @@ from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.runtime._grace import with_grace
-from fleetrecover.steps.base import ActionStep, Explained, Step, said
+from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 from fleetrecover.steps.containers import FenceTarget
 
 
@@ -25,13 +25,13 @@ class HoldUnit(ActionStep):
     unit: str
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (units.hold_unit(self.paths, self.unit),)
+        return (units.block_unit_start(self.paths, self.unit),)
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("block the unit {unit}, so that nothing can start it", unit=self.unit)
-        return self.said(title, after=_("systemd has loaded the drop-in"), rt=rt)
+        return self.explain_actions(title, after=_("systemd has loaded the drop-in"), rt=rt)
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return self.unit
 
 
@@ -52,14 +52,14 @@ class StopUnit(ActionStep):
         return (with_grace(rt, grace).stop_unit(self.paths, self.unit, self.name, targets),)
 
     def explain(self, rt: Runtime) -> Explained:
-        return self.said(
+        return self.explain_actions(
             _("stop the unit {unit} and its container {name}", unit=self.unit, name=self.name),
             _("the unit is blocked"),
             _("the unit is stopped, and no container is named {name}", name=self.name),
             rt=rt,
         )
 
-    def told(self) -> str:
+    def describe_result(self) -> str:
         return ", ".join([self.unit, *(target.keep_as for target in self.targets)])
 
 
@@ -80,7 +80,7 @@ class ReleaseUnit(Step):
     remakes: bool
     waits: bool = True
 
-    def release(self, rt: Runtime) -> Action:
+    def unblock_action(self, rt: Runtime) -> Action:
         """Return the action that unblocks the unit."""
         return rt.release_unit(self.paths, self.unit, self.name, remakes=self.remakes)
 
@@ -89,7 +89,9 @@ class ReleaseUnit(Step):
         if self.starts and self.remakes:
             how += _(", which recreates {name} with the unit's own command on the current data", name=self.name)
         after = _("a linearizable read succeeds") if self.waits else ""
-        return said(_("unblock the unit {unit}: {action}", unit=self.unit, action=how), [self.release(rt)], "", after)
+        return build_explanation(
+            _("unblock the unit {unit}: {action}", unit=self.unit, action=how), [self.unblock_action(rt)], "", after
+        )
 
     def longest_wait(self) -> float:
         return limits.HEALTHY if self.waits else 0.0

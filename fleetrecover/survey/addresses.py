@@ -10,29 +10,31 @@ from collections.abc import Mapping, Set
 from dataclasses import replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url
-from fleetrecover.commands.evidence import HostAddresses, host_addresses
+from fleetrecover.commands.evidence import HostAddresses, read_host_addresses
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.model import Transport
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.survey.reader import NodeReader
 
 
-def with_etcd_addresses(survey: Survey, transport: Transport) -> Survey:
+def discover_etcd_addresses(survey: Survey, transport: Transport) -> Survey:
     """Fill in the `etcd_address` of each such host where the inventory has none and the evidence leaves one choice."""
-    peers = _peer_addresses(survey)
+    peers = _known_peer_addresses(survey)
     unplaced = [
         node.host
         for node in survey.nodes
-        if node.accessible and node.host.etcd_address is None and node.host.address not in peers
-        if all(each.isolated for each in node.containers)
+        if node.is_accessible and node.host.etcd_address is None and node.host.address not in peers
+        if all(each.is_isolated for each in node.containers)
     ]
     if not unplaced:
         return survey
-    answers = look_at(unplaced, lambda host: NodeReader(host, transport).read(host_addresses()))
-    return _placed(survey, {name: found for name, found in answers.items() if isinstance(found, HostAddresses)}, peers)
+    answers = probe_hosts(unplaced, lambda host: NodeReader(host, transport).read(read_host_addresses()))
+    return _assign_etcd_addresses(
+        survey, {name: found for name, found in answers.items() if isinstance(found, HostAddresses)}, peers
+    )
 
 
-def _peer_addresses(survey: Survey) -> set[str]:
+def _known_peer_addresses(survey: Survey) -> set[str]:
     """Return the hosts of the peer URLs that any member list, WAL, database or definition names."""
     urls: list[str] = []
     for node in survey.nodes:
@@ -46,24 +48,24 @@ def _peer_addresses(survey: Survey) -> set[str]:
     return set(map(host_of_url, urls)) - {"", "localhost", "127.0.0.1", "::1"}
 
 
-def _placed(survey: Survey, answers: Mapping[str, HostAddresses], peers: Set[str]) -> Survey:
+def _assign_etcd_addresses(survey: Survey, answers: Mapping[str, HostAddresses], peers: Set[str]) -> Survey:
     chosen = {}
     for name, found in answers.items():
         taken = {address for other in survey.nodes if other.name != name for address in addresses_of(other)}
         taken |= {address for other, theirs in answers.items() if other != name for address in theirs.interfaces}
-        chosen[name] = _choose(survey.node(name), found, peers, taken)
+        chosen[name] = _choose_etcd_address(survey.node(name), found, peers, taken)
     claims = Counter(chosen.values())
 
-    def place(node: NodeFacts) -> NodeFacts:
+    def assign_address(node: NodeFacts) -> NodeFacts:
         address = chosen.get(node.name)
         if address in (None, node.host.address) or claims[address] > 1:
             return node
         return replace(node, host=replace(node.host, etcd_address=address))
 
-    return replace(survey, nodes=tuple(map(place, survey.nodes)))
+    return replace(survey, nodes=tuple(map(assign_address, survey.nodes)))
 
 
-def _choose(node: NodeFacts, found: HostAddresses, peers: Set[str], taken: Set[str]) -> str | None:
+def _choose_etcd_address(node: NodeFacts, found: HostAddresses, peers: Set[str], taken: Set[str]) -> str | None:
     """Return the one address that the best evidence gives. `taken` are other hosts', and those that hosts share."""
     own = {*found.interfaces, node.hostname, node.host.address}
     # RKE keeps every member's certificate on every etcd host. Alone, one only counts if the host has no other, as behind NAT.

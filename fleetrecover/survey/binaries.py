@@ -9,7 +9,7 @@ from pathlib import Path
 from fleetrecover import limits
 from fleetrecover.commands.distributions import PROGRAMS
 from fleetrecover.facts import Binaries
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 
 _MACHINES = {62: "x86_64", 183: "aarch64", 40: "arm", 22: "s390x", 21: "ppc64le", 243: "riscv64"}
 """ELF's `e_machine`, as `uname -m` begins."""
@@ -21,22 +21,22 @@ def read_binaries(directory: Path | None) -> Binaries | None:
         return None
     names = tuple(name for name in PROGRAMS if name != "etcdutl" or (directory / name).exists())
     try:
-        machines = {_machine(directory / name) for name in names}
+        machines = {_read_elf_architecture(directory / name) for name in names}
     except OSError as error:
-        return Binaries(problem=formatted("{}: {}", error.filename, error.strerror))
+        return Binaries(problem=format_text("{}: {}", error.filename, error.strerror))
     if len(machines) > 1 or "" in machines:
         return Binaries(problem=_("{directory} does not hold Linux programs of one architecture", directory=directory))
-    return Binaries(names, _version(directory / "etcd"), machines.pop())
+    return Binaries(names, _query_binary_version(directory / "etcd"), machines.pop())
 
 
-def _machine(path: Path) -> str:
+def _read_elf_architecture(path: Path) -> str:
     with path.open("rb") as file:
         head = file.read(20)
     number = int.from_bytes(head[18:], "big" if head[5:6] == b"\x02" else "little")
     return _MACHINES.get(number, "") if head.startswith(b"\x7fELF") else ""
 
 
-def _version(path: Path) -> str:
+def _query_binary_version(path: Path) -> str:
     """Return the version that the program reports; empty if it cannot run on this machine. Each host checks it again."""
     try:
         done = subprocess.run(

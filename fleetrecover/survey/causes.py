@@ -9,20 +9,26 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
-from fleetrecover.cluster.instances import own_of
+from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import host_of_url, port_of_url
-from fleetrecover.cluster.wiped import is_fuller, may_be_wiped
+from fleetrecover.cluster.wiped import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.commands import causes, evidence, probes
-from fleetrecover.commands._hosts import leads_nowhere
+from fleetrecover.commands._hosts import probe_address_unreachable
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.etcd.output import STACK_LINES, fatal_error, is_wrappers_error, last_records, rejects_certificates
+from fleetrecover.etcd.output import (
+    STACK_LINES,
+    find_fatal_error,
+    has_tls_trust_error,
+    is_fatal_only_in_wrapper,
+    parse_last_records,
+)
 from fleetrecover.facts import AWAITS_QUORUM, Container, KeptData, Launcher, NodeFacts, Server
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import ENGINE_UNITS, kind_of, runtime_of
+from fleetrecover.runtime import ENGINE_UNITS, runtime_name_of, runtime_of
 from fleetrecover.survey.reader import NodeReader, read_remote_db
-from fleetrecover.survey.symptoms import member_log
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.survey.symptoms import member_log_probe
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 T = TypeVar("T")
 
@@ -36,66 +42,70 @@ _ADMIN_CONFIG = f"{causes.KUBEADM_DIRECTORY}admin.conf"
 _FIXED_ADDRESS = re.compile(r"(?!127\.|0\.)\d+\.\d+\.\d+\.\d+")
 
 
-def likely_probes(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
-    """Return the probes that `with_causes` is likely to need, judging by the node's instances alone."""
-    own = own_of(fleet, node)
+def cause_probes_to_prefetch(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
+    """Return the probes that `collect_failure_causes` is likely to need, judging by the node's instances alone."""
+    own = own_container_in_fleet(fleet, node)
     likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
         return tuple(likely)
-    if _listens_on(node, own) or _advertises(node, own) or _binds_peer_address(own):
-        likely.append(evidence.local_addresses())
+    if _fixed_listen_addresses(node, own) or _unconfirmed_peer_addresses(node, own) or _binds_peer_address(own):
+        likely.append(evidence.read_local_addresses())
     if _has_failed(own):
-        likely.append(_log(fleet, node, own))
+        likely.append(_error_log_probe(fleet, node, own))
     if own.state == "running":
-        likely.append(_databases(fleet, node, own))
-        likely.extend(filter(None, [_authority_probe(fleet, node, own)]))
+        likely.append(_other_databases_probe(fleet, node, own))
+        likely.extend(filter(None, [_ca_changed_probe(fleet, node, own)]))
     return tuple(likely)
 
 
-def with_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
+def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
     """Add why the node's etcd is not healthy; or, if it responds and may have been wiped, the fuller data beside it."""
-    node = _with_platform(fleet, reader, node)
-    own = own_of(fleet, node)
+    node = _collect_platform_state(fleet, reader, node)
+    own = own_container_in_fleet(fleet, node)
     if own is None:
         return node
-    if own.state == "running" and not node.healthy:
+    if own.state == "running" and not node.is_healthy:
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
-    if not node.healthy:
-        node = replace(node, lost_peer_addresses=_lost_peer_addresses(reader, node, own))
+    if not node.is_healthy:
+        node = replace(node, lost_peer_addresses=_find_lost_peer_addresses(reader, node, own))
         if _binds_peer_address(own):
-            node = replace(node, addresses=tuple(sorted(_read(reader, evidence.local_addresses()) or ())))
+            node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
     if node.status is not None:
-        return _with_other_data(fleet, reader, node, own) if may_be_wiped(node) else node
-    if (wanted := _listens_on(node, own)) and (present := _read(reader, evidence.local_addresses())):
+        return _collect_fuller_databases(fleet, reader, node, own) if may_have_started_empty(node) else node
+    if (wanted := _fixed_listen_addresses(node, own)) and (
+        present := _read_or_none(reader, evidence.read_local_addresses())
+    ):
         lost, held = sorted(wanted - present), sorted(wanted & present)
         node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
     if own.server is not None and own.state == "starting":
-        node = replace(node, launcher=_failing_kubelet(fleet, reader, node, own, own.server))
+        node = replace(node, launcher=_read_rke2_kubelet_failure(fleet, reader, node, own, own.server))
     waits = node.status_problem is not None and node.status_problem.kind == AWAITS_QUORUM
     is_alive = own.state in ("running", "starting")
     if _has_failed(own) or (is_alive and not waits):
-        text = _read(reader, _log(fleet, node, own)) or ""
+        text = _read_or_none(reader, _error_log_probe(fleet, node, own)) or ""
         for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
             text = text.replace(secret, "***")
-        began = seconds(own.started_at) if is_alive else None
+        began = parse_iso_timestamp(own.started_at) if is_alive else None
         restarted = began is not None and time.time() + (node.clock_offset or 0.0) - began < _CRASHES_WITHIN
         node = replace(
             node,
-            last_error=fatal_error(text, restarted=restarted),
-            wrapper_failed=is_wrappers_error(text, restarted=restarted),
+            last_error=find_fatal_error(text, restarted=restarted),
+            wrapper_failed=is_fatal_only_in_wrapper(text, restarted=restarted),
         )
     return node
 
 
-def _failing_kubelet(
+def _read_rke2_kubelet_failure(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container, server: Server
 ) -> Launcher | None:
     """Return why RKE2 starts no etcd, if its last lines report that the kubelet exits. Its etcd is a static pod."""
-    records = last_records(_read(reader, _log(fleet, node, own)) or "", _LAST_LINES)
+    records = parse_last_records(_read_or_none(reader, _error_log_probe(fleet, node, own)) or "", _LAST_LINES)
     exits = [record.text for record in records if "Kubelet exited" in record.text]
     if not exits:
         return None
-    error = _read(reader, causes.kubelet_error(server.directory)) or exits[-1].partition("msg=")[2].strip('"')
+    error = _read_or_none(reader, causes.read_rke2_kubelet_error(server.directory)) or exits[-1].partition("msg=")[
+        2
+    ].strip('"')
     return Launcher("kubelet", "running", error)  # not "failing": RKE2 starts it again as soon as the cause is gone
 
 
@@ -104,48 +114,53 @@ def _runs_with_old_ca(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Co
 
     The file's time alone is no evidence: a chmod changes it too, and RKE runs one each time.
     """
-    changed = _authority_probe(fleet, node, own)
-    if changed is None or not _read(reader, changed):
+    changed = _ca_changed_probe(fleet, node, own)
+    if changed is None or not _read_or_none(reader, changed):
         return False
-    return rejects_certificates(_read(reader, _log(fleet, node, own)) or "")
+    return has_tls_trust_error(_read_or_none(reader, _error_log_probe(fleet, node, own)) or "")
 
 
-def _read(reader: NodeReader, probe: Probe[T]) -> T | None:
-    return reader.attempt(probe, reader.batch([probe])[0])[0]
+def _read_or_none(reader: NodeReader, probe: Probe[T]) -> T | None:
+    return reader.try_parse(probe, reader.run_batch([probe])[0])[0]
 
 
 def _platform_probes(fleet: Fleet, node: NodeFacts) -> dict[str, Probe[Any]]:
     """Return the probes of the container engine, the kubelet and kubeadm that the node's state calls for, by subject."""
-    own, runtime = own_of(fleet, node), kind_of(fleet, node.host)
+    own, runtime = own_container_in_fleet(fleet, node), runtime_name_of(fleet, node.host)
     is_pod = runtime == "static-pod"
     pod_is_down = is_pod and (own is None or own.state != "running")
     wanted: dict[str, Probe[Any]] = {}
     if node.cli_version is None and runtime in ENGINE_UNITS:
-        wanted["launcher"] = causes.launcher(ENGINE_UNITS[runtime], of_kubelet=is_pod)
+        wanted["launcher"] = causes.read_launcher_state(ENGINE_UNITS[runtime], of_kubelet=is_pod)
     elif pod_is_down:
-        wanted["launcher"] = causes.launcher(["kubelet"])
+        wanted["launcher"] = causes.read_launcher_state(["kubelet"])
     if own is None or pod_is_down:
-        wanted["setup"] = causes.pod_setup()
+        wanted["setup"] = causes.read_pod_setup()
     if is_pod or node.api_server:
-        wanted["kubeadm"] = causes.kubeadm_certificates()
+        wanted["kubeadm"] = causes.read_kubeadm_certificates()
     return wanted
 
 
-def _with_platform(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
-    from fleetrecover.cluster.certificates import read_certificate  # noqa: PLC0415 - imported while the nodes answer
+def _collect_platform_state(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
+    from fleetrecover.cluster.certificates import parse_and_check_certificate  # noqa: PLC0415 - imported while the nodes answer
 
-    found = {subject: _read(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
+    found = {subject: _read_or_none(reader, probe) for subject, probe in _platform_probes(fleet, node).items()}
     node = replace(node, launcher=found.get("launcher"), pod_setup=found.get("setup"))
     kubeadm = found.get("kubeadm")
     if kubeadm is None:
         return node
-    is_pod = kind_of(fleet, node.host) == "static-pod"
+    is_pod = runtime_name_of(fleet, node.host) == "static-pod"
     # The hosts of kubeadm's external etcd have static pods too, but no admin.conf.
     node = replace(node, is_control_plane=is_pod and any(each.files.cert == _ADMIN_CONFIG for each in kubeadm.files))
     now = time.time() + (node.clock_offset or 0.0)
     at = datetime.fromtimestamp(now, UTC)
-    read = reader.tried("certificates", lambda: [read_certificate(each, at) for each in kubeadm.files])[0] or []
-    expired = tuple(each for each in read if each.expired and (seconds(each.not_after) or 0.0) < now)
+    read = (
+        reader.catch_parse_problem(
+            "certificates", lambda: [parse_and_check_certificate(each, at) for each in kubeadm.files]
+        )[0]
+        or []
+    )
+    expired = tuple(each for each in read if each.expired and (parse_iso_timestamp(each.not_after) or 0.0) < now)
     # The restart includes the kubelet, which would not come back with an expired certificate.
     if expired or not is_pod:
         return replace(node, kubeadm_certificates=expired)
@@ -153,21 +168,21 @@ def _with_platform(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFac
     return replace(node, outdated_dependents=outdated)
 
 
-def _authority_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[bool] | None:
+def _ca_changed_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[bool] | None:
     """Return the probe for a replaced CA, which etcd reads only at its start. k3s and RKE2 write theirs as they start."""
     if own.spec is None or own.config is None or own.server is not None:
         return None
     rt = runtime_of(fleet, node.host)
     on_host = {rt.on_host(own.spec, path) for path in (own.config.ca_file, own.config.peer_ca_file) if path}
     files = sorted(filter(None, on_host))
-    return causes.changed_since_start(files, seconds(own.started_at)) if files else None
+    return causes.probe_changed_since_start(files, parse_iso_timestamp(own.started_at)) if files else None
 
 
 def _has_failed(own: Container) -> bool:
-    return own.state == "restarting" or (not own.running and own.exit_code not in _STOPPED)
+    return own.state == "restarting" or (not own.is_running and own.exit_code not in _STOPPED)
 
 
-def _listens_on(node: NodeFacts, own: Container) -> frozenset[str]:
+def _fixed_listen_addresses(node: NodeFacts, own: Container) -> frozenset[str]:
     """Return the host's addresses that etcd binds. A login that acts through a container may see another network."""
     if own.config is None or own.network != "host" or node.through:
         return frozenset()
@@ -181,41 +196,43 @@ def _binds_peer_address(own: Container) -> bool:
     return any(_FIXED_ADDRESS.fullmatch(host_of_url(url)) for url in urls)
 
 
-def _advertises(node: NodeFacts, own: Container) -> dict[str, int]:
+def _unconfirmed_peer_addresses(node: NodeFacts, own: Container) -> dict[str, int]:
     """Return the peer addresses and ports that etcd does not bind, and at which we have not just reached the host."""
     if own.network != "host" or node.through:
         return {}
-    proven = {node.host.address, *_listens_on(node, own)}
+    proven = {node.host.address, *_fixed_listen_addresses(node, own)}
     ports = {host_of_url(url): port_of_url(url) for url in own.peer_urls}
     return {host: port for host, port in ports.items() if _FIXED_ADDRESS.fullmatch(host) and host not in proven}
 
 
-def _lost_peer_addresses(reader: NodeReader, node: NodeFacts, own: Container) -> tuple[str, ...]:
+def _find_lost_peer_addresses(reader: NodeReader, node: NodeFacts, own: Container) -> tuple[str, ...]:
     """Return the advertised addresses that the host lacks and cannot reach. One that it only lacks may be a NAT's."""
-    advertised = _advertises(node, own)
-    present = _read(reader, evidence.local_addresses()) if advertised else None
+    advertised = _unconfirmed_peer_addresses(node, own)
+    present = _read_or_none(reader, evidence.read_local_addresses()) if advertised else None
     lacking = sorted(advertised.keys() - present) if present else []
-    return tuple(address for address in lacking if _read(reader, leads_nowhere(address, advertised[address])))
+    return tuple(
+        address for address in lacking if _read_or_none(reader, probe_address_unreachable(address, advertised[address]))
+    )
 
 
-def _log(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:
-    return member_log(fleet, node, own, STACK_LINES // 4)
+def _error_log_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[str]:
+    return member_log_probe(fleet, node, own, STACK_LINES // 4)
 
 
-def _databases(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[probes.WalFile, ...]]:
+def _other_databases_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[probes.WalFile, ...]]:
     mounts: Sequence[str] = ()
     if own.spec is not None and own.config is not None and not own.config.opaque:
         mounts = runtime_of(fleet, node.host).files(own.spec)
-    return evidence.other_databases(own.data_path or DEFAULT_DATA, sorted(mounts))
+    return evidence.find_other_databases(own.data_path or DEFAULT_DATA, sorted(mounts))
 
 
-def _with_other_data(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
-    probe = _databases(fleet, node, own)
+def _collect_fuller_databases(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
+    probe = _other_databases_probe(fleet, node, own)
     live = {f"{path.rstrip('/')}/member/snap/db" for path in (node.data.path, node.data.real)} if node.data else set()
-    files = [file for file in _read(reader, probe) or () if file.path not in live]
+    files = [file for file in _read_or_none(reader, probe) or () if file.path not in live]
     found = []
     for file in files[:_MOST_DATABASES]:
-        db = reader.tried("other-databases", lambda file=file: read_remote_db(reader, file))[0]  # type: ignore[misc]
-        if db is not None and is_fuller(node, db.revision, db.members):
+        db = reader.catch_parse_problem("other-databases", lambda file=file: read_remote_db(reader, file))[0]  # type: ignore[misc]
+        if db is not None and is_database_ahead_of_cluster(node, db.revision, db.members):
             found.append(KeptData(file.path, revision=db.revision))
     return replace(node, other_data=tuple(found))

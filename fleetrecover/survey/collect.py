@@ -14,12 +14,12 @@ from functools import partial
 
 from fleetrecover import limits
 from fleetrecover.cluster.host_names import with_local_host_names
-from fleetrecover.cluster.instances import derived_instance, own_of
-from fleetrecover.cluster.leaders import followers
+from fleetrecover.cluster.instances import derive_instance_from_peer, own_container_in_fleet
+from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.snapshots import listing
+from fleetrecover.commands.snapshots import list_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import wal
 from fleetrecover.facts import (
@@ -30,26 +30,26 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.fanout import Lookout
-from fleetrecover.survey._second_opinion import ask_again, ask_once, with_second_opinion
-from fleetrecover.survey.addresses import with_etcd_addresses
+from fleetrecover.survey._second_opinion import probe_unseen_members, start_reprobing_silent, with_peer_sightings
+from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
-from fleetrecover.survey.causes import likely_probes, with_causes
-from fleetrecover.survey.etcd_users import with_etcd_users
+from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_failure_causes
+from fleetrecover.survey.etcd_users import collect_etcd_users
 from fleetrecover.survey.node import (
+    cert_port_supervisor_probes,
+    collect_host_environment,
     probes_to_prefetch,
     read_instances,
     read_member,
-    surroundings_probes,
-    with_surroundings,
 )
-from fleetrecover.survey.other_clusters import read_identities, with_own_instances, without_other_starters
+from fleetrecover.survey.other_clusters import drop_foreign_supervisors, read_cluster_identities, with_own_instances
 from fleetrecover.survey.prerequisites import (
+    collect_prerequisites,
+    find_certificate_donors,
     prerequisite_probes,
-    with_donors,
-    with_instances,
-    with_prerequisites,
+    probe_instance_prerequisites,
 )
 from fleetrecover.survey.reader import (
     NodeReader,
@@ -57,18 +57,18 @@ from fleetrecover.survey.reader import (
     read_remote_db,
 )
 from fleetrecover.survey.status import (
-    running_container,
+    collect_etcd_status,
+    find_running_etcd,
+    probes_after_restart,
     status_probe,
-    when_it_serves,
-    with_status,
 )
-from fleetrecover.survey.symptoms import log_probe, with_symptoms
+from fleetrecover.survey.symptoms import collect_symptoms, notable_log_lines_probe
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util._background import in_background
-from fleetrecover.util.clock import now
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util._background import start_in_background
+from fleetrecover.util.clock import utc_now_iso
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
-__all__ = ["NodeReader", "ReadCache", "read_remote_db", "read_remote_log", "take_survey", "when_it_serves"]
+__all__ = ["NodeReader", "ReadCache", "probes_after_restart", "read_remote_db", "read_remote_log", "take_survey"]
 
 
 REREADS = 4
@@ -82,25 +82,25 @@ def take_survey(
     logs: bool = True,
     sleep: Callable[[float], None] = time.sleep,
     clock: Callable[[], float] = time.monotonic,
-    memory: ReadCache | None = None,
+    cache: ReadCache | None = None,
 ) -> Survey:
     """Survey all nodes in parallel. Without `logs`, skip the WAL and database, which a live cluster's health does not
     need.
 
-    Members that may be electing a leader are queried again for a few election timeouts. Data that is in `memory` and
+    Members that may be electing a leader are queried again for a few election timeouts. Data that is in `cache` and
     has not changed is not read again.
     """
-    memory = memory or ReadCache()
-    begun, memory.begun = memory.begun, None
+    cache = cache or ReadCache()
+    begun, cache.begun = cache.begun, None
     if begun is not None:
         return begun()
-    return _take(fleet, transport, memory, logs=logs, sleep=sleep, clock=clock)
+    return _take_fresh_survey(fleet, transport, cache, logs=logs, sleep=sleep, clock=clock)
 
 
-def _take(
+def _take_fresh_survey(
     fleet: Fleet,
     transport: Transport,
-    memory: ReadCache,
+    cache: ReadCache,
     *,
     logs: bool = True,
     sleep: Callable[[float], None] = time.sleep,
@@ -109,35 +109,42 @@ def _take(
     """Survey the hosts that answer while the others are waited for, and start over if one of those answers too."""
     lookout: Lookout[NodeFacts] = Lookout()
 
-    def read() -> Survey:
-        return _complete(fleet, transport, logs, memory, lookout)
+    def read_nodes() -> Survey:
+        return _read_nodes_and_cross_check(fleet, transport, logs, cache, lookout)
 
-    def read_settled() -> Survey:
-        return _after_election(read, transport, sleep, clock) if logs else read()
+    def read_after_election() -> Survey:
+        return _survey_after_election(read_nodes, transport, sleep, clock) if logs else read_nodes()
 
-    outdated, memory.outdated = memory.outdated, None
-    answering = ask_again(outdated, transport, list(memory.silent.values())) if outdated is not None else list
-    survey = read_settled()
+    outdated, cache.outdated = cache.outdated, None
+    answering = (
+        start_reprobing_silent(outdated, transport, list(cache.silent.values())) if outdated is not None else list
+    )
+    survey = read_after_election()
     for each in answering():
-        del memory.silent[each.place]
-    meanwhile = memory.meanwhile if lookout.has_late else None
-    finish = in_background(partial(meanwhile, survey)) if meanwhile is not None else list
-    sightings = ask_once(survey, transport, memory, only_doubtful=not logs)  # while the late hosts are waited for
-    late = {name: _row(fleet.host(name), found, None) for name, found in lookout.await_late().items()}
+        del cache.silent[each.probe_key]
+    meanwhile = cache.meanwhile if lookout.has_late_hosts else None
+    finish = start_in_background(partial(meanwhile, survey)) if meanwhile is not None else list
+    sightings = probe_unseen_members(
+        survey, transport, cache, only_doubtful=not logs
+    )  # while the late hosts are waited for
+    late = {
+        name: _facts_from_probe_result(fleet.host(name), found, None)
+        for name, found in lookout.await_late_hosts().items()
+    }
     finish()
     # A member that still named a lost leader has had the time to notice.
-    if any(node.reachable for node in late.values()) or (late and followers(survey)):
-        survey = read_settled()
-        sightings = ask_once(survey, transport, memory, only_doubtful=not logs)
+    if any(node.reachable for node in late.values()) or (late and unhealthy_nodes_with_leader(survey)):
+        survey = read_after_election()
+        sightings = probe_unseen_members(survey, transport, cache, only_doubtful=not logs)
     else:
         nodes = (replace(node, problem=late[node.name].problem) if node.name in late else node for node in survey.nodes)
         survey = replace(survey, nodes=tuple(nodes))
     if late and not logs:
-        sightings = ask_once(survey, transport, memory, only_doubtful=True)
-    return with_second_opinion(survey, sightings)
+        sightings = probe_unseen_members(survey, transport, cache, only_doubtful=True)
+    return with_peer_sightings(survey, sightings)
 
 
-def _after_election(
+def _survey_after_election(
     read: Callable[[], Survey], transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float]
 ) -> Survey:
     """Return the survey that `read` takes, once members that may be electing a leader have had the time for it."""
@@ -145,25 +152,25 @@ def _after_election(
     survey = read()
     from fleetrecover.survivor.evidence import may_be_electing  # noqa: PLC0415 - imported while the nodes answer
 
-    if not survey.healthy and any(map(_read_timed_out, survey.nodes)):
+    if not survey.healthy_nodes and any(map(_has_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
         survey = read()
     if any(_may_have_started(node, began) for node in survey.nodes):
         survey = read()
     electing = may_be_electing(survey)
-    young = frozenset() if electing else just_started(survey)
+    young = frozenset() if electing else find_just_started_nodes(survey)
     if not electing and not young:
         return survey
     elections = [c.config.election for n in survey.nodes for c in n.containers if c.config is not None]
     longest = limits.JUST_STARTED if young else limits.LONGEST_ELECTIONS
     most = min(longest, limits.ELECTIONS * max(elections, default=1000) / 1000 + 1)
     deadline = clock() + most
-    given = young or {node.name for node in survey.nodes if running_container(survey.fleet, node)}
-    with _reporting_election(transport, sorted(given), most):
+    given = young or {node.name for node in survey.nodes if find_running_etcd(survey.fleet, node)}
+    with _report_election_wait(transport, sorted(given), most):
         while clock() < deadline:
             sleep(limits.ELECTION_PAUSE)
-            survey = _ask_again(survey, transport, young or None)
-            if all(survey.node(name).healthy for name in young) and survey.healthy:
+            survey = _refresh_etcd_status(survey, transport, young or None)
+            if all(survey.node(name).is_healthy for name in young) and survey.healthy_nodes:
                 break
         else:
             if not any(_may_have_exited(survey.node(name)) for name in given):
@@ -171,14 +178,16 @@ def _after_election(
     return read()
 
 
-def _complete(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, lookout: Lookout[NodeFacts]) -> Survey:
+def _read_nodes_and_cross_check(
+    fleet: Fleet, transport: Transport, logs: bool, cache: ReadCache, lookout: Lookout[NodeFacts]
+) -> Survey:
     """Read every node, and then what depends on the facts of the others."""
-    survey = _look(fleet, transport, logs, memory, lookout)
-    survey = with_etcd_users(with_etcd_addresses(survey, transport), transport)
-    return with_donors(_with_future_instances(survey, transport), transport) if logs else survey
+    survey = _read_all_nodes(fleet, transport, logs, cache, lookout)
+    survey = collect_etcd_users(discover_etcd_addresses(survey, transport), transport)
+    return find_certificate_donors(_probe_hosts_without_instance(survey, transport), transport) if logs else survey
 
 
-def _read_timed_out(node: NodeFacts) -> bool:
+def _has_read_timed_out(node: NodeFacts) -> bool:
     """Return whether a member named a leader, and then did not answer a linearizable read in time."""
     return node.status is not None and "deadline exceeded" in (node.status.problem or "")
 
@@ -190,7 +199,7 @@ def _may_have_started(node: NodeFacts, since: float) -> bool:
     """
     on_its_clock = since + (node.clock_offset or 0.0) - limits.JUST_STARTED
     has_written = any(file.mtime >= on_its_clock for file in node.signs)
-    return has_written and node.status is None and Replica.of(node).lost_wal_entries
+    return has_written and node.status is None and Replica.from_node(node).has_lost_wal_entries
 
 
 def _may_have_exited(node: NodeFacts) -> bool:
@@ -199,92 +208,101 @@ def _may_have_exited(node: NodeFacts) -> bool:
     return node.status is None and not awaits_quorum
 
 
-def _reporting_election(transport: Transport, names: Sequence[str], most: float) -> AbstractContextManager[None]:
+def _report_election_wait(
+    transport: Transport, names: Sequence[str], max_seconds: float
+) -> AbstractContextManager[None]:
     """Return a context that reports the wait for an election, if the transport can report."""
     if isinstance(transport, ReportingTransport):
-        return transport.pausing(names, _("etcd has no leader yet: waiting for an election"), most)
+        return transport.pausing(names, _("etcd has no leader yet: waiting for an election"), max_seconds)
     return nullcontext()
 
 
-def just_started(survey: Survey) -> frozenset[str]:
+def find_just_started_nodes(survey: Survey) -> frozenset[str]:
     """Return the unhealthy nodes of a live cluster whose etcd has only just started, and may just need more time.
 
     A crash-looping etcd is not waited for twice, because its runtime restarts it with a growing delay.
     """
-    if not survey.healthy:
+    if not survey.healthy_nodes:
         return frozenset()
 
-    taken = seconds(survey.taken_at) or 0.0
+    taken = parse_iso_timestamp(survey.taken_at) or 0.0
 
-    def young(node: NodeFacts) -> bool:
-        instance = running_container(survey.fleet, node)
-        began = seconds(instance.started_at) if instance is not None else None
+    def has_just_started(node: NodeFacts) -> bool:
+        instance = find_running_etcd(survey.fleet, node)
+        began = parse_iso_timestamp(instance.started_at) if instance is not None else None
         return (
-            not node.healthy and began is not None and taken + (node.clock_offset or 0.0) - began < limits.JUST_STARTED
+            not node.is_healthy
+            and began is not None
+            and taken + (node.clock_offset or 0.0) - began < limits.JUST_STARTED
         )
 
-    return frozenset(node.name for node in survey.nodes if young(node))
+    return frozenset(node.name for node in survey.nodes if has_just_started(node))
 
 
-def begin_survey(fleet: Fleet, transport: Transport, memory: ReadCache) -> None:
-    """Start a survey in the background. The next `take_survey` with the same `memory` returns it.
+def start_background_survey(fleet: Fleet, transport: Transport, cache: ReadCache) -> None:
+    """Start a survey in the background. The next `take_survey` with the same `cache` returns it.
 
     The nodes then respond while the rest of the program is imported, which takes about as long. Their snapshots are
     listed too, because they will be needed if quorum is lost.
     """
-    memory.along = (listing(fleet.etcd.snapshots),)
+    cache.along = (list_snapshot_dir(fleet.etcd.snapshots),)
 
-    def take() -> Survey:
+    def run_survey() -> Survey:
         try:
-            return _take(fleet, transport, memory)
+            return _take_fresh_survey(fleet, transport, cache)
         finally:
-            memory.along = ()
+            cache.along = ()
 
-    memory.begun = in_background(take)
+    cache.begun = start_in_background(run_survey)
 
 
-def _ask_again(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
+def _refresh_etcd_status(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
     """Query the status of every running etcd again, or of those in `only`. All other facts are kept."""
     fleet = survey.fleet
 
-    def ask(host: Host) -> NodeFacts:
+    def query_status(host: Host) -> NodeFacts:
         node, reader = survey.node(host.name), NodeReader(host, transport)
         asked = status_probe(fleet, node)
-        return with_status(fleet, reader, node, asked, reader.batch([asked])[0]) if asked else node
+        return collect_etcd_status(fleet, reader, node, asked, reader.run_batch([asked])[0]) if asked else node
 
     runs = [
-        node.host for node in survey.nodes if running_container(fleet, node) and (only is None or node.name in only)
+        node.host for node in survey.nodes if find_running_etcd(fleet, node) and (only is None or node.name in only)
     ]
-    found = look_at(runs, ask)
+    found = probe_hosts(runs, query_status)
     fresh = {name: node for name, node in found.items() if isinstance(node, NodeFacts)}
     return replace(survey, nodes=tuple(fresh.get(node.name, node) for node in survey.nodes))
 
 
-def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, lookout: Lookout[NodeFacts]) -> Survey:
-    readers = {host.name: memory.reader(host, transport) for host in fleet.hosts}
+def _read_all_nodes(
+    fleet: Fleet, transport: Transport, logs: bool, cache: ReadCache, lookout: Lookout[NodeFacts]
+) -> Survey:
+    readers = {host.name: cache.make_reader(host, transport) for host in fleet.hosts}
 
-    def begin(host: Host) -> NodeFacts:
-        node = read_instances(fleet, readers[host.name], memory, logs=logs)
-        if memory.on_instances is not None:
-            memory.on_instances(node)
+    def read_node_instances(host: Host) -> NodeFacts:
+        node = read_instances(fleet, readers[host.name], cache, logs=logs)
+        if cache.on_instances is not None:
+            cache.on_instances(node)
         return node
 
-    first = lookout.look_at(fleet.hosts, begin)
+    first = lookout.probe_without_late_hosts(fleet.hosts, read_node_instances)
     listed = {name: node for name, node in first.items() if isinstance(node, NodeFacts)}
-    identities = read_identities(fleet, list(listed.values()), readers)
-    looked = {name: with_own_instances(node, node.containers, identities[name]) for name, node in listed.items()}
+    identities = read_cluster_identities(fleet, list(listed.values()), readers)
+    identified_nodes = {
+        name: with_own_instances(node, node.containers, identities[name]) for name, node in listed.items()
+    }
     default = next(
-        (places for node in looked.values() if (places := _places(fleet, node)) is not None), (DEFAULT_DATA, "")
+        (places for node in identified_nodes.values() if (places := _data_and_wal_dirs(fleet, node)) is not None),
+        (DEFAULT_DATA, ""),
     )
 
-    peers = peer_addresses(looked.values())
+    peers = peer_addresses(identified_nodes.values())
 
-    def further(host: Host) -> NodeFacts:
-        node = looked[host.name]
+    def read_node_details(host: Host) -> NodeFacts:
+        node = identified_nodes[host.name]
         reader = readers.pop(host.name, None)
         if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
-        places = _places(fleet, node) or memory.places.get(node.name, default)
+        places = _data_and_wal_dirs(fleet, node) or cache.places.get(node.name, default)
 
         def read_own_member(cache: ReadCache | None) -> NodeFacts:
             member = read_member(fleet, reader, node, places, cache)
@@ -293,35 +311,44 @@ def _look(fleet: Fleet, transport: Transport, logs: bool, memory: ReadCache, loo
 
         if logs:
             soon = (
-                *memory.probes(node.name),
-                *surroundings_probes(fleet, node, peers),
-                *likely_probes(fleet, node),
-                *filter(None, [log_probe(fleet, node)]),
-                *prerequisite_probes(fleet, host, own_of(fleet, node)).values(),
-                *memory.along,
+                *cache.change_detection_probes(node.name),
+                *cert_port_supervisor_probes(fleet, node, peers),
+                *cause_probes_to_prefetch(fleet, node),
+                *filter(None, [notable_log_lines_probe(fleet, node)]),
+                *prerequisite_probes(fleet, host, own_container_in_fleet(fleet, node)).values(),
+                *cache.along,
             )
-            reader.foresee([*soon, *probes_to_prefetch(fleet, reader, node, places)])
-            seen = with_surroundings(fleet, reader, read_own_member(memory), peers)
-            seen = with_causes(fleet, reader, with_prerequisites(fleet, reader, seen, own_of(fleet, node)))
-            seen = without_other_starters(fleet, reader, seen, identities[host.name])
-            seen = with_symptoms(fleet, reader, seen)
+            reader.prefetch([*soon, *probes_to_prefetch(fleet, reader, node, places)])
+            seen = collect_host_environment(fleet, reader, read_own_member(cache), peers)
+            seen = collect_failure_causes(
+                fleet, reader, collect_prerequisites(fleet, reader, seen, own_container_in_fleet(fleet, node))
+            )
+            seen = drop_foreign_supervisors(fleet, reader, seen, identities[host.name])
+            seen = collect_symptoms(fleet, reader, seen)
         else:
-            reader.foresee(probes_to_prefetch(fleet, reader, node, places))
+            reader.prefetch(probes_to_prefetch(fleet, reader, node, places))
             seen = read_own_member(None)
-        memory.note(reader, logs=logs)
+        cache.record_sent_commands(reader, logs=logs)
         return seen
 
-    second = look_at([host for host in fleet.hosts if host.name in looked], further)
+    second = probe_hosts([host for host in fleet.hosts if host.name in identified_nodes], read_node_details)
     seen = {name: node for name, node in second.items() if isinstance(node, NodeFacts)}
     if logs:
-        second |= read_again(
-            fleet, seen, lambda early: look_at([host for host in fleet.hosts if host.name in early], further)
+        second |= reread_lagging_nodes(
+            fleet,
+            seen,
+            lambda early: probe_hosts([host for host in fleet.hosts if host.name in early], read_node_details),
         )
-    nodes = [_row(host, second.get(host.name, first.get(host.name)), looked.get(host.name)) for host in fleet.hosts]
-    return with_local_host_names(Survey(fleet, tuple(nodes), now(), binaries=read_binaries(fleet.etcd.binaries)))
+    nodes = [
+        _facts_from_probe_result(host, second.get(host.name, first.get(host.name)), identified_nodes.get(host.name))
+        for host in fleet.hosts
+    ]
+    return with_local_host_names(
+        Survey(fleet, tuple(nodes), utc_now_iso(), binaries=read_binaries(fleet.etcd.binaries))
+    )
 
 
-def read_again(
+def reread_lagging_nodes(
     fleet: Fleet,
     seen: Mapping[str, NodeFacts],
     read: Callable[[frozenset[str]], Mapping[str, NodeFacts | RemoteError]],
@@ -335,7 +362,7 @@ def read_again(
     rounds = dict.fromkeys(seen, 0)
     for count in range(1, REREADS + 1):
         known = {**seen, **{name: node for name, node in fresh.items() if isinstance(node, NodeFacts)}}
-        early = read_early(fleet, known.values(), rounds)
+        early = find_nodes_read_too_early(fleet, known.values(), rounds)
         if not early:
             break
         fresh |= read(early)
@@ -343,26 +370,28 @@ def read_again(
     return fresh
 
 
-def read_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, int]) -> frozenset[str]:
+def find_nodes_read_too_early(fleet: Fleet, nodes: Iterable[NodeFacts], rounds: Mapping[str, int]) -> frozenset[str]:
     """Return the nodes with a running etcd whose log may lag behind a peer's only because it was read first.
 
     `rounds` gives the round in which each was read. A log that was read after its peer's and still lags has lost
     entries. In a live cluster this returns nothing, because the logs are not used as evidence there.
     """
     read = [(node, node.log) for node in nodes if node.log is not None]
-    if any(node.healthy for node, _ in read):
+    if any(node.is_healthy for node, _ in read):
         return frozenset()
 
-    def lags(node: NodeFacts, log: wal.Log) -> bool:
+    def lags_behind_peers(node: NodeFacts, log: wal.Log) -> bool:
         later = [other for peer, other in read if peer is not node and rounds[peer.name] >= rounds[node.name]]
         term = max((other.hard_state.term for other in later), default=0)
         commit = max((other.commit for other in later), default=0)
         return log.hard_state.term < term or log.last.index < commit
 
-    return frozenset(node.name for node, log in read if running_container(fleet, node) and lags(node, log))
+    return frozenset(node.name for node, log in read if find_running_etcd(fleet, node) and lags_behind_peers(node, log))
 
 
-def _row(host: Host, found: NodeFacts | RemoteError | None, looked: NodeFacts | None) -> NodeFacts:
+def _facts_from_probe_result(
+    host: Host, found: NodeFacts | RemoteError | None, earlier_facts: NodeFacts | None
+) -> NodeFacts:
     """Return the node's facts. A node with unparsable or oversized output counts as reachable and keeps its earlier
     facts. `found` is None for a host that is still waited for.
     """
@@ -373,19 +402,19 @@ def _row(host: Host, found: NodeFacts | RemoteError | None, looked: NodeFacts | 
     problem = Problem(found.kind, found.message, found.hint)
     if not isinstance(found, OddAnswer | TooMuch):
         return NodeFacts(host, reachable=False, problem=problem)
-    if looked is None:
+    if earlier_facts is None:
         return NodeFacts(host, reachable=True, problem=problem, cli_problem=problem)
-    return replace(looked, problem=problem, log_problem=problem)
+    return replace(earlier_facts, problem=problem, log_problem=problem)
 
 
-def _places(fleet: Fleet, node: NodeFacts) -> tuple[str, str] | None:
+def _data_and_wal_dirs(fleet: Fleet, node: NodeFacts) -> tuple[str, str] | None:
     """Return a node's data directory and separate WAL directory (or ""); None if no container gives them."""
-    own = own_of(fleet, node) or next(iter(node.containers), None)
+    own = own_container_in_fleet(fleet, node) or next(iter(node.containers), None)
     return (own.data_path, own.wal_path or "") if own and own.data_path else None
 
 
-def _with_future_instances(survey: Survey, transport: Transport) -> Survey:
+def _probe_hosts_without_instance(survey: Survey, transport: Transport) -> Survey:
     """For each host without an instance, read the prerequisites of the one that a recovery would give it."""
-    bare = [node for node in survey.nodes if node.accessible and not node.containers]
-    instances = {node.name: future for node in bare if (future := derived_instance(survey, node)) is not None}
-    return with_instances(survey, transport, instances)
+    bare = [node for node in survey.nodes if node.is_accessible and not node.containers]
+    instances = {node.name: future for node in bare if (future := derive_instance_from_peer(survey, node)) is not None}
+    return probe_instance_prerequisites(survey, transport, instances)

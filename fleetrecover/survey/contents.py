@@ -14,13 +14,13 @@ from enum import Enum, auto
 
 from fleetrecover import bounds
 from fleetrecover.cluster import objects
-from fleetrecover.cluster.losses import Effect, classify
-from fleetrecover.commands.history import StoredKey, batches
+from fleetrecover.cluster.losses import Effect, classify_key
+from fleetrecover.commands.history import StoredKey, split_into_txn_batches
 from fleetrecover.errors import FleetRecoverError, FormatError
 from fleetrecover.facts import KeyComparison
 from fleetrecover.language import _
 from fleetrecover.survey.live import RunningMember
-from fleetrecover.util.signals import scratch
+from fleetrecover.util.signals import scratch_directory
 
 _NAMED = 3
 """How many of a member's own keys a diagnosis names."""
@@ -47,45 +47,53 @@ class Difference(Enum):
     """A Node that differs only in its status, which its kubelet writes again within minutes."""
 
 
-def differences(member: RunningMember, other: RunningMember, revision: int = 0) -> Iterator[tuple[bytes, Difference]]:
+def find_differing_keys(
+    member: RunningMember, other: RunningMember, revision: int = 0
+) -> Iterator[tuple[bytes, Difference]]:
     """Yield each key that `member` has differently from `other` at a revision. Raises FleetRecoverError.
 
     A member that lacks the revision, or has compacted it, is read at its current one. Values are held only as digests.
     """
     try:
-        with scratch() as directory, closing(sqlite3.connect(directory / "keys")) as index:
+        with scratch_directory() as directory, closing(sqlite3.connect(directory / "keys")) as index:
             index.executescript(
                 "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF;"
                 "CREATE TABLE listed (key, side, digest, size, version, revision, PRIMARY KEY (key, side)) WITHOUT ROWID"
             )
             for side, each in enumerate((member, other)):
                 index.executemany(
-                    "INSERT OR REPLACE INTO listed VALUES (?, ?, ?, ?, ?, ?)", _rows(each, side, revision)
+                    "INSERT OR REPLACE INTO listed VALUES (?, ?, ?, ?, ?, ?)",
+                    _read_key_digest_rows(each, side, revision),
                 )
-            for batch in batches(index.execute(_NOT_THE_SAME)):
-                found = {key: _difference(_listed(index, key, 0), _listed(index, key, 1)) for key in batch}
-                yield from _confirmed(member, other, {key: how for key, how in found.items() if how})
+            for batch in split_into_txn_batches(index.execute(_NOT_THE_SAME)):
+                found = {
+                    key: _classify_difference(_find_indexed_key(index, key, 0), _find_indexed_key(index, key, 1))
+                    for key in batch
+                }
+                yield from _recheck_differences(member, other, {key: how for key, how in found.items() if how})
     except (OSError, OverflowError, sqlite3.Error) as error:
         raise FormatError(_("the keys could not be compared: {error}", error=error)) from error
 
 
-def _rows(member: RunningMember, side: int, revision: int) -> Iterator[tuple[bytes, int, bytes, int, int, int]]:
+def _read_key_digest_rows(
+    member: RunningMember, side: int, revision: int
+) -> Iterator[tuple[bytes, int, bytes, int, int, int]]:
     at = revision if revision and member.has_revision(revision) else 0
-    for count, (key, stored) in enumerate(member.contents(at)):
+    for count, (key, stored) in enumerate(member.read_all_keys(at)):
         if count > bounds.COMPARED_KEYS:
             reason = _("it has more than {compared_keys:,} keys", compared_keys=bounds.COMPARED_KEYS)
             raise FormatError(reason, source=member.node.name)
         yield key, side, hashlib.sha256(stored.value).digest(), len(stored.value), stored.version, stored.revision
 
 
-def _listed(index: sqlite3.Connection, key: bytes, side: int) -> StoredKey | None:
+def _find_indexed_key(index: sqlite3.Connection, key: bytes, side: int) -> StoredKey | None:
     row = index.execute(
         "SELECT digest, version, revision FROM listed WHERE key = ? AND side = ?", (key, side)
     ).fetchone()
     return StoredKey(*row) if row else None
 
 
-def _confirmed(
+def _recheck_differences(
     member: RunningMember, other: RunningMember, found: dict[bytes, Difference]
 ) -> Iterator[tuple[bytes, Difference]]:
     """Read differing keys again, because the same revision is another moment on a member that has missed writes.
@@ -95,25 +103,31 @@ def _confirmed(
     keys: Sequence[bytes] = [key for key, how in found.items() if how is not Difference.HIGHER_REVISION]
     yield from ((key, how) for key, how in found.items() if how is Difference.HIGHER_REVISION)
     try:
-        own = dict(member.stored(keys))
-        theirs = dict(other.stored(keys))
+        own = dict(member.read_keys(keys))
+        theirs = dict(other.read_keys(keys))
     except FleetRecoverError:  # a k3s server without etcdctl has no `txn`; the first reading errs on the safe side
         yield from ((key, found[key]) for key in keys)
         return
     for key in keys:
-        if how := _difference(own.get(key), theirs.get(key)):
-            is_heartbeat = key in own and key in theirs and _is_node_status(key, own[key].value, theirs[key].value)
+        if how := _classify_difference(own.get(key), theirs.get(key)):
+            is_heartbeat = (
+                key in own and key in theirs and _differs_only_in_node_status(key, own[key].value, theirs[key].value)
+            )
             yield key, Difference.NODE_STATUS if is_heartbeat else how
 
 
-def _is_node_status(key: bytes, one: bytes, other: bytes) -> bool:
+def _differs_only_in_node_status(key: bytes, one: bytes, other: bytes) -> bool:
     """Return whether two values of a Node are known to differ only in status. It also holds a cordon, taints and labels."""
-    if objects.kind_of(key) != "nodes" or one == other or objects.metadata(one) != objects.metadata(other):
+    if (
+        objects.object_kind_of(key) != "nodes"
+        or one == other
+        or objects.parse_object_metadata(one) != objects.parse_object_metadata(other)
+    ):
         return False
     return objects.content_digest(key, one) == objects.content_digest(key, other)
 
 
-def _difference(own: StoredKey | None, theirs: StoredKey | None) -> Difference | None:
+def _classify_difference(own: StoredKey | None, theirs: StoredKey | None) -> Difference | None:
     if own is None:
         return None if theirs is None else Difference.MISSING
     if theirs is None:
@@ -133,10 +147,10 @@ def compare_keys(member: RunningMember, other: RunningMember, revision: int) -> 
     differing, own, ahead = 0, 0, False
     names: list[str] = []
     try:
-        for key, how in differences(member, other, revision):
+        for key, how in find_differing_keys(member, other, revision):
             if how is Difference.HIGHER_REVISION:
                 ahead = True
-            elif how is not Difference.NODE_STATUS and classify(key, Effect.REVERTED) is not None:
+            elif how is not Difference.NODE_STATUS and classify_key(key, Effect.REVERTED) is not None:
                 differing += 1
                 if how in (Difference.ONLY_THERE, Difference.NEWER):
                     own += 1

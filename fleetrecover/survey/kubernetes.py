@@ -8,61 +8,67 @@ from contextlib import nullcontext
 from dataclasses import replace
 
 from fleetrecover import limits
-from fleetrecover.cluster.distributions import server_of
-from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
+from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.causes import pod_setup
-from fleetrecover.commands.distributions import readiness
-from fleetrecover.commands.kubernetes import ApiServer, api_server
+from fleetrecover.commands.causes import read_pod_setup
+from fleetrecover.commands.distributions import probe_server_readiness
+from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.diagnosis.kubernetes import ControlPlane
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import NodeFacts, PodSetup, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
-from fleetrecover.remote import look_at
+from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.status import running_container
+from fleetrecover.survey.status import find_running_etcd
 
 
 def query_control_plane(survey: Survey, transport: Transport) -> ControlPlane:
     """Query every API server of an available cluster. A host that fails yields an API server in an unknown state."""
     # k3s has its API server in the process of its etcd. RKE2's is a process like any other.
-    probes = {node.name: api_server() for node in survey.nodes if node.api_server}
-    probes |= {node.name: probe for node in survey.healthy if (probe := _server_probe(survey, node, "k3s"))}
+    probes = {node.name: query_api_server() for node in survey.nodes if node.api_server}
+    probes |= {
+        node.name: probe for node in survey.healthy_nodes if (probe := _server_readiness_probe(survey, node, "k3s"))
+    }
     hosts = [node.host for node in survey.nodes if node.name in probes]
-    if not hosts or not survey.healthy:
+    if not hosts or not survey.healthy_nodes:
         return ControlPlane()
-    found = look_at(hosts, lambda host: NodeReader(host, transport).read(probes[host.name]))
+    found = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(probes[host.name]))
     servers = {
         name: ApiServer(reason=each.message) if isinstance(each, RemoteError) else each for name, each in found.items()
     }
-    revision = max(status.revision for status in survey.serving)
+    revision = max(status.revision for status in survey.healthy_statuses)
     if all((server.list_version or 0) <= revision for server in servers.values()):
         return ControlPlane(servers, revision)
     # Writes since the survey put the lists ahead of it. Only a linearizable read after them can be compared.
-    return ControlPlane(servers, _current_revision(survey, transport))
+    return ControlPlane(servers, _query_current_revision(survey, transport))
 
 
-def _server_probe(survey: Survey, node: NodeFacts, *programs: str) -> Probe[ApiServer] | None:
-    server = server_of(survey, node)
+def _server_readiness_probe(survey: Survey, node: NodeFacts, *programs: str) -> Probe[ApiServer] | None:
+    server = k3s_or_rke2_server_of(survey, node)
     if server is None or server.program not in programs:
         return None
-    return readiness(own_name(survey, node), server.directory, server.api_port)
+    return probe_server_readiness(own_instance_name(survey, node), server.directory, server.api_port)
 
 
-def await_servers(
+def wait_for_servers_ready(
     survey: Survey, transport: Transport, sleep: Callable[[float], None], clock: Callable[[], float] = time.monotonic
 ) -> bool:
     """Wait until the k3s or RKE2 servers with a healthy etcd are ready, about half a minute later. Return whether all are."""
-    waiting = {node.name: probe for node in survey.healthy if (probe := _server_probe(survey, node, "k3s", "rke2"))}
-    limit = limits.SERVER * survey.fleet.ssh.stretch
+    waiting = {
+        node.name: probe
+        for node in survey.healthy_nodes
+        if (probe := _server_readiness_probe(survey, node, "k3s", "rke2"))
+    }
+    limit = limits.SERVER * survey.fleet.ssh.timeout_factor
     deadline, text = clock() + limit, _("waiting for the API server")
     reports = isinstance(transport, ReportingTransport)
     with transport.pausing(list(waiting), text, limit) if reports else nullcontext():  # type: ignore[attr-defined]
         while waiting and clock() < deadline:
             hosts = [survey.fleet.host(name) for name in waiting]
-            for name, found in look_at(
+            for name, found in probe_hosts(
                 hosts, lambda host: NodeReader(host, transport).read(waiting[host.name])
             ).items():
                 if isinstance(found, ApiServer) and found.ready is not False:
@@ -72,24 +78,26 @@ def await_servers(
     return not waiting
 
 
-def with_pod_setups(survey: Survey, transport: Transport) -> Survey:
-    """Add `pod_setup` for the hosts whose etcd a run has created. A survey reads it only for a host without any."""
+def collect_pod_setups(survey: Survey, transport: Transport) -> Survey:
+    """Add `read_pod_setup` for the hosts whose etcd a run has created. A survey reads it only for a host without any."""
     hosts = [
-        node.host for node in survey.nodes if node.pod_setup is None and any(each.made_by for each in node.containers)
+        node.host
+        for node in survey.nodes
+        if node.pod_setup is None and any(each.created_by_run for each in node.containers)
     ]
     if not hosts:
         return survey
-    answers = look_at(hosts, lambda host: NodeReader(host, transport).read(pod_setup()))
+    answers = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(read_pod_setup()))
     found = {name: each for name, each in answers.items() if isinstance(each, PodSetup)}
     nodes = (replace(node, pod_setup=found.get(node.name, node.pod_setup)) for node in survey.nodes)
     return replace(survey, nodes=tuple(nodes))
 
 
-def _current_revision(survey: Survey, transport: Transport) -> int | None:
-    def read(host: Host) -> int:
-        container = running_container(survey.fleet, survey.node(host.name))
+def _query_current_revision(survey: Survey, transport: Transport) -> int | None:
+    def query_revision(host: Host) -> int:
+        container = find_running_etcd(survey.fleet, survey.node(host.name))
         assert container is not None  # the member is healthy
-        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).ctl(container).revision())
+        return NodeReader(host, transport).read(runtime_of(survey.fleet, host).ctl(container).query_revision())
 
-    found = look_at([node.host for node in survey.healthy], read)
+    found = probe_hosts([node.host for node in survey.healthy_nodes], query_revision)
     return max((revision for revision in found.values() if isinstance(revision, int)), default=None)

@@ -22,7 +22,7 @@ from fleetrecover.model import Transport
 from fleetrecover.remote import READ_POLICY
 from fleetrecover.runtime import runtime_of
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.status import running_container
+from fleetrecover.survey.status import find_running_etcd
 
 _SMALLEST_PAGE = 3
 """So many values of etcd's default maximum, 1.5 MiB, fit in one answer."""
@@ -39,7 +39,7 @@ class RunningMember:
     @property
     def ctl(self) -> Etcdctl:
         """Its etcdctl."""
-        container = running_container(self.survey.fleet, self.node)
+        container = find_running_etcd(self.survey.fleet, self.node)
         assert container is not None  # it has reported its status
         return runtime_of(self.survey.fleet, self.node.host).ctl(container)
 
@@ -50,16 +50,16 @@ class RunningMember:
 
     def has_revision(self, revision: int) -> bool:
         """Return whether the member can still be read at a revision."""
-        question = self.ctl.question("has-revision", ["get", "health", "--keys-only", f"--rev={revision}"])
+        question = self.ctl.build_query("has-revision", ["get", "health", "--keys-only", f"--rev={revision}"])
         return self.reader.read(Probe(replace(question, ok_codes=(0, 1)), lambda result: result.exit_code == 0))
 
-    def key_revisions(self, revision: int = 0) -> tuple[int, Iterator[tuple[bytes, int]]]:
+    def list_key_revisions(self, revision: int = 0) -> tuple[int, Iterator[tuple[bytes, int]]]:
         """Return a revision, by default the current one, and every key at it with its mod_revision. A key can come twice."""
-        current, page = self.reader.read(self.ctl.keys_from(b"", revision))
+        current, page = self.reader.read(self.ctl.list_keys_from(b"", revision))
         revision = revision or current
-        return revision, self._pages_from(page, revision)
+        return revision, self._iterate_key_pages(page, revision)
 
-    def _pages_from(self, page: list[tuple[bytes, int]], revision: int) -> Iterator[tuple[bytes, int]]:
+    def _iterate_key_pages(self, page: list[tuple[bytes, int]], revision: int) -> Iterator[tuple[bytes, int]]:
         start = b""
         while len(page) >= KEY_PAGE:
             yield from page
@@ -67,15 +67,15 @@ class RunningMember:
             if last <= start:
                 raise FormatError(_("its binary keys cannot be listed in pages"), source=self.node.name)
             start = last
-            __, page = self.reader.read(self.ctl.keys_from(start, revision))
+            __, page = self.reader.read(self.ctl.list_keys_from(start, revision))
         yield from page
 
-    def contents(self, revision: int = 0) -> Iterator[tuple[bytes, commands.StoredKey]]:
+    def read_all_keys(self, revision: int = 0) -> Iterator[tuple[bytes, commands.StoredKey]]:
         """Yield every key at a revision, by default the current one, with its value. A key can come twice."""
         start, limit = b"", KEYS_PER_PAGE
         while True:
             try:
-                page = self.reader.read(self.ctl.values_from(start, revision, limit))
+                page = self.reader.read(self.ctl.read_values_from(start, revision, limit))
             except TooMuch:
                 if limit == _SMALLEST_PAGE:
                     raise
@@ -93,15 +93,15 @@ class RunningMember:
             if sum(map(len, page.values)) < bounds.MIB:  # the large values are behind us
                 limit = min(limit * 5, KEYS_PER_PAGE)
 
-    def stored(
+    def read_keys(
         self, keys: Iterable[bytes], *, values: bool = True, revision: int = 0
     ) -> Iterator[tuple[bytes, commands.StoredKey]]:
         """Yield those of the keys that exist, by linearizable reads. Large values take several smaller reads."""
-        for batch in commands.batches((key, 0) for key in keys):
+        for batch in commands.split_into_txn_batches((key, 0) for key in keys):
             start, limit = 0, len(batch)
             while page := batch[start : start + limit]:
                 try:
-                    found = self._read(commands.reads(page, values=values, revision=revision))
+                    found = self._run_read_txn(commands.build_read_txn(page, values=values, revision=revision))
                 except TooMuch:
                     if limit <= _SMALLEST_PAGE:
                         raise
@@ -112,18 +112,18 @@ class RunningMember:
 
     def existing(self, keys: Iterable[bytes]) -> set[bytes]:
         """Return the keys that exist."""
-        return {key for key, __ in self.stored(keys, values=False)}
+        return {key for key, __ in self.read_keys(keys, values=False)}
 
     def values(self, keys: Iterable[bytes]) -> Mapping[bytes, bytes]:
         """Return the values of the keys that exist."""
-        return {key: found.value for key, found in self.stored(keys)}
+        return {key: found.value for key, found in self.read_keys(keys)}
 
     def keys_under(self, prefix: bytes) -> Iterable[bytes]:
         """Return the keys with a prefix."""
-        return self._read(commands.reads([prefix], prefix=True))
+        return self._run_read_txn(commands.build_read_txn([prefix], prefix=True))
 
-    def _read(self, text: bytes) -> dict[bytes, commands.StoredKey]:
-        probe = Probe(commands.transaction(self.ctl, "read-keys"), commands.parse_transaction)
+    def _run_read_txn(self, text: bytes) -> dict[bytes, commands.StoredKey]:
+        probe = Probe(commands.build_txn_command(self.ctl, "read-keys"), commands.parse_txn_response)
         command = replace(probe.command, in_place=False)
         result = READ_POLICY.run(lambda: self.transport.upload(self.node.host, command, io.BytesIO(text)))
         return self.reader.parse(probe, result).keys

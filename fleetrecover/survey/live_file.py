@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import TypeVar
 
 from fleetrecover.commands import probes
-from fleetrecover.commands.history import root_pages
+from fleetrecover.commands.history import read_meta_and_root_pages
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd import bbolt
 from fleetrecover.facts import EtcdStatus
@@ -18,9 +18,9 @@ _ATTEMPTS = 3
 _T = TypeVar("_T")
 
 
-def unless_written(reader: NodeReader, path: str, read: Callable[[], _T]) -> _T | None:
+def read_if_db_unchanged(reader: NodeReader, path: str, read: Callable[[], _T]) -> _T | None:
     """Return the result of several reads of a database. If etcd committed meanwhile, return None, also for an error."""
-    metas = probes.ranges(path, [METAS])
+    metas = probes.read_byte_ranges(path, [METAS])
     before = reader.read(metas)
     try:
         found = read()
@@ -40,19 +40,21 @@ def read_member_db(reader: NodeReader, file: probes.WalFile, status: EtcdStatus 
     except FormatError:  # etcd may have reused a page between two reads
         for __ in range(_ATTEMPTS):
             with suppress(FormatError, CommandFailed):
-                return replace(_without_keys(reader, file.path), revision=status.revision, stable=False)
+                return replace(_read_db_facts_without_keys(reader, file.path), revision=status.revision, stable=False)
         raise
     return db if db.stable else replace(db, revision=status.revision)
 
 
-def _without_keys(reader: NodeReader, path: str) -> bbolt.DbFacts:
+def _read_db_facts_without_keys(reader: NodeReader, path: str) -> bbolt.DbFacts:
     """Read the small buckets. Each commit moves the root page, so the host reads it along with the meta pages."""
-    parts = reader.read(root_pages(path))
+    parts = reader.read(read_meta_and_root_pages(path))
 
     def read_range(offset: int, size: int) -> bytes:
         for start, data in parts.items():
             if start <= offset and offset + size <= start + len(data):
                 return data[offset - start : offset - start + size]
-        return reader.read(probes.ranges(path, [(offset, size)]))[0]
+        return reader.read(probes.read_byte_ranges(path, [(offset, size)]))[0]
 
-    return bbolt.drive(bbolt.facts_plan(path, last_key=False), lambda wanted: [read_range(*each) for each in wanted])
+    return bbolt.run_read_plan(
+        bbolt.plan_db_facts_read(path, last_key=False), lambda wanted: [read_range(*each) for each in wanted]
+    )

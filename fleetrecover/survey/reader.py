@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 from fleetrecover import bounds, limits
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, SIGNALLED, TIMED_OUT, Probe
-from fleetrecover.commands.node_programs import required
+from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.errors import FormatError, MissingProgram, OddAnswer
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.salvage import Salvaged
@@ -19,8 +19,8 @@ from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import UNREAD, NodeFacts, Problem, Sighting, Survey
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
-from fleetrecover.remote import LOOK_POLICY, Policy
-from fleetrecover.util.parsing import understood
+from fleetrecover.remote import PROBE_POLICY, Policy
+from fleetrecover.util.parsing import parse_or_raise_format_error
 
 T = TypeVar("T")
 
@@ -44,79 +44,85 @@ class NodeReader:
     steady: dict[Command, Result] = field(default_factory=dict, compare=False)
     policy: Policy | None = field(default=None, compare=False, kw_only=True)
 
-    def batch(self, wanted: Sequence[Probe[Any]]) -> list[Result]:
+    def run_batch(self, wanted: Sequence[Probe[Any]]) -> list[Result]:
         """Return the probes' results, fetching the missing ones in one batch. Reads are safe to repeat."""
-        self.foresee(wanted)
+        self.prefetch(wanted)
         missing = [probe.command for probe in wanted if probe.command not in self.ahead]  # skipped, or requested twice
         if missing:
-            self._ask(missing)
+            self._send_commands(missing)
         found = [self.ahead[probe.command] for probe in wanted]
         for probe in wanted:
             self.ahead.pop(probe.command, None)
         return found
 
-    def foresee(self, wanted: Sequence[Probe[Any]]) -> None:
+    def prefetch(self, wanted: Sequence[Probe[Any]]) -> None:
         """Prefetch the results of these probes in one batch."""
-        self.expect([probe.command for probe in wanted])
+        self.prefetch_commands([probe.command for probe in wanted])
 
-    def expect(self, wanted: Sequence[Command]) -> None:
+    def prefetch_commands(self, wanted: Sequence[Command]) -> None:
         """Prefetch the results of these commands in one batch."""
         commands = [command for command in wanted if command not in self.ahead]
         if commands:
-            self._ask(commands)
+            self._send_commands(commands)
 
-    def _ask(self, commands: Sequence[Command]) -> None:
+    def _send_commands(self, commands: Sequence[Command]) -> None:
         self.asked.update(dict.fromkeys(commands))
-        results = (self.policy or LOOK_POLICY).run(lambda: self.transport.batch(self.host, commands))
-        found = run(commands, results)
+        results = (self.policy or PROBE_POLICY).run(lambda: self.transport.batch(self.host, commands))
+        found = map_results_to_commands(commands, results)
         self.ahead.update(found)
         self.steady.update({command: result for command, result in found.items() if command.name in STEADY})
 
     def read(self, probe: Probe[T]) -> T:
         """Run one probe and return its value. Raises RemoteError; OddAnswer is also a FormatError."""
-        [result] = self.batch([probe])
+        [result] = self.run_batch([probe])
         return self.parse(probe, result)
 
     def parse(self, probe: Probe[T], result: Result) -> T:
         """Parse a result. Raises MissingProgram, or OddAnswer if the command failed or its output cannot be parsed."""
-        lacking = required(tuple(result.error_text.split())) if result.exit_code == NO_PROGRAM else ()
+        lacking = filter_required_programs(tuple(result.error_text.split())) if result.exit_code == NO_PROGRAM else ()
         if lacking:
-            raise _missing_program(self.host, lacking)
+            raise _missing_program_error(self.host, lacking)
         try:
             if not result.ok:
                 # Never quote truncated output: it is data, not an error, and may hold a container's environment.
                 cut = result.exit_code == TIMED_OUT or result.exit_code > SIGNALLED
                 output = result.error_text or ("" if cut or probe.command.name in DATA else result.text.strip())
-                reason = _("exit code {exit_code}: {details}", exit_code=result.exit_code, details=_end_of(output))
+                reason = _(
+                    "exit code {exit_code}: {details}", exit_code=result.exit_code, details=_tail_of_output(output)
+                )
                 if result.exit_code == TIMED_OUT:
                     reason += _(" (timed out; {advice})", advice=WAIT_LONGER)
                 raise FormatError(reason, source=probe.command.name)
             return probe.parse(result)
         except FormatError as error:
-            raise OddAnswer.of(self.host.name, error, probe.command.name) from error
+            raise OddAnswer.from_format_error(self.host.name, error, probe.command.name) from error
 
-    def attempt(self, probe: Probe[T], result: Result) -> tuple[T | None, Problem | None]:
+    def try_parse(self, probe: Probe[T], result: Result) -> tuple[T | None, Problem | None]:
         """Parse a result, and return (value, None) or (None, problem)."""
-        return self.tried(probe.command.name, lambda: self.parse(probe, result))
+        return self.catch_parse_problem(probe.command.name, lambda: self.parse(probe, result))
 
-    def tried(self, asked: str, work: Callable[[], T], *, named: bool = True) -> tuple[T | None, Problem | None]:
-        """Call `work`, which parses this node's output for the query `asked`, and return (value, None) or (None,
-        problem). With `named`, the problem's message begins with `asked`.
+    def catch_parse_problem(
+        self, query_name: str, work: Callable[[], T], *, prefix_name: bool = True
+    ) -> tuple[T | None, Problem | None]:
+        """Call `work`, which parses this node's output for the query `query_name`, and return (value, None) or (None,
+        problem). With `prefix_name`, the problem's message begins with `query_name`.
         """
         try:
-            return understood(asked, work), None
+            return parse_or_raise_format_error(query_name, work), None
         except FormatError as error:
             # An OddAnswer is a read that failed. Any other error is about the content that was read.
             kind = UNREAD if isinstance(error, OddAnswer) else "format"
-            return None, Problem(kind, OddAnswer.of(self.host.name, error, asked if named else "").reason)
+            return None, Problem(
+                kind, OddAnswer.from_format_error(self.host.name, error, query_name if prefix_name else "").reason
+            )
 
 
-def failure_of(probe: Probe[Any], problem: Problem | None) -> tuple[Problem, ...]:
+def probe_failure_entries(probe: Probe[Any], problem: Problem | None) -> tuple[Problem, ...]:
     """Return a probe's problem, if it has one, as an entry of `NodeFacts.unknown`."""
     return () if problem is None else (Problem(probe.command.name, problem.message),)
 
 
-def _missing_program(host: Host, names: Sequence[str]) -> MissingProgram:
+def _missing_program_error(host: Host, names: Sequence[str]) -> MissingProgram:
     programs = ", ".join(f"`{name}`" for name in names)
     reason = ngettext(
         "the program {programs} is missing or does not work",
@@ -129,7 +135,7 @@ def _missing_program(host: Host, names: Sequence[str]) -> MissingProgram:
     )
 
 
-def run(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command, Result]:
+def map_results_to_commands(commands: Sequence[Command], results: Sequence[Result]) -> dict[Command, Result]:
     """Return the results by command, without the commands that were skipped."""
     return {c: r for c, r in zip(commands, results, strict=False) if r.exit_code != NOT_RUN}
 
@@ -140,7 +146,7 @@ class ReadCache:
 
     Files count as unchanged if their number, sizes and times are the same. A file written just before it was read is
     not cached, because it may have been written again within one tick of the node's clock. `begun` returns the survey
-    that is running in the background, once. The probes in `along` are sent with each survey, and `by_the_way` returns
+    that is running in the background, once. The probes in `along` are sent with each survey, and `pop_extra_results` returns
     their results.
     """
 
@@ -176,23 +182,23 @@ class ReadCache:
         """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
         return ReadCache(_marks={new_name: self.bookmark(name)})
 
-    def likely(self, name: str, *, logs: bool) -> tuple[Command, ...]:
+    def expected_commands(self, name: str, *, logs: bool) -> tuple[Command, ...]:
         """Return the commands that the next survey will send to an unchanged node, with or without logs."""
         with self._lock:
             return self._asked.get((name, logs), ())
 
-    def changing(self, name: str) -> tuple[Command, ...]:
-        """Return the `likely` commands, without the STEADY ones if their results are still fresh."""
+    def commands_to_refresh(self, name: str) -> tuple[Command, ...]:
+        """Return the `expected_commands` commands, without the STEADY ones if their results are still fresh."""
         with self._lock:
-            steady = self._fresh(name)
-        return tuple(each for each in self.likely(name, logs=True) if each not in steady)
+            steady = self._fresh_steady_results(name)
+        return tuple(each for each in self.expected_commands(name, logs=True) if each not in steady)
 
-    def give(self, name: str, results: dict[Command, Result], since: float) -> None:
-        """Store results of the `changing` commands, which came with another batch, for the next survey."""
+    def store_prefetched(self, name: str, results: dict[Command, Result], since: float) -> None:
+        """Store results of the `commands_to_refresh` commands, which came with another batch, for the next survey."""
         with self._lock:
-            self._given[name] = self._fresh(name) | results, since
+            self._given[name] = self._fresh_steady_results(name) | results, since
 
-    def outdate(self, survey: Survey) -> None:
+    def mark_outdated(self, survey: Survey) -> None:
         """Note that time has passed since `survey`. The next one reads everything again, but does not test the programs."""
         self.outdated = survey
         with self._lock:
@@ -201,20 +207,20 @@ class ReadCache:
                     each: known[each] for each in known if each.name == "programs" and known[each].ok
                 }
 
-    def stopped(self) -> None:
+    def note_etcd_stopped(self) -> None:
         """Note that every etcd was just stopped, so that the next survey reuses the fresh BESIDE results."""
         with self._lock:
             for name in self._steady:
-                if known := self._fresh(name):
+                if known := self._fresh_steady_results(name):
                     self._lasting[name] = {each: known[each] for each in known if each.name in BESIDE}
 
-    def _fresh(self, name: str) -> dict[Command, Result]:
+    def _fresh_steady_results(self, name: str) -> dict[Command, Result]:
         """Return a node's STEADY results, or none if they are too old to be reused."""
         known, at = self._steady.get(name, ({}, 0.0))
         return known if time.monotonic() - at < limits.FRESH else {}
 
-    def reader(self, host: Host, transport: Transport) -> NodeReader:
-        """Return a node's reader for a new survey, preloaded with the results from `give` if they are fresh."""
+    def make_reader(self, host: Host, transport: Transport) -> NodeReader:
+        """Return a node's reader for a new survey, preloaded with the results from `store_prefetched` if they are fresh."""
         with self._lock:
             results, since = self._given.pop(host.name, ({}, 0.0))
             lasting = self._lasting.pop(host.name, {})
@@ -223,7 +229,7 @@ class ReadCache:
             return NodeReader(host, transport, lasting, policy=policy)
         return NodeReader(host, transport, dict(results), dict.fromkeys(results), since, policy=policy)
 
-    def note(self, reader: NodeReader, *, logs: bool) -> None:
+    def record_sent_commands(self, reader: NodeReader, *, logs: bool) -> None:
         """Record the commands that a survey sent to a node, except CONTENTS, which are read only after a change."""
         came = {each.command: reader.ahead.pop(each.command) for each in self.along if each.command in reader.ahead}
         with self._lock:
@@ -231,30 +237,33 @@ class ReadCache:
             asked = tuple(each for each in reader.asked if each.name not in CONTENTS and each not in came)
             self._asked[reader.host.name, logs] = asked
             if logs and reader.since is None:
-                self._steady[reader.host.name] = self._installed(reader.host.name) | reader.steady, time.monotonic()
+                self._steady[reader.host.name] = (
+                    self._version_and_program_results(reader.host.name) | reader.steady,
+                    time.monotonic(),
+                )
 
-    def by_the_way(self, name: str) -> dict[Command, Result]:
+    def pop_extra_results(self, name: str) -> dict[Command, Result]:
         """Return a node's results for the `along` probes, and forget them."""
         with self._lock:
             return self._by_the_way.pop(name, {})
 
-    def foretell(self, name: str, wanted: Sequence[Probe[Any]]) -> None:
+    def set_next_survey_commands(self, name: str, wanted: Sequence[Probe[Any]]) -> None:
         """Set the commands of the next survey without logs: the node's identity and instances, and `wanted` for its
         etcd.
 
         The runtime's version and the missing programs are reused from the first survey.
         """
         with self._lock:
-            self._lasting[name] = self._installed(name)
+            self._lasting[name] = self._version_and_program_results(name)
             known = (each for each in self._asked.get((name, True), ()) if each.name not in AROUND)
             wanted_now = (*known, *(probe.command for probe in wanted))
             self._asked[name, False] = tuple(each for each in wanted_now if each not in self._lasting[name])
 
-    def _installed(self, name: str) -> dict[Command, Result]:
+    def _version_and_program_results(self, name: str) -> dict[Command, Result]:
         steady = self._steady.get(name, ({}, 0.0))[0]
         return {each: steady[each] for each in steady if each.name in (VERSION, "programs")}
 
-    def read(self, reader: NodeReader, probe: Probe[T]) -> T:
+    def read_caching_images(self, reader: NodeReader, probe: Probe[T]) -> T:
         """Run a probe. Results about images are cached, because images are immutable."""
         if probe.command.name != IMAGES:
             return reader.read(probe)
@@ -262,30 +271,30 @@ class ReadCache:
         with self._lock:
             result = self._images.get(key)
         if result is None:
-            [result] = reader.batch([probe])
+            [result] = reader.run_batch([probe])
             if result.exit_code == 0:  # every image was found
                 with self._lock:
                     self._images[key] = result
         return reader.parse(probe, result)
 
-    def probes(self, name: str) -> tuple[Probe[Any], ...]:
+    def change_detection_probes(self, name: str) -> tuple[Probe[Any], ...]:
         """Return the probes that show whether a node's cached data has changed."""
         with self._lock:
             known = self._data.get(name)
-        return stamped(known[0], known[1]) if known else ()
+        return file_time_probes(known[0], known[1]) if known else ()
 
-    def of(self, reader: NodeReader, root: str, apart: str) -> NodeFacts | None:
+    def cached_facts_if_unchanged(self, reader: NodeReader, root: str, wal_dir: str) -> NodeFacts | None:
         """Return the cached facts of the data at `root`; None if it has changed or was not read from there."""
         with self._lock:
             known = self._data.get(reader.host.name)
-        if known is None or known[:2] != (root, apart):
+        if known is None or known[:2] != (root, wal_dir):
             return None
-        probe = probes.stamps(root, apart)
-        [result] = reader.batch([probe])
+        probe = probes.read_file_stamps(root, wal_dir)
+        [result] = reader.run_batch([probe])
         reader.ahead[probe.command] = result  # keep it, so that each survey sends it only once
         return known[3] if result.stdout == known[2] else None
 
-    def keep(self, node: NodeFacts, stamps: bytes) -> None:
+    def store_data_facts(self, node: NodeFacts, stamps: bytes) -> None:
         """Cache the facts of a node's data, with the stamps that were taken before it was read."""
         with self._lock:
             self._data.pop(node.name, None)
@@ -293,9 +302,13 @@ class ReadCache:
                 self._data[node.name] = node.log_path or "", node.log_wal or "", stamps, node
 
 
-def stamped(root: str, apart: str) -> tuple[Probe[Any], ...]:
-    """Return the three probes for a `member` directory's file times. `apart` is its separate WAL directory, if any."""
-    return probes.stamps(root, apart), evidence.signs(root, apart), evidence.made(root, apart)
+def file_time_probes(root: str, wal_dir: str) -> tuple[Probe[Any], ...]:
+    """Return the three probes for a `member` directory's file times. `wal_dir` is its separate WAL directory, if any."""
+    return (
+        probes.read_file_stamps(root, wal_dir),
+        evidence.read_last_write_times(root, wal_dir),
+        evidence.read_wal_creation_time(root, wal_dir),
+    )
 
 
 IMAGES = "images"
@@ -332,19 +345,19 @@ HEAD = bounds.MIB
 METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
 
 
-def database_head(path: str) -> Probe[list[bytes]]:
+def database_head_probe(path: str) -> Probe[list[bytes]]:
     """Return a probe that reads the start of a database, then its meta pages again to detect a concurrent write."""
-    return probes.ranges(path, [(0, HEAD), METAS])
+    return probes.read_byte_ranges(path, [(0, HEAD), METAS])
 
 
-def first_pages(file: probes.WalFile) -> Probe[Any]:
+def first_database_probe(file: probes.WalFile) -> Probe[Any]:
     """Return the first probe of `read_remote_db`, for prefetching."""
     if file.size <= HEAD:
-        return database_head(file.path)
-    return probes.database_pages(file.path, next(bbolt.facts_plan()))
+        return database_head_probe(file.path)
+    return probes.read_database_pages(file.path, next(bbolt.plan_db_facts_read()))
 
 
-def remote_pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
+def make_remote_page_reader(reader: NodeReader, path: str) -> bbolt.ReadPages:
     """Return a function that reads pages of a node's database, with at most one request per batch.
 
     The meta pages are never cached, and the pages that the node sends with them are used until the next such read.
@@ -352,23 +365,25 @@ def remote_pages(reader: NodeReader, path: str) -> bbolt.ReadPages:
     ahead: dict[tuple[int, int], bytes] = {}
     has_perl = True
 
-    def read(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
+    def read_pages(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
         nonlocal ahead, has_perl
         of_metas = bool(wanted) and wanted[0][0] == 0
         if of_metas:
             ahead = {}
-        found = _cut_out(ahead, wanted)
+        found = _slice_known_ranges(ahead, wanted)
         if found is None and has_perl:
-            sent = reader.read(probes.database_pages(path, wanted))
-            found, has_perl = _cut_out(sent, wanted), bool(sent)
+            sent = reader.read(probes.read_database_pages(path, wanted))
+            found, has_perl = _slice_known_ranges(sent, wanted), bool(sent)
             if of_metas:
                 ahead = sent
-        return reader.read(probes.ranges(path, wanted)) if found is None else found
+        return reader.read(probes.read_byte_ranges(path, wanted)) if found is None else found
 
-    return read
+    return read_pages
 
 
-def _cut_out(known: Mapping[tuple[int, int], bytes], wanted: Sequence[tuple[int, int]]) -> list[bytes] | None:
+def _slice_known_ranges(
+    known: Mapping[tuple[int, int], bytes], wanted: Sequence[tuple[int, int]]
+) -> list[bytes] | None:
     """Return the wanted (offset, size) ranges; None if one of them is not within a known range."""
     found = []
     for offset, size in wanted:
@@ -381,20 +396,20 @@ def _cut_out(known: Mapping[tuple[int, int], bytes], wanted: Sequence[tuple[int,
     return found
 
 
-def never_written(reader: NodeReader, file: probes.WalFile) -> bool:
+def is_database_empty(reader: NodeReader, file: probes.WalFile) -> bool:
     """Return whether a database is completely empty.
 
     etcd creates the database first, then contacts the other members, and exits if they do not respond. That leaves no
     WAL, and buckets that are empty or missing.
     """
     try:
-        buckets = bbolt.walk_buckets(remote_pages(reader, file.path), file.path)
+        buckets = bbolt.walk_buckets(make_remote_page_reader(reader, file.path), file.path)
         return not any(True for _, rows in buckets for _ in rows)
     except FormatError:
         return False
 
 
-def _end_of(text: str) -> str:
+def _tail_of_output(text: str) -> str:
     """Return at most the last 300 characters, without the remainder of a line that is cut."""
     end = text[-300:]
     return end if end == text else end.partition("\n")[2] or end
@@ -403,51 +418,51 @@ def _end_of(text: str) -> str:
 def has_no_commit(reader: NodeReader, file: probes.WalFile) -> bool:
     """Return whether a database is intact and has no buckets, except those that etcd creates before its key-value store."""
     try:
-        buckets = {name for name, __ in bbolt.walk_buckets(remote_pages(reader, file.path))}
+        buckets = {name for name, __ in bbolt.walk_buckets(make_remote_page_reader(reader, file.path))}
         return buckets <= {b"cluster", b"members", b"members_removed"}
     except FormatError:
         return False
 
 
-def _whole_file(reader: NodeReader, path: str) -> bbolt.ReadPages:
-    """Like `remote_pages`, for a small database: the first attempt of `bbolt.read_facts` takes one request."""
-    head, again = reader.read(database_head(path))
-    looks, beyond = 0, False
+def _make_small_db_page_reader(reader: NodeReader, path: str) -> bbolt.ReadPages:
+    """Like `make_remote_page_reader`, for a small database: the first attempt of `bbolt.read_db_facts` takes one request."""
+    head, again = reader.read(database_head_probe(path))
+    meta_reads, beyond = 0, False
 
-    def pages(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
-        nonlocal looks, beyond
-        looks += wanted[0][0] == 0  # each attempt starts and ends by reading the meta pages
-        known, most = ((head, HEAD), (again, METAS[1]))[min(looks, 2) - 1]
+    def read_pages(wanted: Sequence[tuple[int, int]]) -> list[bytes]:
+        nonlocal meta_reads, beyond
+        meta_reads += wanted[0][0] == 0  # each attempt starts and ends by reading the meta pages
+        known, most = ((head, HEAD), (again, METAS[1]))[min(meta_reads, 2) - 1]
         # A short read means that the whole file was fetched.
         enough = len(known) < most or all(offset + length <= len(known) for offset, length in wanted)
-        if looks <= 2 and not beyond and enough:
+        if meta_reads <= 2 and not beyond and enough:
             return [known[offset : offset + length] for offset, length in wanted]
         beyond = True
-        return reader.read(probes.ranges(path, wanted))
+        return reader.read(probes.read_byte_ranges(path, wanted))
 
-    return pages
+    return read_pages
 
 
 def read_remote_db(reader: NodeReader, file: probes.WalFile, *, attempts: int = 3) -> bbolt.DbFacts:
     """Read a database's facts by fetching only the pages that hold them. Raises FormatError."""
     path, size = file.path, file.size
-    pages = _whole_file(reader, path) if size <= HEAD else remote_pages(reader, path)
+    pages = _make_small_db_page_reader(reader, path) if size <= HEAD else make_remote_page_reader(reader, path)
     try:
-        return bbolt.read_facts(pages, source=path, size=size, attempts=attempts)
+        return bbolt.read_db_facts(pages, source=path, size=size, attempts=attempts)
     except FormatError:
-        if reader.read(probes.ranges(path, [(size, 1)])) == [b""]:
+        if reader.read(probes.read_byte_ranges(path, [(size, 1)])) == [b""]:
             raise
         # A running etcd has grown the file since it was listed, so that size proves nothing.
-        return bbolt.read_facts(remote_pages(reader, path), source=path, attempts=attempts)
+        return bbolt.read_db_facts(make_remote_page_reader(reader, path), source=path, attempts=attempts)
 
 
 def read_last_writes(
     reader: NodeReader, path: str, spans: Sequence[tuple[bytes, bytes]] = ((b"", b"\xff"),)
 ) -> dict[bytes, bytes]:
-    """Return a database's latest writes, optionally within revision ranges (`bbolt.writes_plan`). Raises OddAnswer."""
-    plan = bbolt.together([bbolt.writes_plan(path, *span) for span in spans])
+    """Return a database's latest writes, optionally within revision ranges (`bbolt.plan_write_digests_read`). Raises OddAnswer."""
+    plan = bbolt.merge_read_plans([bbolt.plan_write_digests_read(path, *span) for span in spans])
     try:
-        found = bbolt.drive(plan, remote_pages(reader, path))
+        found = bbolt.run_read_plan(plan, make_remote_page_reader(reader, path))
     except FormatError as error:
-        raise OddAnswer.of(reader.host.name, error, path) from error
+        raise OddAnswer.from_format_error(reader.host.name, error, path) from error
     return {revision: digest for writes in found for revision, digest in writes.items()}

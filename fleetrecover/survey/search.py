@@ -10,16 +10,16 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
 
-from fleetrecover.cluster.instances import called, own_container
+from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.obstacles import ROOT
-from fleetrecover.commands.search import EtcdTraces, WalHolder, traces
-from fleetrecover.diagnosis.rules.instances import unsupported_findings
+from fleetrecover.commands.search import EtcdTraces, WalHolder, find_etcd_processes_and_units
+from fleetrecover.diagnosis.rules.instances import unsupported_setup_findings
 from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
-from fleetrecover.language import _, formatted, joined, term
+from fleetrecover.language import _, code_to_message, format_text, join_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
-from fleetrecover.runtime import KINDS, kind_of, named_by_unit, runtime_of
-from fleetrecover.runtime._definitions import every_etcd_container
+from fleetrecover.runtime import KINDS, runtime_name_of, runtime_of, uses_systemd_unit
+from fleetrecover.runtime._definitions import list_all_etcd_containers
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache
 
@@ -54,28 +54,28 @@ def find_etcd(
     if not first.nodes[0].reachable:
         return SearchResult(first)
     if instance is not None:
-        return SearchResult(_survey_of(fleet, transport, instance))
-    reader, probe = NodeReader(fleet.hosts[0], transport), traces()
-    seen, problem = reader.attempt(probe, reader.batch([probe])[0])
-    surveys = _surveys(first, transport, seen)
-    found = _best(surveys, transport, seen, problem.message if problem else "")
-    others = dict(_others(found.survey, surveys, reader))
+        return SearchResult(_survey_named_instance(fleet, transport, instance))
+    reader, probe = NodeReader(fleet.hosts[0], transport), find_etcd_processes_and_units()
+    etcd_traces, problem = reader.try_parse(probe, reader.run_batch([probe])[0])
+    surveys = _survey_each_runtime(first, transport, etcd_traces)
+    found = _choose_host_etcd(surveys, transport, etcd_traces, problem.message if problem else "")
+    others = dict(_describe_other_etcds(found.survey, surveys, reader))
     return replace(found, notes=(*found.notes, *others.values()), others=tuple(others))
 
 
-def instance_of(fleet: Fleet, host: Host) -> str:
+def format_instance_selector(fleet: Fleet, host: Host) -> str:
     """Return RUNTIME:NAME of the etcd that an inventory names on a host."""
-    runtime = kind_of(fleet, host)
+    runtime = runtime_name_of(fleet, host)
     name = (fleet.etcd.unit or "etcd") if runtime == "systemd" else host.container or fleet.etcd.container
     return f"{runtime}:{name}"
 
 
-def _survey_of(fleet: Fleet, transport: Transport, instance: str) -> Survey:
+def _survey_named_instance(fleet: Fleet, transport: Transport, instance: str) -> Survey:
     runtime, __, name = instance.partition(":")
     if runtime in KINDS and name:
         etcd = replace(fleet.etcd, unit=name) if runtime == "systemd" else replace(fleet.etcd, container=name)
         survey = take_survey(replace(fleet, etcd=replace(etcd, runtime=runtime)), transport)
-        if (own := _instance(survey)) is not None and own.name == name:
+        if (own := _surveyed_etcd_instance(survey)) is not None and own.name == name:
             return survey
     raise InputError(
         _("--instance {instance}: {address} has no such etcd", instance=instance, address=fleet.hosts[0].address),
@@ -83,133 +83,145 @@ def _survey_of(fleet: Fleet, transport: Transport, instance: str) -> Survey:
     )
 
 
-def _surveys(first: Survey, transport: Transport, seen: EtcdTraces | None) -> list[Survey]:
+def _survey_each_runtime(first: Survey, transport: Transport, etcd_traces: EtcdTraces | None) -> list[Survey]:
     """Survey the host with each runtime until its etcd is certain, and then under each name that those have missed."""
     fleet, surveys, on_kubelet = first.fleet, [first], _runs_on_kubelet(first)
-    is_only_one = seen and not seen.processes and not seen.units and _is_usual(first) and first.nodes[0].has_member
+    is_only_one = (
+        etcd_traces
+        and not etcd_traces.processes
+        and not etcd_traces.units
+        and _has_standard_etcd_name(first)
+        and first.nodes[0].has_member_data
+    )
     # Without containerd, the static pod's survey waits for a timeout. It comes last unless there is a sign of a pod.
     for runtime in sorted(KINDS, key=lambda kind: (kind == _STATIC_POD) != on_kubelet):
-        if runtime != fleet.etcd.runtime and not is_only_one and not _is_certain(surveys[-1]):
+        if runtime != fleet.etcd.runtime and not is_only_one and not _is_standard_etcd_running(surveys[-1]):
             surveys.append(take_survey(replace(fleet, etcd=replace(fleet.etcd, runtime=runtime)), transport))
-    missed = _missed(fleet, seen, surveys) if seen else []
+    missed = _settings_for_missed_etcds(fleet, etcd_traces, surveys) if etcd_traces else []
     return [*surveys, *(take_survey(replace(fleet, etcd=settings), transport) for settings in missed)]
 
 
-def _best(surveys: Sequence[Survey], transport: Transport, seen: EtcdTraces | None, problem: str) -> SearchResult:
-    """Choose the host's etcd. `problem` says why its processes were not `seen`."""
+def _choose_host_etcd(
+    surveys: Sequence[Survey], transport: Transport, etcd_traces: EtcdTraces | None, problem: str
+) -> SearchResult:
+    """Choose the host's etcd. `problem` says why its processes were not `etcd_traces`."""
     first, on_kubelet = surveys[0], _runs_on_kubelet(surveys[0])
     by_runtime = [
         each for each in surveys if each.fleet.etcd == replace(first.fleet.etcd, runtime=each.fleet.etcd.runtime)
     ]
-    if certain := next(filter(_is_certain, by_runtime), None):
+    if certain := next(filter(_is_standard_etcd_running, by_runtime), None):
         return SearchResult(certain)
     candidates = [survey for survey in surveys if not _is_outranked(survey, surveys)]
-    best = max(candidates, key=lambda survey: _rank(survey, on_kubelet=on_kubelet), default=first)
-    found = SearchResult(best, places=(*_process_places(seen, problem), *_places(surveys)))
-    process = _unmanaged(seen, surveys) if seen else None
-    if process is not None and _data_of(best) == process.data:
+    best = max(candidates, key=lambda survey: _rank_survey(survey, on_kubelet=on_kubelet), default=first)
+    found = SearchResult(
+        best, places=(*_describe_process_search(etcd_traces, problem), *_describe_runtime_search(surveys))
+    )
+    process = _find_unmanaged_process(etcd_traces, surveys) if etcd_traces else None
+    if process is not None and _data_dir_of(best) == process.data:
         note = _(
             "{process}. fleetrecover cannot query or stop that process, and `diagnose` does not show it",
-            process=_described(process),
+            process=_describe_process(process),
         )
         return replace(found, notes=(note,))
-    if process is None or _runs(best) or _is_of_kubernetes(best, on_kubelet=on_kubelet):
+    if process is None or _is_etcd_running(best) or _is_control_plane_etcd(best, on_kubelet=on_kubelet):
         return found
     bare = next((survey for survey in surveys if not survey.nodes[0].containers), first)
-    memory = ReadCache(places={first.nodes[0].name: (process.data, process.wal)})
-    return replace(found, survey=take_survey(bare.fleet, transport, memory=memory), unmanaged=_described(process))
+    cache = ReadCache(places={first.nodes[0].name: (process.data, process.wal)})
+    return replace(found, survey=take_survey(bare.fleet, transport, cache=cache), unmanaged=_describe_process(process))
 
 
-def _unmanaged(seen: EtcdTraces, surveys: Sequence[Survey]) -> WalHolder | None:
+def _find_unmanaged_process(etcd_traces: EtcdTraces, surveys: Sequence[Survey]) -> WalHolder | None:
     """Return a process with its data on the host that no runtime has: it was started by hand, or by another program."""
-    managed = {_data_of(survey) for survey in surveys if _runs(survey)}
-    return next((each for each in seen.processes if each.on_host and each.data not in managed), None)
+    managed = {_data_dir_of(survey) for survey in surveys if _is_etcd_running(survey)}
+    return next((each for each in etcd_traces.processes if each.on_host and each.data not in managed), None)
 
 
-def _instance(survey: Survey) -> Container | None:
+def _surveyed_etcd_instance(survey: Survey) -> Container | None:
     """Return the host's etcd in this survey's runtime. An engine also lists the kubelet's containers, which are not its own."""
-    return None if any(unsupported_findings(survey)) else own_container(survey, survey.nodes[0])
+    return None if any(unsupported_setup_findings(survey)) else own_container(survey, survey.nodes[0])
 
 
-def _runs(survey: Survey) -> bool:
-    own = _instance(survey)
-    return own is not None and own.running
+def _is_etcd_running(survey: Survey) -> bool:
+    own = _surveyed_etcd_instance(survey)
+    return own is not None and own.is_running
 
 
-def _is_usual(survey: Survey) -> bool:
+def _has_standard_etcd_name(survey: Survey) -> bool:
     """Return whether the survey shows an etcd as installers set it up: under a name such as `etcd1`, or in k3s or RKE2."""
-    own = _instance(survey)
+    own = _surveyed_etcd_instance(survey)
     return own is not None and (own.name.startswith("etcd") or own.server is not None)
 
 
-def _is_certain(survey: Survey) -> bool:
+def _is_standard_etcd_running(survey: Survey) -> bool:
     """Return whether such an etcd is running, so that the search can end."""
-    return _runs(survey) and _is_usual(survey)
+    return _is_etcd_running(survey) and _has_standard_etcd_name(survey)
 
 
 def _runs_on_kubelet(first: Survey) -> bool:
     """Return whether the first survey shows a static pod: its manifest, or only its containers if that was moved away."""
     node = first.nodes[0]
-    return node.pod_setup is PodSetup.STATIC_POD or (bool(node.containers) and _instance(first) is None)
+    return node.pod_setup is PodSetup.STATIC_POD or (bool(node.containers) and _surveyed_etcd_instance(first) is None)
 
 
-def _is_of_kubernetes(survey: Survey, *, on_kubelet: bool) -> bool:
+def _is_control_plane_etcd(survey: Survey, *, on_kubelet: bool) -> bool:
     """Return whether the survey's etcd is a control plane's own: a static pod, or else one with data in k3s, RKE2
     or a container that is named as RKE and Kubespray name it.
     """
-    own = _instance(survey)
+    own = _surveyed_etcd_instance(survey)
     if survey.fleet.etcd.runtime == _STATIC_POD:
         return on_kubelet or own is not None
-    if own is None or not survey.nodes[0].has_member:
+    if own is None or not survey.nodes[0].has_member_data:
         return False
-    return own.server is not None or (survey.fleet.etcd.runtime == EtcdSettings().runtime and _is_usual(survey))
+    return own.server is not None or (
+        survey.fleet.etcd.runtime == EtcdSettings().runtime and _has_standard_etcd_name(survey)
+    )
 
 
 def _is_outranked(survey: Survey, surveys: Sequence[Survey]) -> bool:
     """Return whether another survey has the better claim, whatever this one's rank."""
-    own, etcd = _instance(survey), survey.fleet.etcd
+    own, etcd = _surveyed_etcd_instance(survey), survey.fleet.etcd
     if own is None:
         return False
     for other in surveys:
-        if _data_of(other) == _data_of(survey):
-            if _runs(other) and not own.running:
+        if _data_dir_of(other) == _data_dir_of(survey):
+            if _is_etcd_running(other) and not own.is_running:
                 return True  # this one is left over from before a move to another runtime
-        elif other.fleet.etcd == EtcdSettings(runtime=etcd.runtime) != etcd and other.nodes[0].has_member:
+        elif other.fleet.etcd == EtcdSettings(runtime=etcd.runtime) != etcd and other.nodes[0].has_member_data:
             return own.server is None  # the runtime has left this one out in favour of a member, as it does Rancher's
     return False
 
 
-def _data_of(survey: Survey) -> str:
+def _data_dir_of(survey: Survey) -> str:
     data = survey.nodes[0].data
     return data.real if data is not None else ""
 
 
-def _rank(survey: Survey, *, on_kubelet: bool) -> tuple[bool, ...]:
+def _rank_survey(survey: Survey, *, on_kubelet: bool) -> tuple[bool, ...]:
     """Order the surveys of one host. The control plane's stopped etcd comes before an application's running one."""
-    own, node = _instance(survey), survey.nodes[0]
+    own, node = _surveyed_etcd_instance(survey), survey.nodes[0]
     has_peers = own is not None and own.config is not None and bool(own.config.initial_cluster)
     return (
-        _is_of_kubernetes(survey, on_kubelet=on_kubelet),
-        _runs(survey),
-        own is not None and node.has_member,
+        _is_control_plane_etcd(survey, on_kubelet=on_kubelet),
+        _is_etcd_running(survey),
+        own is not None and node.has_member_data,
         has_peers,
-        node.has_member,
+        node.has_member_data,
         own is not None,
     )
 
 
-def _missed(fleet: Fleet, seen: EtcdTraces, surveys: Sequence[Survey]) -> list[EtcdSettings]:
+def _settings_for_missed_etcds(fleet: Fleet, etcd_traces: EtcdTraces, surveys: Sequence[Survey]) -> list[EtcdSettings]:
     """Return the settings that name each container or unit which no survey has listed."""
     listed = {each.name for survey in surveys for each in survey.nodes[0].containers}
     containers = [
         replace(fleet.etcd, runtime=process.runtime, container=process.container)
-        for process in seen.processes
+        for process in etcd_traces.processes
         if process.container and process.container not in listed and not process.container.startswith(_OF_KUBELET)
     ]
-    units = [replace(fleet.etcd, runtime="systemd", unit=unit) for unit in seen.units if unit not in listed]
+    units = [replace(fleet.etcd, runtime="systemd", unit=unit) for unit in etcd_traces.units if unit not in listed]
     unidentified = [
         replace(survey.fleet.etcd, unit=each.name)
-        if named_by_unit(survey.fleet, survey.fleet.hosts[0])
+        if uses_systemd_unit(survey.fleet, survey.fleet.hosts[0])
         else replace(survey.fleet.etcd, container=each.name)
         for survey in surveys
         for each in survey.nodes[0].unidentified
@@ -218,7 +230,7 @@ def _missed(fleet: Fleet, seen: EtcdTraces, surveys: Sequence[Survey]) -> list[E
     return list(dict.fromkeys([*containers, *units, *unidentified]))
 
 
-def _described(process: WalHolder) -> str:
+def _describe_process(process: WalHolder) -> str:
     started = _("in container {name}", name=process.container) if process.container else ""
     return _(
         "process {pid} ({program}, {started}) has its data in {data}",
@@ -229,54 +241,59 @@ def _described(process: WalHolder) -> str:
     )
 
 
-def _others(best: Survey, surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[str, str]]:
+def _describe_other_etcds(best: Survey, surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[str, str]]:
     """Yield RUNTIME:NAME and a note for each instance with data of its own, in case the operator meant that one."""
-    known = {_data_of(best), *(each.data_path for each in best.nodes[0].containers)}
-    for survey, instance, data in _with_data(surveys, reader):
+    known = {_data_dir_of(best), *(each.data_path for each in best.nodes[0].containers)}
+    for survey, instance, data in _list_instances_with_data(surveys, reader):
         if data not in known:
             known |= {data, instance.data_path}
             note = _(
                 "left out another etcd on this host: {instance} ({state}), with its data in {data}",
-                instance=called(survey, survey.nodes[0], instance),
-                state=term(instance.state),
+                instance=describe_instance(survey, survey.nodes[0], instance),
+                state=code_to_message(instance.state),
                 data=data,
             )
             yield f"{survey.fleet.etcd.runtime}:{instance.name}", note
 
 
-def _with_data(surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[Survey, Container, str]]:
+def _list_instances_with_data(surveys: Sequence[Survey], reader: NodeReader) -> Iterator[tuple[Survey, Container, str]]:
     """Yield each survey's instance that has data, and then the containers that an engine's survey has left out."""
     for survey in surveys:
-        if (own := _instance(survey)) is not None and survey.nodes[0].has_member:
-            yield survey, own, _data_of(survey)
+        if (own := _surveyed_etcd_instance(survey)) is not None and survey.nodes[0].has_member_data:
+            yield survey, own, _data_dir_of(survey)
     engines = {each.fleet.etcd.runtime: each for each in reversed(surveys) if each.nodes[0].cli_problem is None}
     for survey in engines.values():
         listed = (
-            reader.tried("containers", partial(every_etcd_container, runtime_of(survey.fleet), reader.read))[0] or ()
+            reader.catch_parse_problem(
+                "containers", partial(list_all_etcd_containers, runtime_of(survey.fleet), reader.read)
+            )[0]
+            or ()
         )
-        for each in sorted(listed, key=lambda each: not each.running):
-            if not each.name.startswith(_OF_KUBELET) and each.state != "created" and each.made_by is None:
+        for each in sorted(listed, key=lambda each: not each.is_running):
+            if not each.name.startswith(_OF_KUBELET) and each.state != "created" and each.created_by_run is None:
                 yield survey, each, each.data_path or _("container {name}", name=each.name)
 
 
-def _process_places(seen: EtcdTraces | None, problem: str) -> Iterator[str]:
-    if seen is None:
+def _describe_process_search(etcd_traces: EtcdTraces | None, problem: str) -> Iterator[str]:
+    if etcd_traces is None:
         yield _("processes: unknown ({problem})", problem=problem)
-    elif seen.processes:
-        yield from map(_described, seen.processes)
-    elif seen.as_root:
+    elif etcd_traces.processes:
+        yield from map(_describe_process, etcd_traces.processes)
+    elif etcd_traces.as_root:
         yield _("processes: none has an etcd WAL open")
     else:
         yield _("processes: unknown, because only root sees their open files")
 
 
-def _places(surveys: Sequence[Survey]) -> Iterator[str]:
+def _describe_runtime_search(surveys: Sequence[Survey]) -> Iterator[str]:
     """Describe what each runtime showed, and then each data directory."""
     directories = {}
     for survey in surveys:
         node, etcd, runtime = survey.nodes[0], survey.fleet.etcd, runtime_of(survey.fleet)
         if node.containers:
-            yield formatted("{}: {}", etcd.runtime, joined(", ", (called(survey, node, c) for c in node.containers)))
+            yield format_text(
+                "{}: {}", etcd.runtime, join_text(", ", (describe_instance(survey, node, c) for c in node.containers))
+            )
         elif etcd != EtcdSettings(runtime=etcd.runtime):
             continue  # a unit or container that turned out not to be an etcd
         elif node.cli_problem is not None and node.data is not None and not node.data.who.endswith(ROOT):
@@ -290,4 +307,4 @@ def _places(surveys: Sequence[Survey]) -> Iterator[str]:
         if node.data is not None and node.log_problem is not None:
             directories[node.data.path] = node.log_problem.message
     for path, problem in directories.items():
-        yield formatted("{}: {}", path, problem)
+        yield format_text("{}: {}", path, problem)

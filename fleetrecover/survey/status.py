@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster.instances import own_of
+from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl
-from fleetrecover.etcd.etcdctl import EndpointStatus, tells_alarms
+from fleetrecover.etcd.etcdctl import EndpointStatus, status_reports_alarms
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import (
     AWAITS_QUORUM,
@@ -28,62 +28,70 @@ from fleetrecover.survey.reader import (
 )
 
 
-def running_container(fleet: Fleet, node: NodeFacts) -> Container | None:
+def find_running_etcd(fleet: Fleet, node: NodeFacts) -> Container | None:
     """Return the node's running etcd container, preferring its own. Isolated containers do not count."""
-    named = own_of(fleet, node)
-    others = [c for c in node.containers if not c.isolated]
+    named = own_container_in_fleet(fleet, node)
+    others = [c for c in node.containers if not c.is_isolated]
     return next((c for c in [*([named] if named else []), *others] if c.state == "running"), None)
 
 
 def status_probe(fleet: Fleet, node: NodeFacts) -> Probe[EndpointStatus] | None:
     """Return the probe for the status of the node's etcd; None if none is running."""
-    container = running_container(fleet, node)
-    return runtime_of(fleet, node.host).ctl(container).status() if container is not None else None
+    container = find_running_etcd(fleet, node)
+    return runtime_of(fleet, node.host).ctl(container).query_status() if container is not None else None
 
 
-def probes_with_leader(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
+def probes_needing_leader(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any], ...]:
     """Return the probes for a member that has a leader: a linearizable read and, if that succeeds, the member list.
 
     Without a leader the read cannot succeed, and etcdctl takes 8 s to fail. The probes therefore follow the status
     probe, and run only if that names a leader.
     """
-    container = running_container(fleet, node)
-    return _with_a_leader(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
+    container = find_running_etcd(fleet, node)
+    return _health_and_member_probes(runtime_of(fleet, node.host).ctl(container)) if container is not None else ()
 
 
-def _with_a_leader(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
-    return ctl.health().after_good(), ctl.members().after_good()
+def _health_and_member_probes(ctl: Etcdctl) -> tuple[Probe[Any], ...]:
+    return ctl.query_health().only_after_success(), ctl.list_members().only_after_success()
 
 
 def probes_after_status(fleet: Fleet, reader: NodeReader, node: NodeFacts, status: Result) -> tuple[Probe[Any], ...]:
     """Return the follow-up probes for a member with this status; empty if it has no leader."""
     asked = status_probe(fleet, node)
-    endpoint = reader.attempt(asked, status)[0] if asked is not None else None
-    container = running_container(fleet, node)
+    endpoint = reader.try_parse(asked, status)[0] if asked is not None else None
+    container = find_running_etcd(fleet, node)
     if endpoint is None or not endpoint.leader or container is None:
         return ()
     ctl = runtime_of(fleet, node.host).ctl(container)
-    return *_with_a_leader(ctl), *(() if endpoint.calm else (ctl.alarms().after_good(),))
+    return *_health_and_member_probes(ctl), *(
+        () if endpoint.is_alarm_free else (ctl.list_alarms().only_after_success(),)
+    )
 
 
-def when_it_serves(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
+def probes_after_restart(survey: Survey, name: str, version: str) -> tuple[Probe[Any], ...]:
     """Return the probes for a node once its own etcd runs again, with the hash last; empty if it has no known etcd."""
     node = survey.node(name)
-    own = own_of(survey.fleet, node)
+    own = own_container_in_fleet(survey.fleet, node)
     if own is None:
         return ()
     rt = runtime_of(survey.fleet, node.host)
     ctl = rt.ctl(own)
-    alarms = () if tells_alarms(version) else (ctl.alarms().after_good(),)
-    return rt.version(), ctl.status(), *_with_a_leader(ctl), *alarms, ctl.hashkv(0).after_good()
+    alarms = () if status_reports_alarms(version) else (ctl.list_alarms().only_after_success(),)
+    return (
+        rt.version(),
+        ctl.query_status(),
+        *_health_and_member_probes(ctl),
+        *alarms,
+        ctl.hashkv(0).only_after_success(),
+    )
 
 
-def with_status(
-    fleet: Fleet, reader: NodeReader, node: NodeFacts, asked: Probe[EndpointStatus], result: Result
+def collect_etcd_status(
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, probe: Probe[EndpointStatus], result: Result
 ) -> NodeFacts:
     """Add the member's status to the facts, and the results of the `probes_after_status` probes if it has a leader."""
-    endpoint, problem = reader.attempt(asked, result)
-    container = running_container(fleet, node)
+    endpoint, problem = reader.try_parse(probe, result)
+    container = find_running_etcd(fleet, node)
     if result.exit_code == NOT_ACCEPTING:
         problem = Problem(AWAITS_QUORUM, _("etcd accepts no client until it has joined a quorum"))
     if endpoint is None or container is None:
@@ -91,9 +99,9 @@ def with_status(
     ctl = runtime_of(fleet, node.host).ctl(container)
     healthy, why = False, _("it has no leader")
     if endpoint.leader:
-        reader.foresee(probes_after_status(fleet, reader, node, result))
-        [answer] = reader.batch([ctl.health()])
-        healthy = bool(reader.attempt(ctl.health(), answer)[0])
+        reader.prefetch(probes_after_status(fleet, reader, node, result))
+        [answer] = reader.run_batch([ctl.query_health()])
+        healthy = bool(reader.try_parse(ctl.query_health(), answer)[0])
         # etcdctl logs each retry as JSON before it states the error.
         errors = [line for line in answer.error_text.splitlines() if not line.startswith('{"level"')]
         why = ("\n".join(errors) or answer.error_text)[-200:]
@@ -113,12 +121,12 @@ def with_status(
     node = replace(node, status=status)
     if not healthy:
         return node
-    listed, *alarms = reader.batch([ctl.members(), *([] if endpoint.calm else [ctl.alarms()])])
-    members, __ = reader.attempt(ctl.members(), listed)
-    raised = reader.attempt(ctl.alarms(), alarms[0])[0] if alarms else ()
-    return replace(node, members=live_members(members) if members is not None else None, alarms=raised)
+    listed, *alarms = reader.run_batch([ctl.list_members(), *([] if endpoint.is_alarm_free else [ctl.list_alarms()])])
+    members, __ = reader.try_parse(ctl.list_members(), listed)
+    raised = reader.try_parse(ctl.list_alarms(), alarms[0])[0] if alarms else ()
+    return replace(node, members=to_live_members(members) if members is not None else None, alarms=raised)
 
 
-def live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
+def to_live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
     """Convert a member list to LiveMember rows."""
     return tuple(LiveMember(m.id, m.name, m.peer_urls, m.client_urls, m.learner) for m in found)

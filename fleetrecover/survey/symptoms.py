@@ -7,23 +7,29 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster._unknown_log import LOG_UNKNOWN, has_unknown_log
-from fleetrecover.cluster.instances import files_on_host, own_of
-from fleetrecover.cluster.symptoms import keeps_being_stopped
+from fleetrecover.cluster._unknown_log import LOG_UNKNOWN, has_unreadable_etcd_log
+from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
+from fleetrecover.cluster.symptoms import was_stopped_repeatedly
 from fleetrecover.commands import rancher, symptoms
-from fleetrecover.commands._stops import last_exit, pod_stops
+from fleetrecover.commands._stops import read_last_unit_exit, read_pod_stop_causes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd._log_text import FORGOTTEN
-from fleetrecover.etcd.output import fatal_error
-from fleetrecover.etcd.symptoms import WINDOW, FlushTimes, ends_before, has_served_since_panic, read_symptoms
+from fleetrecover.etcd.output import find_fatal_error
+from fleetrecover.etcd.symptoms import (
+    WINDOW,
+    FlushTimes,
+    has_served_since_panic,
+    log_predates_start,
+    parse_log_symptoms,
+)
 from fleetrecover.facts import Container, NodeFacts, Problem
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import is_rancher, kind_of, runtime_of
+from fleetrecover.runtime import is_rancher, runtime_name_of, runtime_of
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util.run_names import started_at
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util.run_names import parse_run_start_time
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 _DENIED = re.compile("permission denied|error listing data dir")
 """etcd 3.4 does not say why it cannot list its data directory."""
@@ -35,58 +41,60 @@ _BY_SIGNAL = 128
 """A container's exit code from this on is that of a signal."""
 
 
-def member_log(fleet: Fleet, node: NodeFacts, own: Container, lines: int) -> Probe[str]:
+def member_log_probe(fleet: Fleet, node: NodeFacts, own: Container, lines: int) -> Probe[str]:
     """Return the probe for the last lines of each log that the node's etcd writes to."""
     rt = runtime_of(fleet, node.host)
     log = rt.logs(own.name, lines)
     if own.spec is not None and is_rancher(own.spec) and (file := rt.on_host(own.spec, rancher.K3S_LOG)):
-        return symptoms.with_log_file(log.command, file, lines)
+        return symptoms.read_log_and_file(log.command, file, lines)
     return log
 
 
-def log_probe(fleet: Fleet, node: NodeFacts) -> Probe[str] | None:
+def notable_log_lines_probe(fleet: Fleet, node: NodeFacts) -> Probe[str] | None:
     """Return the probe for the log of the node's etcd; None if it has none, or a run has fenced it."""
-    own = own_of(fleet, node)
-    if own is None or own.lies_aside:
+    own = own_container_in_fleet(fleet, node)
+    if own is None or own.is_inactive_backup:
         return None
-    log = symptoms.with_last_cleaned_run(member_log(fleet, node, own, symptoms.LOG_LINES).command)
-    return symptoms.notable_lines(log.command)
+    log = symptoms.read_log_and_last_clean_time(member_log_probe(fleet, node, own, symptoms.LOG_LINES).command)
+    return symptoms.read_notable_log_lines(log.command)
 
 
-def flush_probe(fleet: Fleet, node: NodeFacts) -> Probe[FlushTimes | None] | None:
+def flush_times_probe(fleet: Fleet, node: NodeFacts) -> Probe[FlushTimes | None] | None:
     """Return the probe for a member's flush times; None unless it responds, on the host's own network."""
-    own = own_of(fleet, node)
+    own = own_container_in_fleet(fleet, node)
     if own is None or own.config is None or node.status is None or own.network != "host":
         return None
     url = own.config.given.get("listen-metrics-urls", "").partition(",")[0] or own.endpoint
     files = CertificateFiles("", "", "")
     if own.tls and url.startswith("https://"):
         ca, cert, key = own.tls
-        files = files_on_host(fleet, node.host, own, cert, key, ca)
-    return symptoms.flush_times(url, files)
+        files = certificate_paths_on_host(fleet, node.host, own, cert, key, ca)
+    return symptoms.query_flush_times(url, files)
 
 
-def with_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
+def collect_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeFacts:
     """Add the member's symptoms. Only a member that has some costs another round trip."""
-    own, probe = own_of(fleet, node), log_probe(fleet, node)
+    own, probe = own_container_in_fleet(fleet, node), notable_log_lines_probe(fleet, node)
     if own is None or probe is None:
         return node
-    text, problem = reader.attempt(probe, reader.batch([probe])[0])
+    text, problem = reader.try_parse(probe, reader.run_batch([probe])[0])
     gap = problem.message if problem is not None else ""
     if text is not None:
         now = time.time() + (node.clock_offset or 0.0)
-        seen = read_symptoms(_masked(fleet, node, own, text), now, node.utc_offset, running=own.state == "running")
-        node = replace(node, symptoms=replace(seen, stops=max(0, seen.stops - _stops_of_runs(node))))
-        node = _with_recurring_panic(node, own, _masked(fleet, node, own, text), now)
-        gap = _gap_in_log(node, own, text, now)
+        seen = parse_log_symptoms(
+            _mask_secrets(fleet, node, own, text), now, node.utc_offset, running=own.state == "running"
+        )
+        node = replace(node, symptoms=replace(seen, stops=max(0, seen.stops - _count_stops_by_own_runs(node))))
+        node = _with_recurring_panic(node, own, _mask_secrets(fleet, node, own, text), now)
+        gap = _describe_log_gap(node, own, text, now)
     if gap:
         node = replace(node, unknown=(*node.unknown, Problem(LOG_UNKNOWN, gap)))
     wanted = _cause_probes(fleet, node, own)
-    results = reader.batch(list(wanted.values())) if wanted else []
+    results = reader.run_batch(list(wanted.values())) if wanted else []
     for (fact, each), result in zip(wanted.items(), results, strict=True):
-        if value := reader.attempt(each, result)[0]:
+        if value := reader.try_parse(each, result)[0]:
             node = replace(node, **{fact: value})
-    return _with_last_stop(fleet, reader, node, own) if keeps_being_stopped(node) else node
+    return _collect_last_stop(fleet, reader, node, own) if was_stopped_repeatedly(node) else node
 
 
 def _with_recurring_panic(node: NodeFacts, own: Container, log: str, now: float) -> NodeFacts:
@@ -94,22 +102,22 @@ def _with_recurring_panic(node: NodeFacts, own: Container, log: str, now: float)
 
     Such a member starts as usual, and panics only when it hears from the leader. Until then its log ends in that start.
     """
-    if node.healthy or FORGOTTEN not in log:
+    if node.is_healthy or FORGOTTEN not in log:
         return node
     if has_served_since_panic(log):
         return replace(node, last_error="") if FORGOTTEN in node.last_error else node
-    stays_up = own.state == "running" and now - (seconds(own.started_at) or 0.0) >= _PANICS_WITHIN
-    panic = fatal_error(log, restarted=True)
+    stays_up = own.state == "running" and now - (parse_iso_timestamp(own.started_at) or 0.0) >= _PANICS_WITHIN
+    panic = find_fatal_error(log, restarted=True)
     return replace(node, last_error=panic) if FORGOTTEN in panic and not (stays_up or node.last_error) else node
 
 
-def _masked(fleet: Fleet, node: NodeFacts, own: Container, text: str) -> str:
+def _mask_secrets(fleet: Fleet, node: NodeFacts, own: Container, text: str) -> str:
     for secret in runtime_of(fleet, node.host).secrets(own.spec) if own.spec is not None else ():
         text = text.replace(secret, "***")
     return text
 
 
-def _gap_in_log(node: NodeFacts, own: Container, text: str, now: float) -> str:
+def _describe_log_gap(node: NodeFacts, own: Container, text: str, now: float) -> str:
     """Return why a log that could be read is not that of the running etcd, or "". Reading stops at zeros, without an error."""
     if own.state != "running":
         return ""
@@ -117,36 +125,36 @@ def _gap_in_log(node: NodeFacts, own: Container, text: str, now: float) -> str:
     outputs = given.get("log-outputs") or given.get("log-output") or "default"
     if _STREAMS.isdisjoint(outputs.split(",")):
         return _("etcd logs to {file}", file=outputs)
-    started = seconds(own.started_at)
-    if started is not None and ends_before(text, started, now, node.utc_offset):
+    started = parse_iso_timestamp(own.started_at)
+    if started is not None and log_predates_start(text, started, now, node.utc_offset):
         return _("it has no line since etcd's last start")
     return ""
 
 
-def _with_last_stop(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
+def _collect_last_stop(fleet: Fleet, reader: NodeReader, node: NodeFacts, own: Container) -> NodeFacts:
     """Add what the runtime knows of the last stop. The log alone cannot tell an exit from a kill."""
-    kind = kind_of(fleet, node.host)
+    kind = runtime_name_of(fleet, node.host)
     if kind == "systemd":
-        exits = last_exit(own.name)
-        code, error = reader.attempt(exits, reader.batch([exits])[0])[0] or (0, "")
-        return replace(node, exit_code=code, exit_error=_masked(fleet, node, own, error))
+        exits = read_last_unit_exit(own.name)
+        code, error = reader.try_parse(exits, reader.run_batch([exits])[0])[0] or (0, "")
+        return replace(node, exit_code=code, exit_error=_mask_secrets(fleet, node, own, error))
     if own.state != "running" and 0 < own.exit_code < _BY_SIGNAL:
         node = replace(node, exit_code=own.exit_code)
     if kind != "static-pod":
         return node
-    probe = pod_stops()
-    pod = reader.attempt(probe, reader.batch([probe])[0])[0]
+    probe = read_pod_stop_causes()
+    pod = reader.try_parse(probe, reader.run_batch([probe])[0])[0]
     if pod is None or not pod.replaced:
         return node
     stopper = _("the kubelet stops it each time it replaces the pod's sandbox")
     return replace(node, stoppers=(stopper, *node.stoppers), cgroup_drivers=pod.drivers)
 
 
-def _stops_of_runs(node: NodeFacts) -> int:
+def _count_stops_by_own_runs(node: NodeFacts) -> int:
     """Return the recent stops that our own runs explain: for each, its outage, its fence and its undo."""
     stops = 0
-    for run_dir in node.keeps:
-        began = started_at(run_dir.run)
+    for run_dir in node.run_dirs:
+        began = parse_run_start_time(run_dir.run)
         if began is not None and time.time() - began.timestamp() < 2 * WINDOW:
             stops += 3 if run_dir.undone else 2
     return stops
@@ -155,20 +163,20 @@ def _stops_of_runs(node: NodeFacts) -> int:
 def _cause_probes(fleet: Fleet, node: NodeFacts, own: Container) -> dict[str, Probe[Any]]:
     """Return the probes that the node's symptoms call for, by the field of NodeFacts that each fills."""
     wanted: dict[str, Probe[Any]] = {}
-    seen, flushes = node.symptoms, flush_probe(fleet, node)
+    seen, flushes = node.symptoms, flush_times_probe(fleet, node)
     # Without a leader, every request is slow.
     has_leader = node.status is not None and node.status.leader_id != 0
     is_slow = seen is not None and bool(seen.stalls or (seen.is_slow and has_leader))
-    if flushes is not None and (is_slow or has_unknown_log(node)):
+    if flushes is not None and (is_slow or has_unreadable_etcd_log(node)):
         wanted["flush_times"] = flushes
-    if keeps_being_stopped(node):
-        wanted["stoppers"] = symptoms.stoppers()
-    if owners := _owner_probe(fleet, node, own):
+    if was_stopped_repeatedly(node):
+        wanted["stoppers"] = symptoms.find_what_stops_etcd()
+    if owners := _file_ownership_probe(fleet, node, own):
         wanted["foreign_files"] = owners
     return wanted
 
 
-def _owner_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[str, ...]] | None:
+def _file_ownership_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[str, ...]] | None:
     """Return the probe for files of another owner, if an etcd that is not root was denied access."""
     if own.spec is None or own.config is None or node.data is None or not _DENIED.search(node.last_error):
         return None
@@ -176,7 +184,7 @@ def _owner_probe(fleet: Fleet, node: NodeFacts, own: Container) -> Probe[tuple[s
     if user in ("", "0", "root"):
         return None
     # A recovery gives an empty directory to etcd's user by itself.
-    directories = [node.data.real, node.data.wal] if node.has_member else []
+    directories = [node.data.real, node.data.wal] if node.has_member_data else []
     rt = runtime_of(fleet, node.host)
-    files = [rt.on_host(own.spec, path) for path in own.config.files if path in node.last_error]
-    return symptoms.foreign_files(user, list(filter(None, directories)), list(filter(None, files)))
+    files = [rt.on_host(own.spec, path) for path in own.config.tls_files if path in node.last_error]
+    return symptoms.find_files_not_owned_by(user, list(filter(None, directories)), list(filter(None, files)))

@@ -26,7 +26,13 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.language import _, ngettext
-from fleetrecover.survivor.electorates import MAX_UNAPPLIED, Committed, Electorates, before_last_change, last_certain
+from fleetrecover.survivor.electorates import (
+    MAX_UNAPPLIED,
+    Committed,
+    Electorates,
+    last_certain_change_index,
+    voters_before_last_change,
+)
 
 LOG_LOST = "wal-lost-data"
 """The code for a disk whose database is ahead of its log."""
@@ -53,22 +59,22 @@ class Candidate:
     confirmed: bool = field(default=False, kw_only=True)  # the operator has confirmed a plan with this survivor
 
     @property
-    def rank(self) -> tuple[int, int, int]:
+    def rank_key(self) -> tuple[int, int, int]:
         """(term, index) of the last entry, then commit."""
-        return (*self.end, self.log.commit)
+        return (*self.last_term_and_index, self.log.commit)
 
     @property
-    def evidence(self) -> bool:
+    def counts_as_evidence(self) -> bool:
         """Whether its log proves anything about which writes were acknowledged."""
         return self.honest and self.usable
 
     @property
-    def end(self) -> tuple[int, int]:
+    def last_term_and_index(self) -> tuple[int, int]:
         """(term, index) of the last entry."""
         return (self.log.last.term, self.log.last.index)
 
     @property
-    def blank(self) -> bool:
+    def has_no_client_writes(self) -> bool:
         """Whether there is no sign of a client write in the log, or in the database if a snapshot hides the first
         entries.
         """
@@ -88,9 +94,9 @@ LAST_RESORT_CODES = frozenset({"rolled-back", "newborn", "unproven", "grafted"})
 """The codes of logs that prove nothing, but may still be chosen if there is no better one."""
 
 
-def rank(candidates: Iterable[Candidate]) -> tuple[Candidate, ...]:
+def rank_candidates(candidates: Iterable[Candidate]) -> tuple[Candidate, ...]:
     """Sort candidates best first. Ties keep inventory order."""
-    return tuple(sorted(candidates, key=lambda candidate: candidate.rank, reverse=True))
+    return tuple(sorted(candidates, key=lambda candidate: candidate.rank_key, reverse=True))
 
 
 def is_voter(candidate: Candidate) -> bool:
@@ -102,14 +108,14 @@ def is_voter(candidate: Candidate) -> bool:
     return candidate.log.node_id in candidate.log.configuration_at_end.voters
 
 
-def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqualified]:
+def disqualify_ineligible_logs(candidates: Sequence[Candidate], electorates: Electorates) -> list[Disqualified]:
     """Disqualify the logs of non-voters, logs that have lost data, and older copies of another log; best first."""
-    everyone = frozenset[int]().union(*possible)
-    gone = frozenset[int]().union(*(each.log.configuration.removed for each in ranked))
+    voter_ids = frozenset[int]().union(*electorates)
+    removed_ids = frozenset[int]().union(*(each.log.configuration.removed for each in candidates))
     found: list[Disqualified] = []
     seen: dict[int, str] = {}
-    for candidate in ranked:
-        why = _disqualify_one(candidate, everyone, gone)
+    for candidate in candidates:
+        why = _disqualify_if_ineligible(candidate, voter_ids, removed_ids)
         if why is None and (other := seen.setdefault(candidate.log.node_id, candidate.host)) != candidate.host:
             member = _("member {id:x}", id=candidate.log.node_id)
             reason = _(
@@ -124,17 +130,19 @@ def disqualify(ranked: Sequence[Candidate], possible: Electorates) -> list[Disqu
     return found
 
 
-def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozenset[int]) -> Disqualified | None:
+def _disqualify_if_ineligible(
+    candidate: Candidate, voter_ids: frozenset[int], removed_ids: frozenset[int]
+) -> Disqualified | None:
     host, own = candidate.host, candidate.log.node_id
     if not candidate.usable:
         return Disqualified(host, candidate.code, candidate.note or _("{host}'s WAL has lost data", host=host))
-    if own in everyone:
+    if own in voter_ids:
         return None
     if own in candidate.log.configuration.learners | candidate.log.configuration_at_end.learners:
         return Disqualified(
             host, "learner-log", _("{host} is a learner, so it never counted towards a quorum", host=host)
         )
-    if own in gone:
+    if own in removed_ids:
         return Disqualified(
             host,
             "removed-member",
@@ -147,28 +155,28 @@ def _disqualify_one(candidate: Candidate, everyone: frozenset[int], gone: frozen
     )
 
 
-def voters_with_data_loss(
-    voting: Sequence[Candidate], everybody: Sequence[Candidate], known: Committed
+def disqualify_voters_with_data_loss(
+    voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate], committed: Committed
 ) -> list[Disqualified]:
     """Disqualify the voters whose logs have lost data according to any other log.
 
-    `voting` are the voters' logs. `everybody` are all readable logs, including those of learners and removed members.
+    `voter_logs` are the voters' logs. `all_logs` are all readable logs, including those of learners and removed members.
     """
     found: dict[str, Disqualified] = {}
     for aside in (
-        *_grafted(voting),
-        *_before_a_reseed(voting, everybody),
-        *_forgotten_votes(voting, everybody),
-        *_bootstrap_only(voting, everybody),
-        *_forgotten_entry(voting, everybody, known),
-        *_forgotten_term(voting, everybody),
-        *_unconnected(voting, everybody),
+        *_disqualify_mixed_histories(voter_logs),
+        *_disqualify_pre_reseed_logs(voter_logs, all_logs),
+        *_disqualify_forgotten_votes(voter_logs, all_logs),
+        *_disqualify_bootstrap_only(voter_logs, all_logs),
+        *_disqualify_missing_commit(voter_logs, all_logs, committed),
+        *_disqualify_missing_term(voter_logs, all_logs),
+        *_disqualify_unconnected_logs(voter_logs, all_logs),
     ):
         found.setdefault(aside.host, aside)
     return list(found.values())
 
 
-def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
+def _disqualify_mixed_histories(voter_logs: Sequence[Candidate]) -> list[Disqualified]:
     return [
         Disqualified(
             each.host,
@@ -180,13 +188,13 @@ def _grafted(voting: Sequence[Candidate]) -> list[Disqualified]:
                 entry_index=each.log.grafted,
             ),
         )
-        for each in voting
+        for each in voter_logs
         if each.log.grafted
     ]
 
 
-def _forgotten_votes(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
-    by_id = {candidate.log.node_id: candidate for candidate in voting}
+def _disqualify_forgotten_votes(voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+    by_id = {candidate.log.node_id: candidate for candidate in voter_logs}
     found = []
     for candidate in all_logs:
         state = candidate.log.hard_state
@@ -205,7 +213,7 @@ def _forgotten_votes(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
     return found
 
 
-def _before_a_reseed(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+def _disqualify_pre_reseed_logs(voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the logs that lack a reseed's term. Every member had that term on disk before any of them started."""
     newest = max(each.log.last.term for each in all_logs)
     return [
@@ -218,16 +226,16 @@ def _before_a_reseed(voting: Sequence[Candidate], all_logs: Sequence[Candidate])
                 term=each.log.hard_state.term,
             ),
         )
-        for each in voting
+        for each in voter_logs
         if newest - each.log.hard_state.term >= MARGIN and not is_bootstrap_only(each.log)
     ]
 
 
-def _bootstrap_only(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+def _disqualify_bootstrap_only(voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     furthest = max(all_logs, key=lambda candidate: candidate.log.last.index)
     end = furthest.log.last.index
     found = []
-    for candidate in voting:
+    for candidate in voter_logs:
         if is_bootstrap_only(candidate.log) and candidate.log.last.index < end:
             reason = (
                 _(
@@ -251,16 +259,16 @@ def _bootstrap_only(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) 
     return found
 
 
-def _unconnected(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+def _disqualify_unconnected_logs(voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the logs that start at the cluster's first entry and have no chain of overlaps to the furthest log.
 
     A member that was cut off early looks the same. A log that starts with a snapshot is exempt, because it was present
     later.
     """
-    furthest, *others = rank(all_logs)
+    furthest, *others = rank_candidates(all_logs)
     connected = [furthest]
     for known in connected:  # grows
-        connected += [each for each in others if each not in connected and _overlap(each.log, known.log)]
+        connected += [each for each in others if each not in connected and _do_logs_overlap(each.log, known.log)]
     return [
         Disqualified(
             each.host,
@@ -273,23 +281,27 @@ def _unconnected(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> 
                 furthest_host=furthest.host,
             ),
         )
-        for each in voting
-        if each not in connected and each.log.from_the_beginning
+        for each in voter_logs
+        if each not in connected and each.log.has_full_history
     ]
 
 
-def removed_with_writes(chosen: Candidate, everybody: Sequence[Candidate], possible: Electorates) -> tuple[str, ...]:
+def removed_hosts_with_writes(
+    chosen: Candidate, all_logs: Sequence[Candidate], electorates: Electorates
+) -> tuple[str, ...]:
     """Return the hosts of removed members that may have committed writes since their removal; best first.
 
     They may have been wiped and bootstrapped again under their old ids. One such log is enough, because a leader's
     snapshot may since have overwritten the rest of its quorum. A log without client writes has nothing to lose.
     """
-    member_ids = frozenset[int]().union(*possible)
-    removed = (each for each in everybody if each.log.node_id not in member_ids and each.log.from_the_beginning)
-    return tuple(each.host for each in removed if not each.blank and not _overlap(each.log, chosen.log))
+    member_ids = frozenset[int]().union(*electorates)
+    removed = (each for each in all_logs if each.log.node_id not in member_ids and each.log.has_full_history)
+    return tuple(
+        each.host for each in removed if not each.has_no_client_writes and not _do_logs_overlap(each.log, chosen.log)
+    )
 
 
-def _overlap(one: Log, other: Log) -> bool:
+def _do_logs_overlap(one: Log, other: Log) -> bool:
     """Return whether two logs agree on at least one position."""
     agreed = compare_logs(one, other)
     if agreed.last >= agreed.first:
@@ -298,37 +310,39 @@ def _overlap(one: Log, other: Log) -> bool:
     return any(log.term_at(at.index) == at.term for log, at in ends if at.index)
 
 
-def _forgotten_entry(
-    voting: Sequence[Candidate], all_logs: Sequence[Candidate], known: Committed
+def _disqualify_missing_commit(
+    voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate], committed: Committed
 ) -> list[Disqualified]:
     """Disqualify the voters that lack the last committed entry, if too many do for a quorum to have had it."""
-    group = [candidate for candidate in voting if not known.held_by(candidate.log)]
-    if not _too_many(group, known.electorates):
+    group = [candidate for candidate in voter_logs if not committed.is_held_by(candidate.log)]
+    if not _would_break_every_quorum(group, committed.electorates):
         return []
-    by = next(candidate.host for candidate in all_logs if candidate.log is known.by)
+    by = next(candidate.host for candidate in all_logs if candidate.log is committed.by)
     # A leader overestimates a follower whose log mixes two histories, so fewer than a quorum may have had the entry.
-    sure = not known.unknown and not known.by.grafted
-    return _disqualify_group(group, _("entry {index}, which {by} has committed", index=known.index, by=by), sure=sure)
+    sure = not committed.unknown and not committed.by.grafted
+    return _disqualify_group(
+        group, _("entry {index}, which {by} has committed", index=committed.index, by=by), sure=sure
+    )
 
 
-def _forgotten_term(voting: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
+def _disqualify_missing_term(voter_logs: Sequence[Candidate], all_logs: Sequence[Candidate]) -> list[Disqualified]:
     """Disqualify the voters that do not know the latest leader's term, if too many do not for a quorum to have elected
     it.
 
     The electorate is the voters at the start of that term, or those before the preceding change.
     """
     newest = max(candidate.log.last.term for candidate in all_logs)
-    group = [c for c in voting if c.log.hard_state.term < newest and c.log.last.term < newest]
+    group = [c for c in voter_logs if c.log.hard_state.term < newest and c.log.last.term < newest]
     leaders = [c.log for c in all_logs if c.log.terms and c.log.terms[-1].term == newest]
-    log = min(leaders, key=lambda log: log.changes_known_from, default=None)
+    log = min(leaders, key=lambda log: log.first_index_of_voter_history, default=None)
     if log is None:
         return []
-    began = max(log.terms[-1].first, log.changes_known_from)
-    last = last_certain(log, began - 1)
-    known_from = log.changes_known_from
+    began = max(log.terms[-1].first, log.first_index_of_voter_history)
+    last = last_certain_change_index(log, began - 1)
+    known_from = log.first_index_of_voter_history
     sure = known_from <= last + 1 or began - known_from > MAX_UNAPPLIED
-    asked = (log.voters_at(began - 1), *before_last_change(log, began - 1))
-    if not _too_many(group, asked):
+    asked = (log.voters_at(began - 1), *voters_before_last_change(log, began - 1))
+    if not _would_break_every_quorum(group, asked):
         return []
     return _disqualify_group(group, _("term {newest}, which had a leader", newest=newest), sure=sure)
 
@@ -349,8 +363,8 @@ def _disqualify_group(group: Sequence[Candidate], what: str, *, sure: bool) -> l
     return [Disqualified(candidate.host, "rolled-back" if sure else "unproven", reason) for candidate in group]
 
 
-def _too_many(group: Sequence[Candidate], possible: Electorates) -> bool:
+def _would_break_every_quorum(group: Sequence[Candidate], electorates: Electorates) -> bool:
     """Return whether the group is larger than every possible electorate could spare from a quorum."""
     ids = {candidate.log.node_id for candidate in group}
-    asked = [voters for voters in possible if voters]
+    asked = [voters for voters in electorates if voters]
     return bool(asked) and all(len(ids & voters) > len(voters) - quorum(len(voters)) for voters in asked)

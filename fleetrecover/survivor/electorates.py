@@ -42,19 +42,19 @@ class Committed:
     electorates: Electorates
     unknown: str = ""
 
-    def held_by(self, log: Log) -> bool:
+    def is_held_by(self, log: Log) -> bool:
         """Return whether a log holds the last entry that is known to be committed."""
         return not lacks_entry(log, self.by, self.index)
 
 
-def electorates(log: Log) -> Electorates:
+def possible_voter_sets(log: Log) -> Electorates:
     """Return the sets of voters that may have acknowledged a write according to this log.
 
     These are the voters at its commit index, before the last change at or below it, after each change above it, and
     before the last change of all.
     """
     voters = log.configuration.voters
-    found = [voters, *before_last_change(log, log.commit)]
+    found = [voters, *voters_before_last_change(log, log.commit)]
     for change in log.conf_changes_above_commit[:MAX_CHANGES]:
         if change.rejected:
             continue
@@ -69,7 +69,7 @@ def electorates(log: Log) -> Electorates:
     return tuple(dict.fromkeys(each for each in found if each))
 
 
-def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
+def voters_before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
     """Return the voters before the last voter change in (`after`, `index`]; nothing if the log has none there.
 
     If it is uncertain whether that change concerned a voter, earlier ones are included too.
@@ -77,34 +77,34 @@ def before_last_change(log: Log, index: int, after: int = 0) -> Electorates:
     if not log.voter_changes and log.voters_before is not None:
         return (log.voters_before,)
     found: list[frozenset[int]] = []
-    for change in reversed(log.changes_between(after, index)[-MAX_CHANGES:]):
+    for change in reversed(log.voter_changes_between(after, index)[-MAX_CHANGES:]):
         found.append(log.voters_at(change.index) ^ {change.member_id})
         if change.certain:
             break
     return tuple(found)
 
 
-def combined_commit(logs: Sequence[Log]) -> Committed:
+def combine_commit_knowledge(logs: Sequence[Log]) -> Committed:
     """Combine what the logs know about the commit index, and about the voters that committed the next entries.
 
     There must be at least one log, and all must belong to one history (`compare_logs`).
     """
     top = max(logs, key=lambda log: log.commit)
     index = top.commit
-    known = [(log, _agreed(log, top)) for log in logs]
-    last = max(last_certain(log, upto) for log, upto in known)
-    reach = _reach([(log.changes_known_from, upto) for log, upto in known], index)
+    known = [(log, _last_shared_committed_index(log, top)) for log in logs]
+    last = max(last_certain_change_index(log, upto) for log, upto in known)
+    reach = _lowest_covered_index([(log.first_index_of_voter_history, upto) for log, upto in known], index)
     found = [top.configuration.voters]
     if reach <= last + 1:
         for log, upto in known:
-            found += before_last_change(log, upto, max(0, last - 1))
-    unknown = _unknown(top, reach) if reach > last + 1 and index - reach + 1 < MAX_UNAPPLIED else ""
+            found += voters_before_last_change(log, upto, max(0, last - 1))
+    unknown = _describe_unknown_voters(top, reach) if reach > last + 1 and index - reach + 1 < MAX_UNAPPLIED else ""
     if any(len(log.conf_changes_above_commit) > MAX_CHANGES for log in logs):
         unknown = _("a WAL holds more than {max_changes} uncommitted membership changes", max_changes=MAX_CHANGES)
     return Committed(top, index, tuple(dict.fromkeys(each for each in found if each)), unknown)
 
 
-def _unknown(top: Log, reach: int) -> str:
+def _describe_unknown_voters(top: Log, reach: int) -> str:
     behind = (
         _("the snapshot at {index}", index=top.snapshot.index)
         if top.snapshot.index == reach - 1
@@ -118,7 +118,7 @@ def _unknown(top: Log, reach: int) -> str:
     )
 
 
-def _agreed(log: Log, top: Log) -> int:
+def _last_shared_committed_index(log: Log, top: Log) -> int:
     """Return the index up to which a log holds the entries that `top` knows to be committed."""
     end = min(log.last.index, top.commit)
     if log.term_at(end) == top.term_at(end) is not None:  # the common case, and cheap to check
@@ -133,12 +133,12 @@ def _agreed(log: Log, top: Log) -> int:
     return max(found)
 
 
-def last_certain(log: Log, upto: int) -> int:
+def last_certain_change_index(log: Log, upto: int) -> int:
     """Return the index of the last certain voter change at or below `upto`; 0 if there is none."""
-    return next((change.index for change in reversed(log.changes_between(0, upto)) if change.certain), 0)
+    return next((change.index for change in reversed(log.voter_changes_between(0, upto)) if change.certain), 0)
 
 
-def _reach(spans: Sequence[tuple[int, int]], index: int) -> int:
+def _lowest_covered_index(spans: Sequence[tuple[int, int]], index: int) -> int:
     """Return the lowest index from which the (first, last) spans cover every entry up to `index`; index + 1 if none do."""
     low = index + 1
     while True:

@@ -10,7 +10,7 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def in_background(work: Callable[[], T]) -> Callable[[], T]:
+def start_in_background(work: Callable[[], T]) -> Callable[[], T]:
     """Start `work`, and return a function that waits for its result or raises its error.
 
     Unlike an executor's, the thread does not keep an interrupted command from exiting.

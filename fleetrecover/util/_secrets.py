@@ -1,7 +1,7 @@
 """The passwords that this process has met, and their removal from the documents that it writes.
 
-Whatever reads a password calls `remember`. The journal, the log, the trace, a saved plan and a saved survey pass through
-`without_secrets`. That is the second line of defence: a command is masked before it is shown, and holds none of ours.
+Whatever reads a password calls `register_secrets`. The journal, the log, the trace, a saved plan and a saved survey pass through
+`redact_secrets`. That is the second line of defence: a command is masked before it is shown, and holds none of ours.
 """
 
 from __future__ import annotations
@@ -30,30 +30,30 @@ _pattern: list[re.Pattern[str]] = []  # empty until a password is known
 _lock = Lock()
 
 
-def remember(*secrets: str | None) -> None:
+def register_secrets(*secrets: str | None) -> None:
     """Have these passwords removed from everything that is written from now on. Thread-safe."""
     usable = [each for each in secrets if each and len(each) >= _SHORTEST and each.lower() not in _ORDINARY]
-    spellings = {spelling for secret in usable for spelling in _spellings(secret)}
+    spellings = {spelling for secret in usable for spelling in _quoted_variants(secret)}
     with _lock:
         if spellings <= _known:
             return
         _known.update(spellings)
-        _compile()
+        _compile_secret_pattern()
 
 
-def keep_readable(*names: str | None) -> None:
+def exempt_from_masking(*names: str | None) -> None:
     """Never mask these names, which every document has. A password that is one of them would show by its stars."""
     with _lock:
         _public.update(filter(None, names))
-        _compile()
+        _compile_secret_pattern()
 
 
-def _compile() -> None:
+def _compile_secret_pattern() -> None:
     secrets = sorted(_known - _public, key=len, reverse=True)
-    _pattern[:] = [re.compile("|".join(map(_expression, secrets)))] if secrets else []
+    _pattern[:] = [re.compile("|".join(map(_secret_regex, secrets)))] if secrets else []
 
 
-def forget() -> None:
+def clear_secrets() -> None:
     """Forget all passwords."""
     with _lock:
         _known.clear()
@@ -61,36 +61,39 @@ def forget() -> None:
         _pattern.clear()
 
 
-def _spellings(secret: str) -> set[str]:
+def _quoted_variants(secret: str) -> set[str]:
     """Return a password as it is, and as a shell script, JSON, Python and a URL quote it."""
     in_shell = secret.replace("'", "'\"'\"'"), secret.replace("'", "'\\''")
     return {secret, *in_shell, json.dumps(secret)[1:-1], repr(secret)[1:-1], quote(secret, "", errors="replace")}
 
 
-def _expression(secret: str) -> str:
+def _secret_regex(secret: str) -> str:
     escaped = re.escape(secret)
     if _WORD.fullmatch(secret):
         return _ALONE.format(escaped)
     return escaped if len(secret) >= _DISTINCT else rf"(?<![A-Za-z0-9]){escaped}(?![A-Za-z0-9])"
 
 
-def without_secrets(document: Any) -> Any:
+def redact_secrets(document: Any) -> Any:
     """Return a JSON document with stars for every known password in its values. A text without one is the same object."""
     with _lock:
         pattern = _pattern[0] if _pattern else None
-    return document if pattern is None else _masked(document, pattern)
+    return document if pattern is None else _mask_matches(document, pattern)
 
 
-def _masked(value: Any, pattern: re.Pattern[str]) -> Any:
+def _mask_matches(value: Any, pattern: re.Pattern[str]) -> Any:
     if isinstance(value, Mapping):
-        return {key: each if _is_name(key, each) else _masked(each, pattern) for key, each in value.items()}
+        return {
+            key: each if _is_harmless_name_field(key, each) else _mask_matches(each, pattern)
+            for key, each in value.items()
+        }
     if isinstance(value, list | tuple):
-        return [_masked(each, pattern) for each in value]
+        return [_mask_matches(each, pattern) for each in value]
     if value is None or isinstance(value, int | float):
         return value
     text, count = pattern.subn("***", str(value))
     return text if count else value
 
 
-def _is_name(key: object, value: object) -> bool:
+def _is_harmless_name_field(key: object, value: object) -> bool:
     return key in _NAMES and isinstance(value, str) and _WORD.fullmatch(value) is not None

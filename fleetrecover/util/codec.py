@@ -37,7 +37,7 @@ class Malformed(InputError):
     """The data does not match its type. The message starts with the location."""
 
 
-def encode(value: Any) -> Any:
+def encode_json_value(value: Any) -> Any:
     """Convert a value to JSON data. Dataclasses become objects, without the fields that equal their default."""
     if value is None or isinstance(value, bool | int | float):
         return value
@@ -49,26 +49,28 @@ def encode(value: Any) -> Any:
         return str(value) if isinstance(value, Path) else value.isoformat()
     if isinstance(value, array):
         packed = array("I", value)
-        return base64.b64encode(_little(packed).tobytes()).decode()
+        return base64.b64encode(_to_little_endian(packed).tobytes()).decode()
     if isinstance(value, Mapping):
-        return {str(key): encode(each) for key, each in value.items()}
+        return {str(key): encode_json_value(each) for key, each in value.items()}
     if isinstance(value, tuple | list):
-        return [encode(each) for each in value]
+        return [encode_json_value(each) for each in value]
     if isinstance(value, set | frozenset):
-        return [encode(each) for each in sorted(value)]
+        return [encode_json_value(each) for each in sorted(value)]
     if is_dataclass(value):
-        tag = _tag(type(value))
-        return ({TYPE: tag} if tag else {}) | {f.name: encode(each) for f, each in _told(value)}
+        tag = _class_tag(type(value))
+        return ({TYPE: tag} if tag else {}) | {
+            f.name: encode_json_value(each) for f, each in _non_default_fields(value)
+        }
     raise TypeError(f"{type(value).__name__} cannot be saved")
 
 
-def _tag(kind: Any) -> str:
+def _class_tag(kind: Any) -> str:
     return str(getattr(kind, "TAG", ""))
 
 
-def _told(value: Any) -> list[tuple[Field[Any], Any]]:
+def _non_default_fields(value: Any) -> list[tuple[Field[Any], Any]]:
     kind: Any = type(value)
-    known = hints_of(kind)
+    known = field_type_hints(kind)
     pairs = [(f, getattr(value, f.name)) for f in fields(value) if f.name in known]
     return [(f, each) for f, each in pairs if not _is_default(f, each)]
 
@@ -83,72 +85,81 @@ def _is_default(field: Field[Any], value: Any) -> bool:
 class _Reading:
     left: int
 
-    def take(self, place: str) -> None:
+    def count_value(self, place: str) -> None:
         self.left -= 1
         if self.left < 0:
             raise Malformed(_("{place}: more than the limit of {values:,} values", place=place, values=VALUES))
 
 
-def decode(data: Any, hint: Any, place: str) -> Any:
+def decode_json_value(data: Any, hint: Any, place: str) -> Any:
     """Convert JSON data to a value of the type `hint`. Raises Malformed."""
-    return _decode(data, hint, place, _Reading(VALUES))
+    return _decode_value(data, hint, place, _Reading(VALUES))
 
 
-def _decode(data: Any, hint: Any, place: str, state: _Reading) -> Any:
-    state.take(place)
+def _decode_value(data: Any, hint: Any, place: str, state: _Reading) -> Any:
+    state.count_value(place)
     if place.count(".") + place.count("[") > DEPTH:
         raise Malformed(_("{place}: nested too deeply", place=place))
     origin, parts = typing.get_origin(hint), typing.get_args(hint)
     if origin in (types.UnionType, typing.Union):
-        return _of_union(data, parts, place, state)
+        return _decode_union(data, parts, place, state)
     if hint in _PLAIN:
-        return _plain(data, hint, place)
+        return _decode_scalar(data, hint, place)
     if isinstance(hint, type) and issubclass(hint, Enum):
-        return _made(lambda: hint(data), data, hint.__name__, place)
+        return _convert_or_raise(lambda: hint(data), data, hint.__name__, place)
     if hint is Path:
-        return Path(_plain(data, str, place))
+        return Path(_decode_scalar(data, str, place))
     if hint is datetime:
-        return _made(lambda: datetime.fromisoformat(_plain(data, str, place)), data, "a moment", place)
+        return _convert_or_raise(
+            lambda: datetime.fromisoformat(_decode_scalar(data, str, place)), data, "a moment", place
+        )
     if is_dataclass(hint):
-        return _of_class(data, hint, place, state)
+        return _decode_dataclass(data, hint, place, state)
     if origin is tuple:
-        return _of_tuple(data, parts, place, state)
+        return _decode_tuple(data, parts, place, state)
     if origin is frozenset:
-        return frozenset(_decode(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(_listed(data, place)))
+        return frozenset(
+            _decode_value(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(_require_list(data, place))
+        )
     if origin in (Mapping, dict):
-        return _of_mapping(data, parts, place, state)
+        return _decode_mapping(data, parts, place, state)
     if hint is array:
-        return _numbers(data, place)
+        return _decode_uint32_array(data, place)
     raise TypeError(f"{place}: {hint} cannot be read")
 
 
-def _of_union(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> Any:
+def _decode_union(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> Any:
     if data is None:
         if type(None) in parts:
             return None
         raise Malformed(_("{place}: the value is null", place=place))
     hints = [part for part in parts if part is not type(None)]
     if len(hints) == 1:
-        return _decode(data, hints[0], place, state)
-    tag = _table(data, place).get(TYPE, "")
-    hint = next((each for each in hints if _tag(each) == tag), None)
+        return _decode_value(data, hints[0], place, state)
+    tag = _require_object(data, place).get(TYPE, "")
+    hint = next((each for each in hints if _class_tag(each) == tag), None)
     if hint is None:
         raise Malformed(_("{place}.{type}: {tag!r} is not known", place=place, type=TYPE, tag=str(tag)[:40]))
-    return _decode(data, hint, place, state)
+    return _decode_value(data, hint, place, state)
 
 
-def _plain(data: Any, hint: type, place: str) -> Any:
+def _decode_scalar(data: Any, hint: type, place: str) -> Any:
     if hint is float and isinstance(data, int) and not isinstance(data, bool):
         return float(data)
     # in Python True is an int
     if not isinstance(data, hint) or (isinstance(data, bool) and hint is not bool):
         raise Malformed(
-            _("{place}: expected {kind}, found {found}", place=place, kind=hint.__name__, found=_what(data))
+            _(
+                "{place}: expected {kind}, found {found}",
+                place=place,
+                kind=hint.__name__,
+                found=_describe_json_value(data),
+            )
         )
     return data
 
 
-def _made(work: Callable[[], Any], data: Any, wanted: str, place: str) -> Any:
+def _convert_or_raise(work: Callable[[], Any], data: Any, wanted: str, place: str) -> Any:
     try:
         return work()
     except ValueError as error:
@@ -157,15 +168,15 @@ def _made(work: Callable[[], Any], data: Any, wanted: str, place: str) -> Any:
         ) from error
 
 
-def _of_class(data: Any, kind: Any, place: str, state: _Reading) -> Any:
-    table, known = _table(data, place), hints_of(kind)
-    if _tag(kind) and table.get(TYPE) == _tag(kind):
+def _decode_dataclass(data: Any, kind: Any, place: str, state: _Reading) -> Any:
+    table, known = _require_object(data, place), field_type_hints(kind)
+    if _class_tag(kind) and table.get(TYPE) == _class_tag(kind):
         table = {key: each for key, each in table.items() if key != TYPE}
     for key in table:
         if key not in known:
             raise Malformed(_("{place}: {key!r} is not a known key", place=place, key=key[:40]))
-    values = {key: _decode(table[key], known[key], f"{place}.{key}", state) for key in table}
-    missing = [f.name for f in fields(kind) if f.name not in values and _required(f)]
+    values = {key: _decode_value(table[key], known[key], f"{place}.{key}", state) for key in table}
+    missing = [f.name for f in fields(kind) if f.name not in values and _is_required_field(f)]
     if missing:
         raise Malformed(_("{place}: {missing} is missing", place=place, missing=missing[0]))
     return kind(**values)
@@ -179,20 +190,20 @@ class _Numbers:
 
 
 @cache
-def hints_of(kind: Any) -> Mapping[str, Any]:
+def field_type_hints(kind: Any) -> Mapping[str, Any]:
     """Return the types of a dataclass's fields. Fields that hold `Any`, such as raw node output, are never saved."""
     hints = typing.get_type_hints(kind, localns={"array": _Numbers})
     return {f.name: hints[f.name] for f in fields(kind) if f.init and Any not in typing.get_args(hints[f.name])}
 
 
-def _required(field: Field[Any]) -> bool:
+def _is_required_field(field: Field[Any]) -> bool:
     return field.init and field.default is MISSING and field.default_factory is MISSING
 
 
-def _of_tuple(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> tuple[Any, ...]:
-    found = _listed(data, place)
+def _decode_tuple(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> tuple[Any, ...]:
+    found = _require_list(data, place)
     if len(parts) == 2 and parts[1] is Ellipsis:
-        return tuple(_decode(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(found))
+        return tuple(_decode_value(each, parts[0], f"{place}[{n}]", state) for n, each in enumerate(found))
     if len(found) != len(parts):
         raise Malformed(
             _(
@@ -203,33 +214,34 @@ def _of_tuple(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) ->
             )
         )
     return tuple(
-        _decode(each, part, f"{place}[{n}]", state) for n, (each, part) in enumerate(zip(found, parts, strict=True))
+        _decode_value(each, part, f"{place}[{n}]", state)
+        for n, (each, part) in enumerate(zip(found, parts, strict=True))
     )
 
 
-def _of_mapping(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> dict[Any, Any]:
+def _decode_mapping(data: Any, parts: tuple[Any, ...], place: str, state: _Reading) -> dict[Any, Any]:
     made: dict[Any, Any] = {}
-    for key, each in _table(data, place).items():
+    for key, each in _require_object(data, place).items():
         here = f"{place}.{key[:40]}"
-        made[_made(partial(int, key), key, "whole number", here) if parts[0] is int else key] = _decode(
-            each, parts[1], here, state
+        made[_convert_or_raise(partial(int, key), key, "whole number", here) if parts[0] is int else key] = (
+            _decode_value(each, parts[1], here, state)
         )
     return made
 
 
-def _numbers(data: Any, place: str) -> array[int]:
+def _decode_uint32_array(data: Any, place: str) -> array[int]:
     try:
-        packed = base64.b64decode(_plain(data, str, place), validate=True)
+        packed = base64.b64decode(_decode_scalar(data, str, place), validate=True)
     except binascii.Error as error:
         raise Malformed(f"{place}: not base64") from error
     if len(packed) % 4:
         raise Malformed(_("{place}: {count} bytes, not a multiple of 4", place=place, count=len(packed)))
     made = array("I")
     made.frombytes(packed)
-    return _little(made)
+    return _to_little_endian(made)
 
 
-def _little(numbers: array[int]) -> array[int]:
+def _to_little_endian(numbers: array[int]) -> array[int]:
     """Convert between native and little-endian byte order."""
     if sys.byteorder == "big":
         numbers = array("I", numbers)
@@ -237,17 +249,17 @@ def _little(numbers: array[int]) -> array[int]:
     return numbers
 
 
-def _listed(data: Any, place: str) -> list[Any]:
+def _require_list(data: Any, place: str) -> list[Any]:
     if not isinstance(data, list):
-        raise Malformed(_("{place}: expected a list, found {found}", place=place, found=_what(data)))
+        raise Malformed(_("{place}: expected a list, found {found}", place=place, found=_describe_json_value(data)))
     return data
 
 
-def _table(data: Any, place: str) -> dict[str, Any]:
+def _require_object(data: Any, place: str) -> dict[str, Any]:
     if not isinstance(data, dict):
-        raise Malformed(_("{place}: expected an object, found {found}", place=place, found=_what(data)))
+        raise Malformed(_("{place}: expected an object, found {found}", place=place, found=_describe_json_value(data)))
     return data
 
 
-def _what(data: Any) -> str:
+def _describe_json_value(data: Any) -> str:
     return "null" if data is None else f"{type(data).__name__} {str(data)[:40]!r}"

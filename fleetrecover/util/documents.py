@@ -67,19 +67,19 @@ def parse_yaml(text: str, loader: Any = None) -> Any:
     """Return the document, built by `loader`, a SafeLoader. Raises OverLimit, ValueError and YAMLError."""
     import yaml  # noqa: PLC0415 - slow to load, and most commands read no YAML
 
-    check_yaml(text)
+    check_yaml_limits(text)
     return yaml.load(text, loader or yaml.SafeLoader)
 
 
-def check_yaml(text: str) -> None:
+def check_yaml_limits(text: str) -> None:
     """Measure a document as it would be with its aliases expanded, without building it. Raises OverLimit and YAMLError."""
     import yaml  # noqa: PLC0415
 
     try:
-        _measure(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
+        _enforce_yaml_limits(yaml.parse(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader)))
     except (yaml.YAMLError, UnicodeError):
         # libyaml is much faster, but the parser that builds the document decides what is valid
-        _measure(yaml.parse(text, yaml.SafeLoader))
+        _enforce_yaml_limits(yaml.parse(text, yaml.SafeLoader))
 
 
 @dataclass
@@ -91,7 +91,7 @@ class _Open:
     deepest: int
 
 
-def _measure(events: Iterable[Any]) -> None:
+def _enforce_yaml_limits(events: Iterable[Any]) -> None:
     import yaml  # noqa: PLC0415
 
     values, stack = 0, [_Open(None, 0, 0)]

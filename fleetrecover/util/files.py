@@ -40,7 +40,7 @@ def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
     try:
         data = read_bytes(path, limit)
     except OSError as error:
-        raise unreadable(path, error, hint) from error
+        raise unreadable_file_error(path, error, hint) from error
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
         raise InputError(
             _("{path}, line 1: the file is UTF-16 (it has a byte order mark)", path=path),
@@ -56,7 +56,7 @@ def read_text(path: Path, limit: int, *, hint: str | None = None) -> str:
         ) from error
 
 
-def unreadable(path: Path | str, error: OSError, hint: str | None = None) -> InputError:
+def unreadable_file_error(path: Path | str, error: OSError, hint: str | None = None) -> InputError:
     """Return the error for a path that cannot be read."""
     return InputError(_("{path}: cannot be read: {reason}", path=path, reason=error.strerror), hint=hint)
 

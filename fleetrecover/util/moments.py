@@ -22,17 +22,17 @@ class Moment:
     time: datetime | None = None
 
 
-def parse_moment(text: str, option: str, now: datetime) -> Moment:
+def parse_revision_or_time(text: str, option: str, now: datetime) -> Moment:
     """Parse the value of an option. A time without a zone is in this machine's. Raises UsageError.
 
     A time of day means its last occurrence before `now`.
     """
-    typed = " ".join(text.split())
-    if re.fullmatch(r"[1-9][0-9]{0,17}", typed):
-        return Moment(int(typed))
+    spelling = " ".join(text.split())
+    if re.fullmatch(r"[1-9][0-9]{0,17}", spelling):
+        return Moment(int(spelling))
     found = None
     with suppress(ValueError, OverflowError, OSError):
-        found = _time(typed, now)
+        found = _parse_time_or_age(spelling, now)
     if found is None:
         raise UsageError(
             _("{option} {text}: neither a revision nor a time", option=option, text=text),
@@ -40,29 +40,29 @@ def parse_moment(text: str, option: str, now: datetime) -> Moment:
         )
     if found > now:
         raise UsageError(
-            _("{option} {text}: {time} is in the future", option=option, text=text, time=zoned(found)),
+            _("{option} {text}: {time} is in the future", option=option, text=text, time=format_time_with_zone(found)),
             hint=_("add the time zone, as in 14:02Z or 14:02+02:00"),
         )
     return Moment(time=found)
 
 
-def _time(typed: str, now: datetime) -> datetime | None:
-    age = typed.lower().removesuffix("ago")
+def _parse_time_or_age(spelling: str, now: datetime) -> datetime | None:
+    age = spelling.lower().removesuffix("ago")
     if age and not _AGE.sub("", age):
         return (now - timedelta(seconds=sum(int(n) * _SECONDS[unit[0]] for n, unit in _AGE.findall(age)))).astimezone()
-    typed = re.sub(r" ?(UTC|GMT|Z)$", "Z", typed.upper())
-    if re.match(r"\d\d?:", typed):
-        of_day = time.fromisoformat(typed if typed[2:3] == ":" else f"0{typed}")
+    spelling = re.sub(r" ?(UTC|GMT|Z)$", "Z", spelling.upper())
+    if re.match(r"\d\d?:", spelling):
+        of_day = time.fromisoformat(spelling if spelling[2:3] == ":" else f"0{spelling}")
         today = now.astimezone(of_day.tzinfo).date()
-        days = (_aware(datetime.combine(today - timedelta(days=back), of_day)) for back in (0, 1))
+        days = (_default_to_local_zone(datetime.combine(today - timedelta(days=back), of_day)) for back in (0, 1))
         return next(each for each in days if each <= now)
-    return _aware(datetime.fromisoformat(typed)) if re.match(r"\d{4}-\d\d-\d\d", typed) else None
+    return _default_to_local_zone(datetime.fromisoformat(spelling)) if re.match(r"\d{4}-\d\d-\d\d", spelling) else None
 
 
-def _aware(moment: datetime) -> datetime:
+def _default_to_local_zone(moment: datetime) -> datetime:
     return moment if moment.tzinfo else moment.astimezone()
 
 
-def zoned(moment: datetime) -> str:
+def format_time_with_zone(moment: datetime) -> str:
     """Format a time to the second, with the name of its zone."""
     return f"{moment:%Y-%m-%d %H:%M:%S %Z}"

@@ -1,6 +1,6 @@
 """Parse output from nodes so that every failure is a FormatError.
 
-`Probe.parse` and every other reader of node output go through `understood`. Unexpected output from one node therefore
+`Probe.parse` and every other reader of node output go through `parse_or_raise_format_error`. Unexpected output from one node therefore
 cannot end the command for the others. A bug in a parser stays visible: the message has the exception's type and
 location, and `-v` prints the traceback.
 """
@@ -19,7 +19,7 @@ from typing import Any, TypeVar
 
 from fleetrecover import bounds
 from fleetrecover.errors import FleetRecoverError, FormatError
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 
 T = TypeVar("T")
 
@@ -28,7 +28,7 @@ LOG = logging.getLogger("fleetrecover.util.parsing")
 _PACKAGE = str(Path(__file__).parents[1])
 
 
-def understood(source: str, read: Callable[[], T]) -> T:
+def parse_or_raise_format_error(source: str, read: Callable[[], T]) -> T:
     """Call `read`, which parses the output of `source`, and turn any unexpected exception into FormatError.
 
     A FleetRecoverError, such as RemoteError or Refused, propagates unchanged.
@@ -39,23 +39,23 @@ def understood(source: str, read: Callable[[], T]) -> T:
         raise
     except Exception as error:
         LOG.debug("%s: cannot parse the response", source, exc_info=True)
-        raise FormatError(_("unexpected content: {error}", error=_what(error)), source=source) from error
+        raise FormatError(_("unexpected content: {error}", error=_describe_exception(error)), source=source) from error
 
 
-def internal_error(error: Exception) -> FleetRecoverError:
-    """Return the error for an unexpected exception outside a parser, which `understood` does not blame on a node."""
+def wrap_internal_error(error: Exception) -> FleetRecoverError:
+    """Return the error for an unexpected exception outside a parser, which `parse_or_raise_format_error` does not blame on a node."""
     LOG.debug("internal error", exc_info=error)
     return FleetRecoverError(
-        _("internal error on this machine: {error}", error=_what(error)),
+        _("internal error on this machine: {error}", error=_describe_exception(error)),
         hint=_("this is a bug in fleetrecover. Run the same command with -v to see the traceback"),
     )
 
 
-def _what(error: Exception) -> str:
+def _describe_exception(error: Exception) -> str:
     """Describe an exception by its type, its location in this package and its message, which may quote node output."""
     ours = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename.startswith(_PACKAGE)]
     place = _(" at {path}:{lineno}", path=Path(ours[-1].filename).name, lineno=ours[-1].lineno) if ours else ""
-    return formatted("{}{}: {}", type(error).__name__, place, str(error)[:200])
+    return format_text("{}{}: {}", type(error).__name__, place, str(error)[:200])
 
 
 def load_json(
@@ -74,11 +74,13 @@ def load_json(
         raise FormatError(
             _("{count} bytes of JSON, more than {limit}", count=len(data), limit=limit), source=source, offset=offset
         )
-    opening, commas = _counts(data)
+    opening, commas = _count_brackets_and_commas(data)
     if opening + commas > values:
         raise FormatError(_("JSON with more than {values} values", values=values), source=source, offset=offset)
     try:
-        value = json.loads(data, parse_constant=_no_constant, parse_float=_finite, parse_int=whole)
+        value = json.loads(
+            data, parse_constant=_reject_nan_or_infinity, parse_float=_parse_finite_float, parse_int=parse_bounded_int
+        )
         if opening > bounds.JSON_DEPTH:
             _check_depth(value)
     except (ValueError, RecursionError) as error:
@@ -86,17 +88,17 @@ def load_json(
     return value
 
 
-def _counts(data: str | bytes) -> tuple[int, int]:
+def _count_brackets_and_commas(data: str | bytes) -> tuple[int, int]:
     if isinstance(data, str):
         return data.count("[") + data.count("{"), data.count(",")
     return data.count(b"[") + data.count(b"{"), data.count(b",")
 
 
-def _no_constant(word: str) -> float:
+def _reject_nan_or_infinity(word: str) -> float:
     raise ValueError(_("{text} is not a number", text=word))
 
 
-def _finite(word: str) -> float:
+def _parse_finite_float(word: str) -> float:
     value = float(word)
     if not math.isfinite(value):
         raise ValueError(_("{word} is too large a number", word=word[:40]))
@@ -107,8 +109,8 @@ LARGEST = 10**30
 """Far above any 64-bit size or id, yet small enough that sums and products can still be divided and printed."""
 
 
-def whole(word: str) -> int:
-    """Parse an integer from a node. Raises ValueError, which `understood` turns into FormatError."""
+def parse_bounded_int(word: str) -> int:
+    """Parse an integer from a node. Raises ValueError, which `parse_or_raise_format_error` turns into FormatError."""
     value = int(word)
     if abs(value) > LARGEST:
         raise ValueError(_("{word} is too large a number", word=word[:40]))
@@ -125,7 +127,7 @@ def _check_depth(value: Any) -> None:
         level = [part for each in inner for part in (each.values() if isinstance(each, dict) else each)]
 
 
-def unzipped(data: bytes, size: int, source: str) -> bytes:
+def gunzip_bounded(data: bytes, size: int, source: str) -> bytes:
     """Decompress one gzip member of at most `size` bytes, ignoring what follows it. Raises FormatError."""
     stream, out = zlib.decompressobj(wbits=31), BytesIO()  # BytesIO returns its content without a copy
     try:
@@ -149,7 +151,7 @@ def unzipped(data: bytes, size: int, source: str) -> bytes:
 _PIECE = 1 << 18
 
 
-def json_object(text: str, source: str) -> dict[str, Any]:
+def parse_json_object(text: str, source: str) -> dict[str, Any]:
     """Parse a JSON object. Raises FormatError for anything else."""
     value = load_json(text, source)
     if not isinstance(value, dict):
@@ -161,6 +163,6 @@ LAST_MOMENT = float(1 << 35)
 """A Unix time in the year 3058, low enough that sums and differences of such times are still valid dates."""
 
 
-def moment(seconds: float) -> float:
+def clamp_timestamp(seconds: float) -> float:
     """Clamp a Unix time from a node to the range that date arithmetic can handle."""
     return min(LAST_MOMENT, max(0.0, seconds))

@@ -10,20 +10,20 @@ from fleetrecover.errors import InputError
 from fleetrecover.language import _
 
 
-def short_id(run: str) -> str:
+def short_run_id(run: str) -> str:
     """Return the end of a run's id, which every command accepts in its place.
 
-    >>> short_id("r20260102T120000Z-ab12")
+    >>> short_run_id("r20260102T120000Z-ab12")
     'ab12'
     """
     end = run.rpartition("-")[2]
     return end if len(end) >= MIN_SUFFIX else run
 
 
-def started_at(run: str) -> datetime | None:
+def parse_run_start_time(run: str) -> datetime | None:
     """Return the time in a run's id; None if it has none.
 
-    >>> started_at("r20260102T120000Z-ab12").isoformat(), started_at("r1")
+    >>> parse_run_start_time("r20260102T120000Z-ab12").isoformat(), parse_run_start_time("r1")
     ('2026-01-02T12:00:00+00:00', None)
     """
     try:
@@ -39,7 +39,7 @@ MIN_SUFFIX = 4
 NEAREST = 5
 
 
-def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
+def match_run_id(wanted: str, runs: Collection[str], *, where: str) -> str:
     """Return the id in `runs` that `wanted` names: exactly, else as a prefix, else as a suffix of at least four
     characters.
 
@@ -75,17 +75,17 @@ def match_run(wanted: str, runs: Collection[str], *, where: str) -> str:
             ),
             hint=_("among them: {runs}", runs=shown),
         )
-    near = ", ".join(nearest(wanted, known))
+    near = ", ".join(find_similar_run_ids(wanted, known))
     raise InputError(
         _("run {run} is not known {location}", run=wanted, location=where),
         hint=_("closest matches: {suggestion}; `fleetrecover runs` lists them all", suggestion=near),
     )
 
 
-def nearest(wanted: str, runs: Collection[str]) -> tuple[str, ...]:
+def find_similar_run_ids(wanted: str, runs: Collection[str]) -> tuple[str, ...]:
     """Return the five most similar run ids, best first. The later run wins a tie."""
 
-    def alike(run: str) -> float:
+    def similarity(run: str) -> float:
         return max(difflib.SequenceMatcher(None, wanted, part).ratio() for part in (run, run[-len(wanted) :] or run))
 
-    return tuple(sorted(sorted(runs, reverse=True), key=alike, reverse=True)[:NEAREST])
+    return tuple(sorted(sorted(runs, reverse=True), key=similarity, reverse=True)[:NEAREST])

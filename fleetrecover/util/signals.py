@@ -1,7 +1,7 @@
 """Clean up on early exit: SIGTERM and SIGHUP raise an exception, as Ctrl-C does.
 
 A dropped login to the workstation, `systemctl stop` or a reboot then leaves no lock on a node and no secret in a file. A
-`scratch` directory is removed at the latest when the process exits, even if a thread was using it. If the process is
+`scratch_directory` directory is removed at the latest when the process exits, even if a thread was using it. If the process is
 killed outright, the next one removes it.
 """
 
@@ -33,16 +33,16 @@ class Terminated(BaseException):
         self.code = 128 + number
 
 
-def heed_signals() -> None:
+def install_signal_handlers() -> None:
     """Make SIGTERM and SIGHUP raise Terminated in the main thread. An ignored signal (nohup) stays ignored."""
     if threading.current_thread() is not threading.main_thread():
         return
     for number in HEEDED:
         if signal.getsignal(number) is signal.SIG_DFL:
-            signal.signal(number, _end)
+            signal.signal(number, _raise_terminated)
 
 
-def _end(number: int, _frame: FrameType | None) -> None:
+def _raise_terminated(number: int, _frame: FrameType | None) -> None:
     for each in HEEDED:  # a second signal must not interrupt the cleanup; SIGKILL still works
         signal.signal(each, signal.SIG_IGN)
     raise Terminated(number)
@@ -54,28 +54,28 @@ _in_use: dict[str, int] = {}
 
 
 @contextmanager
-def scratch() -> Iterator[Path]:
+def scratch_directory() -> Iterator[Path]:
     """Yield a private directory (0700) that is removed however the program ends, because snapshots hold secrets."""
-    heed_signals()
-    sweep()
-    name = _made()
+    install_signal_handlers()
+    remove_stale_scratch_dirs()
+    name = _create_locked_scratch_dir()
     try:
         yield Path(name)
     finally:
-        _remove(name)
+        _remove_scratch_dir(name)
 
 
-def sweep() -> None:
+def remove_stale_scratch_dirs() -> None:
     """Remove the scratch directories of this user's dead processes: those that nobody has locked."""
     with suppress(OSError):
         with os.scandir(tempfile.gettempdir()) as entries:
             found = [entry.path for entry in entries if entry.name.startswith(PREFIX) and entry.path not in _in_use]
         for name in found:
             with suppress(OSError):  # another user's, in use, or already gone
-                _sweep_one(name)
+                _remove_if_unlocked(name)
 
 
-def _sweep_one(name: str) -> None:
+def _remove_if_unlocked(name: str) -> None:
     lock = os.open(name, os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW)
     try:
         if os.fstat(lock).st_uid == os.geteuid():  # root could remove any user's, and that user controls its links
@@ -85,7 +85,7 @@ def _sweep_one(name: str) -> None:
         os.close(lock)
 
 
-def _made() -> str:
+def _create_locked_scratch_dir() -> str:
     """Create and lock a new directory. Retry if another process or thread swept it before it was locked."""
     while True:
         name = tempfile.mkdtemp(prefix=PREFIX)
@@ -100,14 +100,14 @@ def _made() -> str:
         os.close(lock)
 
 
-def _remove(name: str) -> None:
+def _remove_scratch_dir(name: str) -> None:
     shutil.rmtree(name, ignore_errors=True)
     if (lock := _in_use.pop(name, None)) is not None:
         os.close(lock)
 
 
 @atexit.register
-def _remove_all() -> None:
+def _remove_all_scratch_dirs() -> None:
     """Remove the remaining directories without waiting for threads. Files they have open vanish with the process."""
     for name in tuple(_in_use):
-        _remove(name)
+        _remove_scratch_dir(name)

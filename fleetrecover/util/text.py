@@ -15,9 +15,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from fleetrecover.language import (
-    counted as counted,
-    formatted,
-    joined,
+    format_text,
+    join_text,
+    pluralize as pluralize,
 )
 
 _UNSAFE = r"\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff"
@@ -25,46 +25,46 @@ _CONTROL = re.compile(rf"[\x00-\x08\x0b-\x1f{_UNSAFE}]")
 _IN_JSON = re.compile(rf"[{_UNSAFE}]")
 
 
-def visible(text: str) -> str:
+def escape_control_chars(text: str) -> str:
     r"""Return `text` with every character that a terminal would act on shown as its code. Newlines and tabs are kept.
 
-    >>> visible("\x1b[2Jgone")
+    >>> escape_control_chars("\x1b[2Jgone")
     '\\x1b[2Jgone'
     """
-    return _CONTROL.sub(_code, text)
+    return _CONTROL.sub(_escape_matched_char, text)
 
 
-def harmful(text: str) -> bool:
+def has_control_chars(text: str) -> bool:
     """Return whether the text has a character that a terminal would act on."""
     return _CONTROL.search(text) is not None
 
 
-def invisible(text: str) -> str:
+def name_invisible_char(text: str) -> str:
     r"""Name the first character that cannot be seen, or looks like a space and is none; empty if there is none.
 
-    >>> invisible("ops\u200b"), invisible("a b")
+    >>> name_invisible_char("ops\u200b"), name_invisible_char("a b")
     ('U+200B ZERO WIDTH SPACE', '')
     """
     found = next((each for each in text if not each.isprintable() and each not in "\t\r\n"), "")
     return f"U+{ord(found):04X} {unicodedata.name(found, '')}".rstrip() if found else ""
 
 
-def dumps(document: Any, *, indent: int | None = None) -> str:
+def dump_safe_json(document: Any, *, indent: int | None = None) -> str:
     r"""Return `document` as JSON that is safe to print and encode, and that parses back to the same value.
 
-    >>> dumps({"name": "\x9b2J\u202e"})
+    >>> dump_safe_json({"name": "\x9b2J\u202e"})
     '{"name": "\\u009b2J\\u202e"}'
     """
     text = json.dumps(document, indent=indent, ensure_ascii=False, default=str)
     return _IN_JSON.sub(lambda found: f"\\u{ord(found[0]):04x}", text)
 
 
-def _code(found: re.Match[str]) -> str:
+def _escape_matched_char(found: re.Match[str]) -> str:
     number = ord(found[0])
     return f"\\x{number:02x}" if number < 0x100 else f"\\u{number:04x}"
 
 
-def is_address(text: str) -> bool:
+def is_ip_address(text: str) -> bool:
     """Return whether the whole text is an IPv4 or IPv6 address."""
     try:
         ipaddress.ip_address(text)
@@ -73,27 +73,29 @@ def is_address(text: str) -> bool:
     return True
 
 
-def version_numbers(text: str, parts: int = 3) -> tuple[int, ...]:
+def parse_version_numbers(text: str, parts: int = 3) -> tuple[int, ...]:
     """Return a version's numbers for comparison; () if it has none.
 
-    >>> version_numbers("3.5.16"), version_numbers("3.10.0", 2) > version_numbers("3.4.23", 2), version_numbers("")
+    >>> parse_version_numbers("3.5.16"), parse_version_numbers("3.10.0", 2) > parse_version_numbers("3.4.23", 2), parse_version_numbers("")
     ((3, 5, 16), True, ())
     """
     return tuple(int(part) for part in re.findall(r"\d+", text)[:parts])
 
 
-def version_text(numbers: tuple[int, ...]) -> str:
+def format_version(numbers: tuple[int, ...]) -> str:
     """Format version numbers: (3, 6) becomes "3.6"."""
     return ".".join(map(str, numbers))
 
 
-def by_host(said: Mapping[str, str]) -> str:
+def join_host_messages(messages: Mapping[str, str]) -> str:
     """Join messages by host, each prefixed with the host's name exactly once.
 
-    >>> by_host({"n1": "n1: no answer", "n2": "declared dead"})
+    >>> join_host_messages({"n1": "n1: no answer", "n2": "declared dead"})
     'n1: no answer; n2: declared dead'
     """
-    return joined("; ", (formatted("{}: {}", name, why.removeprefix(f"{name}: ")) for name, why in said.items()))
+    return join_text(
+        "; ", (format_text("{}: {}", name, why.removeprefix(f"{name}: ")) for name, why in messages.items())
+    )
 
 
 def clean_path(path: str) -> str:
@@ -101,12 +103,12 @@ def clean_path(path: str) -> str:
     return re.sub(r"^//+", "/", posixpath.normpath(path)) if path else path
 
 
-def inside(path: str, directory: str) -> bool:
+def is_path_inside(path: str, directory: str) -> bool:
     """Return whether `path` is `directory` or is below it."""
     path, directory = clean_path(path), clean_path(directory)
     return path == directory or path.startswith(directory.rstrip("/") + "/")
 
 
-def words(text: str) -> tuple[str, ...]:
+def split_words(text: str) -> tuple[str, ...]:
     """Split a text into words, as a readable way to write a long list of names."""
     return tuple(text.split())

@@ -7,10 +7,10 @@ from functools import lru_cache
 
 
 @lru_cache(maxsize=4096)
-def seconds(text: str) -> float | None:
+def parse_iso_timestamp(text: str) -> float | None:
     """Convert an ISO 8601 time to Unix time; None if it is invalid or in year 1, the runtime's value for "never".
 
-    >>> seconds("2026-01-02T03:04:05.123456789Z"), seconds("0001-01-01T00:00:00Z"), seconds("")
+    >>> parse_iso_timestamp("2026-01-02T03:04:05.123456789Z"), parse_iso_timestamp("0001-01-01T00:00:00Z"), parse_iso_timestamp("")
     (1767323045.0, None, None)
     """
     head = text.partition(".")[0].rstrip("Z").partition("+")[0]
@@ -21,6 +21,6 @@ def seconds(text: str) -> float | None:
     return moment.timestamp() if moment.year > 1 else None
 
 
-def iso(moment: float) -> str:
+def format_utc_timestamp(moment: float) -> str:
     """Format a Unix time for display, in UTC."""
     return datetime.fromtimestamp(moment, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")

@@ -7,7 +7,7 @@ import pytest
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply import driver as module
-from fleetrecover.apply._dead_hosts import DeadMemberResponds, require_dead
+from fleetrecover.apply._dead_hosts import DeadMemberResponds, require_hosts_still_dead
 from fleetrecover.errors import Unreachable
 from fleetrecover.facts import Sighting
 from tests.apply.test_membership import URL, Bench, Cluster, Engine, Listed
@@ -34,8 +34,8 @@ def test_a_host_that_responds_to_the_last_look_stops_the_start(tmp_path, monkeyp
             return Mock(side_effect=error)
         return Mock()
 
-    monkeypatch.setattr(module, "require_dead", look)
-    monkeypatch.setattr(module, "in_background", at_once)
+    monkeypatch.setattr(module, "require_hosts_still_dead", look)
+    monkeypatch.setattr(module, "start_in_background", at_once)
     driver = Bench(tmp_path, Cluster([Listed(1, "n1", URL[1])], {"etcd1": Engine()}, {"etcd1": 1})).applier
     driver.dead, driver.clock = ("etcd2",), lambda: 0.0
     if age is not None:
@@ -69,7 +69,7 @@ def test_a_dead_member_must_still_be_silent_for_the_workstation_and_the_nodes(li
     seen = replace(survey(*nodes), sightings=(sighting,))
     transport = FakeTransport({"etcd1": {"peer-ports": from_node}, "etcd2": from_here})
     try:
-        require_dead(seen, transport, ["etcd2"] if listed else ["2"])
+        require_hosts_still_dead(seen, transport, ["etcd2"] if listed else ["2"])
     except DeadMemberResponds as error:
         assert error.host == responds
     else:

@@ -6,8 +6,8 @@ import subprocess
 
 import pytest
 
-from fleetrecover.apply._peer_port import require_peer_port
-from fleetrecover.commands._peer_port import listen
+from fleetrecover.apply._peer_port import require_peer_port_reachable
+from fleetrecover.commands._peer_port import listen_on_port
 from fleetrecover.model import Result
 from tests.apply.test_membership import ADD, URL, Bench, Cluster, Engine, Listed
 from tests.fakes.transport import FakeTransport
@@ -27,7 +27,7 @@ def test_the_listener_counts_only_if_it_ran_until_its_timeout(tmp_path, programs
     for name, body in programs.items():
         (tmp_path / name).write_text(f"#!/bin/sh\n{body}\n")
         (tmp_path / name).chmod(0o755)
-    probe = listen(2380, 1)
+    probe = listen_on_port(2380, 1)
     argv = [shutil.which("sh", path=os.defpath), "-c", probe.command.script]
     done = subprocess.run(argv, env={"PATH": str(tmp_path)}, capture_output=True, check=True)
     assert probe.meaning(Result(probe.command, 0, done.stdout, b"")) is has_listened
@@ -39,5 +39,5 @@ def test_a_joiner_without_openssl_is_added_with_a_note(tmp_path):
     bench.applier.events.note = notes.append
     odd = {"peer-ports": "0 refused", "peer-listen": ""}
     bench.applier.transport = FakeTransport({host: bench.cluster.answers(host, **odd) for host in ("etcd1", "etcd2")})
-    require_peer_port(bench.applier, ADD)
+    require_peer_port_reachable(bench.applier, ADD)
     assert ["not tested (openssl is missing" in note for note in notes] == [True]

@@ -74,7 +74,7 @@ def test_an_object_that_changed_after_the_list_is_not_replaced():
 class StoryWriter(KeyWriter):
     """Its transactions go to a story, and each succeeds."""
 
-    def _commit(self, transaction):
+    def _commit_transaction(self, transaction):
         for key, value in self.driver.sent.pop():
             self.member.put(key.decode(), value)
         return True
@@ -84,8 +84,8 @@ class StoryWriter(KeyWriter):
 def replaced(monkeypatch):
     """A story in which an encrypted Secret was just replaced, and the writer that did so."""
     story, driver = Story(), SimpleNamespace(sent=[], journal=SimpleNamespace(write=lambda *a, **k: None))
-    monkeypatch.setattr(commands, "creates", driver.sent.append)
-    monkeypatch.setattr(commands, "replaces", lambda key, value, revision: driver.sent.append([(key, value)]))
+    monkeypatch.setattr(commands, "build_create_txn", driver.sent.append)
+    monkeypatch.setattr(commands, "build_replace_txn", lambda key, value, revision: driver.sent.append([(key, value)]))
     story.put("namespaces/shop")
     at = story.put(TOKEN, b"k8s:enc:aescbc:v1:one:old")
     story.put(TOKEN, b"k8s:enc:aescbc:v1:one:live")

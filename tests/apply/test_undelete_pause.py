@@ -22,10 +22,10 @@ def test_a_host_that_does_not_confirm_its_pause_stops_the_writes_and_all_are_res
             raise Unreachable(step.node, "no route to host")
         return Result(action.command, 0, b"" if step.node in lost else b"paused\n", b"")
 
-    monkeypatch.setattr(controllers, "run_paths", lambda node, run: SimpleNamespace(hold="/hold"))
+    monkeypatch.setattr(controllers, "run_paths", lambda node, run: SimpleNamespace(lock_dir="/hold"))
     monkeypatch.setattr(controllers, "time", SimpleNamespace(time=lambda: now[0]))
     driver = SimpleNamespace(
-        act=act,
+        run_action=act,
         token="token",
         host=lambda name: Host(name, "127.0.0.1"),
         survey=SimpleNamespace(node=lambda name: name),
@@ -47,6 +47,6 @@ def test_the_controllers_are_paused_although_the_accident_deleted_their_own_keys
     moment = story.put("masterleases/10.0.0.1")
     story.delete("masterleases/10.0.0.1")
     story.survey = SimpleNamespace(nodes=(), fleet=Fleet("prod", ()))
-    monkeypatch.setattr(controllers, "look_at", lambda hosts, read: {"etcd1": ControllerManager(True, True, False)})
+    monkeypatch.setattr(controllers, "probe_hosts", lambda hosts, read: {"etcd1": ControllerManager(True, True, False)})
     assert controllers.find_controllers(story, history=story.history, moment=moment).hosts == ("etcd1",)
     assert not controllers.find_controllers(story, history=Story().history, moment=moment).exist

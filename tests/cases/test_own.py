@@ -54,7 +54,7 @@ def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
 def test_each_inventory_case_gives_the_expected_values_without_ansible(
     name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
     assert made(name, capsys) == []
 
 
@@ -65,5 +65,5 @@ def test_each_inventory_case_gives_the_expected_values_with_ansible(
     name: str, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """The right values are Ansible's own."""
-    monkeypatch.setattr(program, "installed", lambda: ANSIBLE)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: ANSIBLE)
     assert made(name, capsys) == []

@@ -31,7 +31,7 @@ def type_on_terminal(situation, line, answers, directory, *, patches=(), hosts=N
 
     def run():
         context.settings._consoles.clear()
-        real = [(context, "connected", context.connected), (fleetrecover.remote, "open_transport", open_transport)]
+        real = [(context, "connect_to_hosts", context.connect_to_hosts), (fleetrecover.remote, "open_transport", open_transport)]
         with acted(situation), ExitStack() as stack:
             for target, name, replacement in (*real, *patches):
                 stack.enter_context(mock.patch.object(target, name, replacement))

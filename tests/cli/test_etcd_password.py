@@ -80,7 +80,7 @@ def test_any_command_that_is_refused_after_a_denial_starts_over_as_root(error, a
         "undelete --namespace shop",
         {PASSWORD: "s3cret-word\n"},
         tmp_path,
-        patches=[(fleetrecover.flows.undelete, "undelete", undelete)],
+        patches=[(fleetrecover.flows.undelete, "undelete_keys", undelete)],
         hosts={"n1": {"read": failed(1, error)}},
     )
     assert (done.code, done.asked, "refused as root" in flat(done)) == (20, asked, bool(asked))

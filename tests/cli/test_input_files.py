@@ -28,7 +28,7 @@ PLAN, SURVEY = "recover --plan", "diagnose --from"
 @pytest.fixture
 def run(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr(ansible_tool, "installed", lambda: None)
+    monkeypatch.setattr(ansible_tool, "find_ansible_inventory", lambda: None)
 
     def go(command, name, text=None):
         monkeypatch.setattr(settings, "_consoles", {})
@@ -80,7 +80,7 @@ def test_a_file_without_an_end_is_refused():
 
 
 def test_variables_are_measured_before_ansible_reads_them(run, monkeypatch):
-    monkeypatch.setattr(ansible_tool, "installed", lambda: "false")
+    monkeypatch.setattr(ansible_tool, "find_ansible_inventory", lambda: "false")
     Path("group_vars").mkdir()
     Path("group_vars/all.yml").write_text(ALIASES)
     code, said = run(INIT, "hosts.ini", "[etcd]\na\n")

@@ -152,7 +152,7 @@ def check(make: Maker, seed: int, at: Path, capsys: pytest.CaptureFixture[str]) 
 @pytest.fixture(autouse=True)
 def alone(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading, without Ansible and without an ssh client, which would be asked a thousand times."""
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
     monkeypatch.setattr(shutil, "which", lambda *_, **__: None)
     monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", "ssh_config")
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))

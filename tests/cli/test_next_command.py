@@ -13,7 +13,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Problem
 from fleetrecover.language.message import paragraphs
-from fleetrecover.planning._lost_writes import LostWrites, way_to_undelete
+from fleetrecover.planning._lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.planning.undelete import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
@@ -70,7 +70,7 @@ def returned():
 
 def listing(lost_writes):
     modules = (fleetrecover.flows._lost_writes, fleetrecover.flows.losses)
-    return [(module, "lost_in_place", lambda *_: lost_writes) for module in modules]
+    return [(module, "read_lost_writes_on_hosts", lambda *_: lost_writes) for module in modules]
 
 
 RETURNED = listing(replace(LOST, predates_recovery=True))
@@ -182,8 +182,8 @@ def test_giving_up_the_running_cluster_for_a_returned_member_is_a_loss(tmp_path)
 @pytest.mark.parametrize(("answer", "refuses"), [("fake\n", False), ("\n", False), ("fake\n", True)])
 def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_run(answer, refuses, tmp_path):
     left = "Left to do: start n2."
-    advice = paragraphs([way_to_undelete(replace(LOST, backup="/k/original")), left])
-    losses = replace(LOST.losses("n1"), backed_up=("n3",))
+    advice = paragraphs([undelete_from_backup_advice(replace(LOST, backup="/k/original")), left])
+    losses = replace(LOST.summarize_losses("n1"), backed_up=("n3",))
     repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, None, None, exit_code=10)
     repair = replace(repair, next=advice, after_undelete=left, losses=losses)
 
@@ -197,7 +197,7 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
 
     patches = [
         (fleetrecover.cli.next_command, "recover", lambda *_: repair),
-        (fleetrecover.flows.undelete, "undelete", undelete),
+        (fleetrecover.flows.undelete, "undelete_keys", undelete),
     ]
     done = type_on_terminal(returned(), "recover", {CONFIRM: answer}, tmp_path, patches=patches)
     end = done.text.partition("to continue:")[2]

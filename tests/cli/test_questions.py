@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from fleetrecover.cli._questions import is_confirmed, unless_all_of, unless_the_name
+from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_host_list, describe_wrong_cluster_name
 from fleetrecover.model import Host
 
 SILENT = [Host("node2", "10.0.0.12"), Host("node3", "10.0.0.13", etcd_address="192.168.0.13")]
@@ -35,7 +35,7 @@ def answering(monkeypatch):
         with monkeypatch.context() as patch, open(terminal, closefd=False) as stdin:
             patch.setattr("sys.stdin", stdin)
             patch.setattr("sys.stderr", Screen())
-            is_yes = is_confirmed("? ", objection, said.append)
+            is_yes = ask_until_valid_answer("? ", objection, said.append)
         assert not left
         return is_yes, said
 
@@ -48,17 +48,17 @@ def answering(monkeypatch):
     "answer", ["node2 node3", "node3, node2", "Node2 Node3", "10.0.0.12 192.168.0.13", "node2，node3"]
 )
 def test_every_silent_host_by_name_or_address_is_a_yes(answering, answer):
-    assert answering(partial(unless_all_of, SILENT), f"{answer}\n") == (True, [])
+    assert answering(partial(describe_wrong_host_list, SILENT), f"{answer}\n") == (True, [])
 
 
 def test_a_slip_is_named_and_the_question_comes_again(answering):
-    assert answering(partial(unless_all_of, SILENT), "node2 ndoe3\n", "node2 10.0.0.12\n", "node2 node3\n") == (
+    assert answering(partial(describe_wrong_host_list, SILENT), "node2 ndoe3\n", "node2 10.0.0.12\n", "node2 node3\n") == (
         True,
         ["ndoe3 is not one of them. Press Enter to cancel.", "That leaves out node3. Press Enter to cancel."],
     )
 
 
-@pytest.mark.parametrize("objection", [partial(unless_all_of, SILENT), partial(unless_the_name, "prod")])
+@pytest.mark.parametrize("objection", [partial(describe_wrong_host_list, SILENT), partial(describe_wrong_cluster_name, "prod")])
 def test_yes_is_never_the_answer_and_the_third_slip_ends_it(answering, objection):
     is_yes, said = answering(objection, "yes\n", "y\n", "yes\n")
     assert (is_yes, len(said), "Enter" in said[-1]) == (False, 3, False)
@@ -66,12 +66,12 @@ def test_yes_is_never_the_answer_and_the_third_slip_ends_it(answering, objection
 
 @pytest.mark.parametrize("keys", ["\n", "no\n", "\x04"])
 def test_enter_no_and_the_end_of_input_cancel_at_once(answering, keys):
-    assert answering(partial(unless_the_name, "prod"), keys) == (False, [])
+    assert answering(partial(describe_wrong_cluster_name, "prod"), keys) == (False, [])
 
 
 def test_an_enter_from_before_the_question_is_ignored(answering):
-    assert answering(partial(unless_the_name, "prod"), "prod\n", early="\n\n") == (True, [])
+    assert answering(partial(describe_wrong_cluster_name, "prod"), "prod\n", early="\n\n") == (True, [])
 
 
 def test_an_answer_that_was_typed_ahead_counts(answering):
-    assert answering(partial(unless_the_name, "prod"), early="\nprod\n") == (True, [])
+    assert answering(partial(describe_wrong_cluster_name, "prod"), early="\nprod\n") == (True, [])

@@ -16,7 +16,7 @@ import pytest
 from fleetrecover import __version__
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.cli.subcommands.init import not_reached
+from fleetrecover.cli.subcommands.init import build_unreachable_node_error
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.errors import HostKeyProblem, LoginFailed, OutcomeUnknown, RemoteError, Unreachable
 from fleetrecover.facts import NodeFacts, Problem
@@ -148,7 +148,7 @@ def test_init_passes_on_the_host_key_error_and_hint() -> None:
     node = NodeFacts(
         Host("node", "x"), reachable=False, problem=Problem("host-key", "node: its host key is not in f", hint)
     )
-    error = not_reached("root@10.0.0.1", node)
+    error = build_unreachable_node_error("root@10.0.0.1", node)
     assert (error.code, error.message, error.hint) == (12, "root@10.0.0.1: its host key is not in f", hint)
 
 
@@ -255,7 +255,7 @@ def test_clean_finished_shows_the_loss_of_each_run_that_one_accept_loss_covers(m
             return BackupLead()
         return BackupLead(40, where="discarded on n2") if run == "r9" else BackupLead(10**12, where="withdrawn on n1")
 
-    monkeypatch.setattr("fleetrecover.planning.clean.ahead_of_serving", lead)
+    monkeypatch.setattr("fleetrecover.planning.clean.compare_backups_with_cluster", lead)
     for options, code in (((), 20), (("--accept-loss", str(10**12)), 0)):
         said = say(Situation(replace(survey, nodes=tuple(nodes))), ["clean", "--finished", "--dry-run", *options])
         screen = " ".join(said.text.split())

@@ -8,7 +8,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped, without_bumps
+from fleetrecover.cluster.bumps import BUMP, bump_for, rewound, skipped, subtract_guessed_bumps
 from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
 from fleetrecover.records.journal import Journal, journaled_revision
@@ -61,7 +61,7 @@ def test_a_later_bump_is_higher_even_if_no_disk_records_the_first() -> None:
     first = 604 + bump_for(survey(node(1, db=database(604))), 604, "r20270301T100000Z-aaaa")
     second = 269 + bump_for(survey(node(1)), 269, "r20270301T100140Z-bbbb")
     assert first + 1_000_000 < second < 10**14
-    assert without_bumps(first - 269) == 604 - 269
+    assert subtract_guessed_bumps(first - 269) == 604 - 269
 
 
 @pytest.mark.parametrize("revision", [269, 0], ids=["known", "unreadable"])

@@ -47,7 +47,7 @@ def test_the_host_with_less_data_is_never_chosen_as_the_member(
 ) -> None:
     """Its disk may have been wiped and bootstrapped again."""
     for pair in ((one, other), (other, one)):
-        found, why = histories._member_of(*pair)
+        found, why = histories._choose_real_member(*pair)
         if keeps[1] == "has at least as much data as the other" and one.log is other.log:
             assert found is pair[0]
         else:
@@ -69,7 +69,7 @@ def test_the_host_with_less_data_is_never_chosen_as_the_member(
 def test_the_copy_with_writes_that_the_other_lacks_is_ahead(
     one: Log | None, other: Log | None, ahead: str | None
 ) -> None:
-    found = histories._ahead(host(1, one), host(2, other))
+    found = histories._node_with_newer_wal(host(1, one), host(2, other))
     assert (found and found.name) == ahead
 
 
@@ -88,7 +88,7 @@ def test_both_recoveries_are_offered_for_two_rebootstrapped_copies() -> None:
 def test_only_hosts_of_the_same_cluster_are_assigned_to_a_side() -> None:
     foreign = log(3, [(2, 20)], cluster=8)
     one, other = host(1, EQUAL), host(2, log(1, [(2, 9), (3, 20)]))
-    sides = histories._sides(
+    sides = histories._split_into_histories(
         survey(one, other, host(3, foreign), host(4, None), host(5, log(5, [(2, 20)]))), one, other
     )
     assert [side.names for side in sides] == ["etcd1, etcd5", "etcd2"]
@@ -98,11 +98,11 @@ def test_data_in_a_runs_backup_is_not_a_duplicate() -> None:
     def moved(**more: Any) -> bool:
         found = replace(host(2, EQUAL), **more)
         assert found.data is not None
-        return histories._moved_away(replace(found, data=replace(found.data, has_member=False)))
+        return histories._was_data_moved_away(replace(found, data=replace(found.data, has_member=False)))
 
     assert moved()
     assert not moved(status=status(2))
-    assert not histories._moved_away(host(2, EQUAL))
+    assert not histories._was_data_moved_away(host(2, EQUAL))
 
 
 def test_a_peer_url_that_both_copies_advertise_does_not_decide() -> None:

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.cluster._liveness import Contact, is_alive
+from fleetrecover.cluster._liveness import Contact, is_member_alive
 from fleetrecover.facts import Sighting
 
 
@@ -32,4 +32,4 @@ def seen(ssh="silent", client="silent", peer="silent", **more):
     ],
 )
 def test_whether_a_member_is_alive(contact, sighting, alive):
-    assert is_alive(contact, sighting) is alive
+    assert is_member_alive(contact, sighting) is alive

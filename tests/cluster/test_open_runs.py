@@ -10,7 +10,7 @@ from fleetrecover.cluster.interrupted import close_stale
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.quorum_lost import _pinned_choice
+from fleetrecover.diagnosis.quorum_lost import _survivor_choice_of_run
 from fleetrecover.diagnosis.rules.runs import run_finding, stale_findings
 from fleetrecover.facts import NodeFacts
 from tests.cluster.builders import DEAD_SURVIVOR, LATE, reset_run_dir, reset_survivor, seeded_node
@@ -109,7 +109,7 @@ def test_a_survivor_missing_from_the_inventory_is_reported_as_possibly_renamed()
 def test_a_survivor_pinned_by_a_run_claims_no_wal_evidence() -> None:
     run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1"),))))
     assert run is not None
-    choice = _pinned_choice(run)
+    choice = _survivor_choice_of_run(run)
     assert (choice.survivor, choice.logs_needed, choice.logs_read, choice.voters) == ("etcd1", 0, 0, 0)
 
 

@@ -27,8 +27,8 @@ def test_a_probe_depends_on_the_previous_one_only_on_request() -> None:
     "make",
     [
         lambda: Action.of("x", ["mv a b", "sync"]),
-        lambda: pods._action("x", ["mv a b", "sync"]),
-        lambda: services._action("x", "mv a b", "sync"),
+        lambda: pods._build_pod_action("x", ["mv a b", "sync"]),
+        lambda: services._build_service_action("x", "mv a b", "sync"),
         lambda: snapshot_action("x", ["mv a b", "sync"]),
     ],
 )

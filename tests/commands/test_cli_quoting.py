@@ -24,7 +24,7 @@ _KNOWN: Mapping[str, Any] = {
     "ctl": etcdctl.Etcdctl(Containers(CLI), "etcd", "http://127.0.0.1:2379"),
     "tool": RestoreTool("etcdutl", True),
     "containers": [("a b", "c'd", True)],
-    "making": containers.make_container("a b", [CLI, "create"], [], []),
+    "create_action": containers.make_container("a b", [CLI, "create"], [], []),
     "identity": RestoredIdentity("n", ("http://a",), (("n", ("http://a",)),), "t"),
 }
 _SIMPLE: Mapping[Any, Any] = {str: "a b", int: 5, bool: True, float: 1.0}
@@ -43,7 +43,8 @@ def scripts() -> Iterator[tuple[str, Command]]:
             hints = typing.get_type_hints(function)
             gives = typing.get_origin(hints.get("return")) or hints.get("return")
             takes = {"cli", "ctl"} & set(hints)
-            if function.__module__ != module.__name__ or gives not in (Probe, Action, Command) or not takes:
+            is_own = (function.__module__, function.__name__) == (module.__name__, name)
+            if not is_own or gives not in (Probe, Action, Command) or not takes:
                 continue
             yield f"{module.__name__.rpartition('.')[2]}.{name}", _command(function, hints)
 
@@ -61,7 +62,7 @@ SCRIPTS = dict(scripts())
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_every_script_quotes_the_container_cli_path(name: str) -> None:
     script = SCRIPTS[name].script
-    assert "my tools" in script or name == "schedule.scheduler", "it is not used at all"
+    assert "my tools" in script or name == "schedule.detect_scheduler", "it is not used at all"
     assert CLI not in script, "as it is it would be several words, and open a quote"
     assert script.count("'/opt/my tools/doc'\"'\"'ker'") == script.count("my tools")
     subprocess.run(["sh", "-n"], input=script, text=True, check=True, timeout=60)

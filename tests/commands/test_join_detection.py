@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl, _let_in
+from fleetrecover.commands.etcdctl import NOT_ACCEPTING, Etcdctl, _test_port_accepts_clients
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import program, run
 
@@ -32,7 +32,7 @@ def test_a_connection_in_the_listen_queue_is_detected(address: str, shell: str) 
         except OSError:
             pytest.skip(f"this machine has no {address}")
         server.listen()
-        asked = _let_in(f"https://127.0.0.1:{server.getsockname()[1]}")
+        asked = _test_port_accepts_clients(f"https://127.0.0.1:{server.getsockname()[1]}")
         assert succeeds(asked, shell), "nobody has called"
         with socket.create_connection(server.getsockname()[:2]):
             assert not succeeds(asked, shell)

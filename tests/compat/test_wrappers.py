@@ -104,7 +104,7 @@ def test_a_plan_is_checked_with_or_without_its_fleet(with_fleet):
 
 @pytest.mark.parametrize(("size", "bulk"), [(10, False), (10**10, True)])
 def test_the_size_of_a_download_selects_the_connection_and_is_allowed(size, bulk):
-    transport = SimpleNamespace(_stream=lambda _, command, **how: (command.most, how["bulk"]))
+    transport = SimpleNamespace(_run_streaming=lambda _, command, **how: (command.most, how["bulk"]))
     most, chosen = SshTransport.download(transport, "etcd1", Command("get", "cat f"), io.BytesIO(), size=size)
     assert most >= size and chosen is bulk
 

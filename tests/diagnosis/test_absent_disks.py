@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster._disks import needs_no_mount
+from fleetrecover.cluster._disks import can_ignore_absent_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import spare_root
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -106,14 +106,14 @@ def test_which_absent_mounts_block_a_host(at_boot, written, kind, is_free):
     survey = with_data_dir(stopped_survey(3, 0), "n1", absent=replace(DISK, at_boot=at_boot, written=written))
     runs = (RunDir("r1", f"{DATA}.fleetrecover/r1", RunManifest("r1", "fake", "n2", "", kind)),) if kind else ()
     node = with_node(survey, "n1", keeps=runs).node("n1")
-    assert needs_no_mount(node, replace(node.containers[0], started_at="1970-01-01T00:01:00Z")) is is_free
+    assert can_ignore_absent_mount(node, replace(node.containers[0], started_at="1970-01-01T00:01:00Z")) is is_free
 
 
 @pytest.mark.parametrize(("attached", "is_free"), [(True, False), (None, False), (False, True)])
 def test_an_empty_directory_below_a_noauto_line_is_unknown_if_the_device_may_be_there(attached, is_free):
     disk = replace(DISK, at_boot=False, written=None, attached=attached)
     node = with_data_dir(stopped_survey(3, 0), "n1", absent=disk).node("n1")
-    assert needs_no_mount(node, node.containers[0]) is is_free
+    assert can_ignore_absent_mount(node, node.containers[0]) is is_free
 
 
 def test_a_mount_over_a_running_etcd_degrades_a_cluster_and_blocks_its_recovery():

@@ -66,7 +66,7 @@ def test_recover_with_nothing_to_do_gives_the_same_advice_as_diagnose(monkeypatc
     seen = serving(1, 2)
     nothing = cast("Any", None)
     for module in (observe, salvage):
-        monkeypatch.setattr(module, "take_hashes", lambda *_: None)
+        monkeypatch.setattr(module, "collect_member_hashes", lambda *_: None)
     means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
         flow.nothing_to_do(means, seen, diagnose(seen, RecoverOptions()))

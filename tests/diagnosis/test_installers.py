@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.instances import derived
+from fleetrecover.cluster.instances import derive_member_definition
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis._installers import etcd_only_advice, rke_findings
+from fleetrecover.diagnosis._installers import etcd_only_advice, rke_rebuild_findings
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.hosts import obstacle
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Certificate, FileFault, Launcher, PodSetup
-from fleetrecover.planning.ending import installer_steps, remaining_work
+from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys
@@ -49,13 +49,13 @@ def of_kubeadm(*nodes):
 
 def last_screen(seen, unable=()):
     missing = [each.name for each in seen.nodes if not each.healthy]
-    return remaining_work(seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=())
+    return missing_hosts_advice(seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=())
 
 
 def test_rke_gets_one_line_on_the_last_screen_and_its_steps_in_a_note():
     seen = of_rke(off(2), off(3))
     assert last_screen(seen).endswith("remove them there and move their data away (steps: `fleetrecover diagnose -v`).")
-    [note] = rke_findings(seen)
+    [note] = rke_rebuild_findings(seen)
     marks = ["Active", "`rke up`", "10.0.0.2", "mv /var/lib/etcd/member /var/lib/etcd.old", "one clean host at a time"]
     assert sorted(marks, key=note.advice.index) == marks
     assert "the roles that it had" in note.advice
@@ -71,28 +71,28 @@ def test_a_left_out_host_that_recover_can_add_gets_one_list_of_steps():
 def test_a_former_member_without_a_host_gets_rkes_steps_on_the_last_screen():
     """`diagnose` knows only the inventory's hosts."""
     seen = of_rke()
-    screen = remaining_work(seen, seen, missing=["etcd-db7"], unable={}, second_cluster=())
+    screen = missing_hosts_advice(seen, seen, missing=["etcd-db7"], unable={}, second_cluster=())
     assert "remove etcd-db7 from cluster.yml" in screen
 
 
 @pytest.mark.parametrize("name", ["etcd", "etcd-old", "etcd.fleetrecover-r1"])
 def test_rke_steps_remove_a_container_by_its_current_name(name):
-    [note] = rke_findings(of_rke(node(2, containers=(surveys.container("exited", name=name),))))
+    [note] = rke_rebuild_findings(of_rke(node(2, containers=(surveys.container("exited", name=name),))))
     assert re.findall(r"docker rm ([\w.-]+)", note.advice) == [name]
 
 
 def test_rke_steps_are_given_only_for_non_members_of_an_available_rke_cluster():
-    assert not list(rke_findings(of_rke()))
-    assert not list(rke_findings(survey(serving(), off(2))))
-    assert not list(rke_findings(survey(node(1, containers=(surveys.container(labels=RKE),)), off(2))))
-    [note] = rke_findings(of_rke(blank(2)))
+    assert not list(rke_rebuild_findings(of_rke()))
+    assert not list(rke_rebuild_findings(survey(serving(), off(2))))
+    assert not list(rke_rebuild_findings(survey(node(1, containers=(surveys.container(labels=RKE),)), off(2))))
+    [note] = rke_rebuild_findings(of_rke(blank(2)))
     assert "mv " not in note.advice, "it has no data"
 
 
 @pytest.mark.parametrize(("last", "revision", "is_offered"), [(15, 8, True), (5000, 4000, False)])
 def test_rke_steps_are_withheld_while_a_returned_disk_has_more_than_the_cluster(last, revision, is_offered):
     returned = node(2, log(2, [(2, last)]), db=surveys.database(revision), containers=(surveys.container("exited"),))
-    assert bool(list(rke_findings(of_rke(returned)))) is is_offered
+    assert bool(list(rke_rebuild_findings(of_rke(returned)))) is is_offered
 
 
 @pytest.mark.parametrize(("setup", "is_told"), [(PodSetup.NOT_A_NODE, True), (None, False)])
@@ -115,10 +115,10 @@ def test_a_host_whose_member_was_removed_gets_the_name_that_rke_knows(initial, n
         "--initial-advertise-peer-urls=https://10.0.0.1:2380",
         f"--initial-cluster={initial}",
     ]
-    spec = from_argv(["docker", "run", "--name=etcd", "etcd:v3.4.23", "etcd", *flags])
-    own = replace(make_container(1, 1), spec=spec, config=EtcdConfig.of(spec))
+    spec = parse_docker_run_argv(["docker", "run", "--name=etcd", "etcd:v3.4.23", "etcd", *flags])
+    own = replace(make_container(1, 1), spec=spec, config=EtcdConfig.from_spec(spec))
     seen = survey(serving(containers=(own,), hostname="node1"), blank(2, hostname="node2"))
-    assert EtcdConfig.of(derived(seen, (), seen.node("etcd2"), spec, "node1")[0]).name == name
+    assert EtcdConfig.from_spec(derive_member_definition(seen, (), seen.node("etcd2"), spec, "node1")[0]).name == name
 
 
 def test_a_reinstalled_kubeadm_host_is_left_to_kubeadm_join():
@@ -142,7 +142,7 @@ def test_a_reinstalled_kubeadm_host_is_left_to_kubeadm_join():
     ],
 )
 def test_a_host_without_a_manifest_is_left_out_only_if_its_kubelet_cannot_run_etcd_as_a_node(is_stacked, host, code):
-    found = obstacle(of_kubeadm(serving(is_control_plane=is_stacked), host), host)
+    found = first_host_obstacle_finding(of_kubeadm(serving(is_control_plane=is_stacked), host), host)
     assert (found and found.code) == code
 
 
@@ -157,13 +157,13 @@ def test_the_old_member_of_a_reinstalled_host_is_removed_but_not_one_that_kubead
     seen, options = of_kubeadm(*healthy, blank(3)), RecoverOptions()
     plan = make_plan(seen, diagnose(seen, options), options, run="r1", started="")
     assert [step.member_id for step in plan.steps if isinstance(step, RemoveMember)] == removed
-    assert plan.unable == ("etcd3",)
+    assert plan.hosts_unable_to_join == ("etcd3",)
 
 
 @pytest.mark.parametrize("among", [(1,), (1, 2), (1, 2, 3)])
 def test_rkes_steps_say_that_writes_pause_below_three_members(among):
     nodes = [serving(number, among, containers=(surveys.container(labels=RKE),)) for number in among]
-    [note] = rke_findings(survey(*nodes, off(4)))
+    [note] = rke_rebuild_findings(survey(*nodes, off(4)))
     assert ("Writes pause" in note.advice) is (len(among) < 3)
 
 
@@ -182,20 +182,20 @@ def restored(*setups, **more):
     ],
 )
 def test_hosts_that_all_have_only_etcd_get_the_state_file_before_rke_up(saved, first_step):
-    steps = installer_steps(*restored(PodSetup.NOT_A_NODE, PodSetup.NOT_A_NODE), saved)
+    steps = installer_follow_up_advice(*restored(PodSetup.NOT_A_NODE, PodSetup.NOT_A_NODE), saved)
     marks = ["Kubernetes is not running on etcd1, etcd2", first_step, "`rke up`", "In Rancher"]
     assert sorted(marks, key=steps.index) == marks
 
 
 def test_hosts_that_are_still_nodes_need_no_state_file():
-    assert installer_steps(*restored(None, None)) == ""
-    steps = installer_steps(*restored(None, PodSetup.NOT_A_NODE))
+    assert installer_follow_up_advice(*restored(None, None)) == ""
+    steps = installer_follow_up_advice(*restored(None, PodSetup.NOT_A_NODE))
     assert steps.startswith("etcd2 has only etcd") and "rkestate" not in steps
 
 
 @pytest.mark.parametrize(("helper", "warns"), [("etcd-restore", True), ("etcd-rolling-snapshots", False)])
 def test_a_restore_that_rancher_may_repeat_is_named(helper, warns):
-    steps = installer_steps(*restored(None, helpers=((helper, "exited"),)))
+    steps = installer_follow_up_advice(*restored(None, helpers=((helper, "exited"),)))
     assert ("etcd-restore on etcd1. Rancher may run that restore again" in steps) is warns
 
 

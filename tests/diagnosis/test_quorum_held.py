@@ -53,7 +53,7 @@ def test_the_force_flag_on_a_runs_own_container_needs_no_repair() -> None:
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
         there = survey(serves(1, 1, containers=(own,), keeps=(reset_run_dir("r1"),)))
-        assert quorum_held._forced(there, members_of(there, configuration((1,)))) is forced
+        assert quorum_held._runs_with_force_new_cluster(there, members_of(there, configuration((1,)))) is forced
 
 
 def test_a_healthy_member_in_a_renamed_container_is_repaired() -> None:
@@ -79,7 +79,7 @@ def test_each_verdict_has_its_exit_code() -> None:
 
 def test_two_dead_arguments_for_one_host_are_repeated_as_one() -> None:
     said = frozenset({("etcd-node3", "etcd3"), ("third", "etcd3")})
-    assert diagnosis._options(RecoverOptions(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
+    assert diagnosis._format_options_to_repeat(RecoverOptions(frozenset({"etcd3"}), spelt=said)) == " --dead etcd-node3"
 
 
 def test_a_host_that_is_declared_dead_is_not_reported_as_a_non_member() -> None:

@@ -76,7 +76,7 @@ def test_data_inside_a_container_is_the_cause_unless_the_wals_have_diverged() ->
         (True, Verdict.UNDETERMINED, "contradiction"),
     ):
         choice = NoChoice("no member's WAL is readable", contradiction=contradiction)
-        found = quorum_lost._with_nobody(there, RecoverOptions(), (), choice, None, [inside], None)
+        found = quorum_lost._diagnose_without_survivor(there, RecoverOptions(), (), choice, None, [inside], None)
         assert found.cause is not None
         assert (found.verdict, found.cause.code) == (verdict, code)
         assert found.findings.count(inside) == 1
@@ -84,7 +84,7 @@ def test_data_inside_a_container_is_the_cause_unless_the_wals_have_diverged() ->
 
 def test_without_a_survivor_the_advice_lists_the_remaining_options() -> None:
     def advice(*, contradiction: bool = False, other: Any = None, by_hand: str = "mv it back") -> str:
-        return quorum_lost._nobody_finding(NoChoice("none", contradiction=contradiction), other, by_hand).advice
+        return quorum_lost._no_survivor_finding(NoChoice("none", contradiction=contradiction), other, by_hand).advice
 
     assert advice().startswith("mv it back; `fleetrecover snapshot list`")
     assert advice(contradiction=True).startswith("`fleetrecover snapshot list`")
@@ -96,14 +96,14 @@ def test_rebuilding_from_a_complete_wal_is_preferred_to_another_members_database
     whole = replace(stopped(1), db_problem=Problem("corrupt", "a page is cut off"))
     there = survey(whole, node(2, containers=DOWN, db=database(30, applied=9)))
     aside = NoChoice("none", aside=(Disqualified("etcd1", "no-database", "its database is damaged"),))
-    assert "member/snap/db" in quorum_lost._left_by_hand(there, RecoverOptions(), aside)
-    assert "snapshot restore" not in quorum_lost._left_by_hand(there, RecoverOptions(), aside)
+    assert "member/snap/db" in quorum_lost._manual_salvage_advice(there, RecoverOptions(), aside)
+    assert "snapshot restore" not in quorum_lost._manual_salvage_advice(there, RecoverOptions(), aside)
 
 
 def test_data_is_reported_as_moved_only_if_a_run_has_backed_it_up() -> None:
     there = node(1, None, keeps=(reset_run_dir("r1"),))
-    assert quorum_lost._kept_by_another(there) is None
-    told = quorum_lost._kept_by_another(node(1, None, keeps=(reset_run_dir("r1"), reset_run_dir("r2", original=True))))
+    assert quorum_lost._survivor_in_backup_finding(there) is None
+    told = quorum_lost._survivor_in_backup_finding(node(1, None, keeps=(reset_run_dir("r1"), reset_run_dir("r2", original=True))))
     assert told is not None and "run r2 has moved to a backup" in told.message
 
 
@@ -114,7 +114,7 @@ class TestDivergedHistories:
     empty = node(2, log(2, [(9, 4)], writes=0))
 
     def told(self, *nodes: NodeFacts, choice: Any = COMPLETE_CHOICE, mute: tuple[str, ...] = ()) -> str | None:
-        found = quorum_lost._histories_finding(survey(*nodes), choice, mute)
+        found = quorum_lost._diverged_logs_finding(survey(*nodes), choice, mute)
         return None if found is None else found.message
 
     def test_wals_are_reported_only_if_they_contradict_each_other(self) -> None:

@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.symptoms import Symptoms
 from fleetrecover.facts import LastWrite, RunDir
-from fleetrecover.flows._journaled import with_removals
+from fleetrecover.flows._journaled import read_removals_from_journals
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.data_loss import data_loss
@@ -84,7 +84,7 @@ def journal(tmp_path, monkeypatch):
 
 
 def removed_by(survey):
-    return [node.removed_by for node in with_removals(survey).nodes]
+    return [node.removed_by for node in read_removals_from_journals(survey).nodes]
 
 
 def test_the_journal_names_the_run_that_rebuilt_the_cluster_without_a_member(journal):

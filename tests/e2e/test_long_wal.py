@@ -52,14 +52,14 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
     lab, _ = fleet(3, "3.4.23")
     lab.client().fill("/bulk/", 4000, 10_000)
     _, survivor = lose_most(lab)
-    events, connect, finish = [], _connecting.connect_to, Bookmark._finish
+    events, connect, finish = [], _connecting.connect_to, Bookmark._fetch_and_read_log
 
     def read(bookmark, reader, needed, fetch):
         events.append("rest of the WAL" if reader.names else "whole WAL")
         return finish(bookmark, reader, needed, fetch)
 
     monkeypatch.setattr(_connecting, "connect_to", lambda target: events.append("connect") or connect(target))
-    monkeypatch.setattr(Bookmark, "_finish", read)
+    monkeypatch.setattr(Bookmark, "_fetch_and_read_log", read)
     monkeypatch.setattr(limits, "FRESH", 600)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     monkeypatch.chdir(tmp_path)

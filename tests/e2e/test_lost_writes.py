@@ -28,7 +28,7 @@ def follow(lab, tool, ran, *words):
 
 def leader_of(lab):
     for host in lab.hosts:
-        status = lab.client()._ask(host.name, "/maintenance/status", {})
+        status = lab.client()._post_request(host.name, "/maintenance/status", {})
         if status["leader"] == status["header"]["member_id"]:
             return host.name
     raise AssertionError("no leader")
@@ -64,7 +64,7 @@ def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
     for name in dead:
         # Hashing commits the database. Before its first commit it has no applied index, and `clean` cannot place it.
         client.get("/old/gone", name)
-        client._ask(name, "/maintenance/hash", {})
+        client._post_request(name, "/maintenance/hash", {})
         lab.shell(name, f"cp {DATABASE} /root/db")
 
     lab.shell(survivor, "iptables -I INPUT -p tcp -m multiport --ports 2380 -j DROP")
@@ -81,9 +81,9 @@ def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
         lab.shell(name, "docker stop -t 1 etcd" + f"; cp /root/db {DATABASE}" * only_in_wal)
         lab.cut(name)
     lab.shell(survivor, "iptables -D INPUT 1; iptables -D OUTPUT 1")
-    term = int(client._ask(survivor, "/maintenance/status", {})["raftTerm"])
+    term = int(client._post_request(survivor, "/maintenance/status", {})["raftTerm"])
     recovery = recover_without(lab, tool, dead, method)
-    assert int(client._ask(survivor, "/maintenance/status", {})["raftTerm"]) > term + 1000
+    assert int(client._post_request(survivor, "/maintenance/status", {})["raftTerm"]) > term + 1000
 
     client.put("/orders/cancelled", "again", survivor)
     for key in ("/orders/cancelled", "/old/gone", "/old/changed-then-gone"):

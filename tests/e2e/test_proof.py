@@ -124,7 +124,7 @@ def test_members_that_agree_with_each_other_but_not_with_the_proof_fail_the_chec
     def other(*given: Any) -> Any:
         return replace(proof(*given), hash=1)
 
-    monkeypatch.setattr(isolation, "read_proof", other)
-    monkeypatch.setattr(limits, "VERIFY_LOOKS", 2)
+    monkeypatch.setattr(isolation, "query_revision_and_hash", other)
+    monkeypatch.setattr(limits, "VERIFY_ATTEMPTS", 2)
     with pytest.raises(CheckFailed, match="the survivor's was 1"):
         reseeded(lab, tmp_path, monkeypatch)

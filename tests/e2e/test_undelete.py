@@ -319,7 +319,7 @@ def test_a_held_resource_and_all_of_the_default_namespace_come_back_by_the_print
 
 
 @SLOW
-@types("retain_command", "kubectl patch {}", "kubectl delete {}")
+@types("format_retain_volumes_command", "kubectl patch {}", "kubectl delete {}")
 def test_the_printed_steps_save_a_terminating_claim_and_keep_both_volumes(fleet, programs, tmp_path):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     tool = replace(tool, inventory=tmp_path / "hosts.toml")  # this one relies on the order alone

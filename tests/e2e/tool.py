@@ -16,7 +16,7 @@ from fleetrecover.lab.layout import DOCKER
 from tests import forked
 from tests.e2e.proxy import Proxy
 
-__all__ = ["Ran", "Tool", "end_started", "leader_of", "original_containers", "restart_policy", "state_of", "tree_hash"]
+__all__ = ["Ran", "Tool", "end_started", "query_leader", "original_containers", "restart_policy", "state_of", "tree_hash"]
 
 ROOT = Path(__file__).parents[2]
 STARTED: list[subprocess.Popen[str]] = []

@@ -103,7 +103,7 @@ def restore(cluster, file):
 def bump(data, by=BUMP):
     database = data / "member/snap/db"
     with database.open("rb") as file:
-        patches = bbolt.drive(bump_plan("db", facts_of(database).revision + by), snapshot.reader(file))
+        patches = bbolt.run_read_plan(bump_plan("db", facts_of(database).revision + by), snapshot.reader(file))
     for patch in patches:
         overwrite(database, patch.offset, patch.data)
 

@@ -59,12 +59,12 @@ def test_the_last_writes_are_found_in_a_tree_of_any_depth(below: int, keys: int)
     content = {b"key": rows | no_write, b"auth": {revision(1): b""}, b"lease": {b"1": b""}, b"meta": {}}
     data = DbWriter(below=below).build(content)
     read = Recorder(data)
-    last = bbolt.drive(bbolt.writes_plan("db"), read)
+    last = bbolt.run_read_plan(bbolt.writes_plan("db"), read)
     assert [*last] == [key[:17] for key in sorted(rows)[-len(last) :]]
     assert len(last) == len(rows) or len(last) > 500
     assert sum(len(each) for each in read.batches) < 500, "however many there are, few pages are read"
     for first, end in ((2, 2), (40, 49), (2900, 2900), (2999, 9999)):
-        found = bbolt.drive(bbolt.writes_plan("db", revision(first), revision(end, 1)), read)
+        found = bbolt.run_read_plan(bbolt.writes_plan("db", revision(first), revision(end, 1)), read)
         assert [*found] == [key[:17] for key in sorted(rows) if revision(first) <= key[:17] <= revision(end, 1)]
         assert found.items() <= last.items() or min(found) < min(last)
 
@@ -73,9 +73,9 @@ def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyP
     """What is taken from a node is bounded, whatever its database claims."""
     rows = {revision(n): b"x" * 20_000 for n in range(2, 12)}
     data = DbWriter().build({b"key": rows, b"meta": {}})
-    assert len(bbolt.drive(bbolt.writes_plan("db"), Recorder(data))) == 10
+    assert len(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))) == 10
     monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
-    assert [*bbolt.drive(bbolt.writes_plan("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
+    assert [*bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
 
 
 def test_for_one_write_only_its_own_pages_are_read() -> None:
@@ -86,7 +86,7 @@ def test_for_one_write_only_its_own_pages_are_read() -> None:
     levels = deepest(writer)
     for key in rows:
         read = Recorder(data)
-        assert [*bbolt.drive(bbolt.writes_plan("db", key, key), read)] == [key]
+        assert [*bbolt.run_read_plan(bbolt.writes_plan("db", key, key), read)] == [key]
         assert [len(batch) for batch in read.batches] == [6, 1, *[1] * levels]
 
 
@@ -106,7 +106,7 @@ def test_the_tree_depth_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     assert levels > 3
     reads: dict[str, Callable[[], object]] = {
         "the last revision": lambda: bbolt.read_facts(Recorder(data)).revision,
-        "the last writes": lambda: max(bbolt.drive(bbolt.writes_plan("db"), Recorder(data))),
+        "the last writes": lambda: max(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))),
         "all keys": lambda: len(list(dict(bbolt.walk_buckets(Recorder(data)))[b"key"])),
     }
     monkeypatch.setattr(_pages, "MAX_DEPTH", levels)
@@ -180,14 +180,14 @@ def test_a_damaged_branch_page_of_the_key_bucket_is_a_format_error(at: int, form
     struct.pack_into(f"<{form}", data, branch + at, value)
     if said:
         with pytest.raises(FormatError, match=said):
-            bbolt.drive(bbolt.writes_plan("db"), Recorder(bytes(data)))
+            bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(bytes(data)))
     else:
-        assert max(bbolt.drive(bbolt.writes_plan("db"), Recorder(bytes(data)))) == revision(199)
+        assert max(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(bytes(data)))) == revision(199)
 
 
 def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
     one, other = (
-        bbolt.drive(bbolt.writes_plan("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
+        bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
         for key in (revision(5), revision(5, tombstone=True))
     )
     assert one.keys() == other.keys()

@@ -13,7 +13,7 @@ from hypothesis import given, strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, entries, etcdctl, frames, membership, protobuf, snapshot, wal
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, _glance, frame_record, parse_head, parse_record, span_of
+from fleetrecover.etcd.frames import CRC, ENTRY, _try_parse_record_head, frame_record, parse_head, parse_record, span_of
 from fleetrecover.etcd.membership import cluster_id, hex_id, member_from_json, member_id, parse_member_id
 from fleetrecover.etcd.protobuf import write_varint
 from fleetrecover.etcd.snap import parse_name, read_snap
@@ -103,7 +103,7 @@ def test_a_record_header_gives_type_checksum_and_data_offset(
     assert parse_record(data, start, end, "") == (ENTRY, crc, end - (size or 0), size or 0)
     if crc >= 1 << 28 and size is not None and size < 128:  # as nearly all are: read without a loop
         monkeypatch.setattr(frames, "read_varint", None)
-        monkeypatch.setattr(protobuf, "message", None)
+        monkeypatch.setattr(protobuf, "parse_message", None)
         assert parse_record(data, start, end, "")[1] == crc
     found = parse_head(data, start, end)
     if size is None or end - start < 8:
@@ -131,16 +131,16 @@ def test_a_record_with_reordered_fields_is_parsed() -> None:
 def test_the_scan_after_damage_accepts_only_well_formed_records() -> None:
     """Where one is looked for behind damage: its frame, its tags, its kind and the length of its data must all be right."""
     good = frame_record(ENTRY, b"x" * 12, 1 << 30)
-    found = _glance(bytes(8) + good, 8, 8 + len(good))
+    found = _try_parse_record_head(bytes(8) + good, 8, 8 + len(good))
     assert found == (ENTRY, 1 << 30, 26, 12, 40)
-    assert _glance(good, 0, len(good) - 8) is None, "it runs over the end"
-    assert _glance(frame_record(CRC, b"x" * 12, 1 << 30), 0, 64) is None, "a checksum has no data"
+    assert _try_parse_record_head(good, 0, len(good) - 8) is None, "it runs over the end"
+    assert _try_parse_record_head(frame_record(CRC, b"x" * 12, 1 << 30), 0, 64) is None, "a checksum has no data"
     for at, value in ((8, 0x18), (10, 0x18), (16, 0x22), (17, 11)):
         odd = bytearray(good)
         odd[at] = value
-        assert _glance(bytes(odd), 0, len(good)) is None, at
+        assert _try_parse_record_head(bytes(odd), 0, len(good)) is None, at
     uneven = (int.from_bytes(good[:7], "little")).to_bytes(8, "little") + good[8:]
-    assert _glance(uneven, 0, len(good)) is None, "nothing pads it"
+    assert _try_parse_record_head(uneven, 0, len(good)) is None, "nothing pads it"
 
 
 def test_a_two_byte_record_type_is_not_read_as_one_byte() -> None:
@@ -430,7 +430,7 @@ def test_member_attributes_of_a_wrong_type_are_refused(value: dict[str, object])
 
 def test_a_duration_with_surrounding_text_is_not_parsed() -> None:
     texts = ("1m2.5s", "2ms", "", "soon", "2ms or so", "in 2ms")
-    assert [etcdctl._seconds(text) for text in texts] == [62.5, 0.002, None, None, None, None]
+    assert [etcdctl._parse_go_duration(text) for text in texts] == [62.5, 0.002, None, None, None, None]
 
 
 def test_a_member_list_with_non_objects_is_refused() -> None:

@@ -51,21 +51,21 @@ def chain(kinds: str, crc: int = 1 << 31) -> bytes:
 def test_an_entry_state_entry_sequence_proves_a_later_flush(kinds: str, last: int | None, before: int) -> None:
     """The state alone is not flushed, so the entry behind it is what proves that all before had reached the disk."""
     data = b"\xff" * before + chain(kinds)
-    assert frames._later_flush(data, 0) == (None if last is None else before + 32 * last)
+    assert frames._find_later_flush(data, 0) == (None if last is None else before + 32 * last)
 
 
 def test_the_search_for_a_later_flush_stops_at_its_budget(monkeypatch: pytest.MonkeyPatch) -> None:
     data = bytes(80) + chain("ESE")
     found = 80 + 2 * 32
-    monkeypatch.setattr(frames, "_LOOK_AHEAD", 81)
-    assert frames._later_flush(data, 0) == found
-    monkeypatch.setattr(frames, "_LOOK_AHEAD", 80)
-    assert frames._later_flush(data, 0) is None
+    monkeypatch.setattr(frames, "_MAX_SEARCH_BYTES", 81)
+    assert frames._find_later_flush(data, 0) == found
+    monkeypatch.setattr(frames, "_MAX_SEARCH_BYTES", 80)
+    assert frames._find_later_flush(data, 0) is None
     monkeypatch.undo()
     monkeypatch.setattr(frames, "_HASH_BUDGET", 2 * LONG)
-    assert frames._later_flush(data, 0) == found
+    assert frames._find_later_flush(data, 0) == found
     monkeypatch.setattr(frames, "_HASH_BUDGET", 2 * LONG - 1)
-    assert frames._later_flush(data, 0) is None
+    assert frames._find_later_flush(data, 0) is None
 
 
 def test_a_complete_but_damaged_last_record_is_not_a_torn_write() -> None:
@@ -93,11 +93,11 @@ def test_zeros_behind_the_last_record_are_its_preallocated_space(more: int, reas
 def test_an_incomplete_record_header_gives_no_length() -> None:
     """Too few bytes of it, or a sector of zeros; there, it tells all of the record."""
     record = chain("E")[8:]
-    assert frames._claimed_length(record, 0, len(record)) == 22
-    assert frames._claimed_length(record[:20], 0, 20) == 22
-    assert frames._claimed_length(record[:19], 0, 19) is None
+    assert frames._declared_record_length(record, 0, len(record)) == 22
+    assert frames._declared_record_length(record[:20], 0, 20) == 22
+    assert frames._declared_record_length(record[:19], 0, 19) is None
     late = bytes(SECTOR - 4) + record[:4] + bytes(SECTOR)
-    assert frames._claimed_length(late, SECTOR - 4, len(late)) is None
+    assert frames._declared_record_length(late, SECTOR - 4, len(late)) is None
 
 
 def test_a_header_cut_before_its_length_field_is_not_parsed() -> None:

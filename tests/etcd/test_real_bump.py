@@ -60,7 +60,7 @@ def bump(data: Path) -> int:
     """Patch a stopped member's database with the script that a node runs. Returns the new revision."""
     target = inspect(data).db.revision + BUMP
     with (data / "member/snap/db").open("rb") as file:
-        patches = bbolt.drive(bump_plan("db", target), snapshot.reader(file))
+        patches = bbolt.run_read_plan(bump_plan("db", target), snapshot.reader(file))
     action = patch_database(RunPaths(str(data.parent.parent), data.parent.name), data.name, patches)
     subprocess.run(["sh", "-c", action.command.script], check=True)
     return target

@@ -207,9 +207,9 @@ def test_a_real_log_of_another_member_reads_back() -> None:
 
 def test_a_segment_may_end_right_after_its_metadata() -> None:
     whole = frame_record(CRC, None, 5) + frame_record(METADATA, b"me", 7)
-    assert seed._record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
+    assert seed._parse_expected_record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
-        seed._record("0.wal", whole[:-1], 16, METADATA)
+        seed._parse_expected_record("0.wal", whole[:-1], 16, METADATA)
 
 
 def written(*payloads: bytes) -> bytes:

@@ -120,13 +120,13 @@ class TestDifferences:
         ]
         changes = (VoterChange(10, 3, joined=True), VoterChange(17, 4, joined=True), VoterChange(19, 3, joined=False))
         found = log(1, [(2, 20)], commit=16, above=above, voters_at_end=(1, 2), changes=changes)
-        there = stores._applied(found, db(*WHOLE, applied=applied))
+        there = stores._membership_at_applied_index(found, db(*WHOLE, applied=applied))
         assert (there and there.voters) == (None if voters is None else frozenset(voters))
 
     def test_the_committed_membership_is_known_once_its_last_change_is_applied(self) -> None:
         found = log(1, [(2, 20)], commit=15, changes=(VoterChange(15, 3, joined=True),))
-        assert [stores._applied(found, db(applied=at)) is None for at in (14, 15)] == [True, False]
-        assert stores._applied(log(1, []), db(applied=0)) is not None
+        assert [stores._membership_at_applied_index(found, db(applied=at)) is None for at in (14, 15)] == [True, False]
+        assert stores._membership_at_applied_index(log(1, []), db(applied=0)) is not None
 
     def test_a_database_without_members_has_no_differences(self) -> None:
         assert differences(log(1, [(2, 20)]), db()) == Differences()

@@ -3,7 +3,7 @@
 import json
 
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd._v2_store import keys_in_snap, with_writes
+from fleetrecover.etcd._v2_store import parse_v2_keys_in_snap, apply_v2_writes
 from fleetrecover.etcd.crc import crc32c
 from tests.etcd.writers import WalWriter, bytes_field, put, snap, varint_field
 
@@ -21,8 +21,8 @@ def test_a_snap_file_names_the_clients_keys_but_no_directory_or_member():
     service = {"Children": {"leader": {"Value": "a", "Children": None}, "members": {"Children": {}}}}
     store["Root"]["Children"]["1"] = {"Children": {"service": service}}
     body = bytes_field(1, json.dumps(store).encode()) + bytes_field(2, parts[2].data)
-    assert keys_in_snap(name, varint_field(1, crc32c(body)) + bytes_field(2, body)) == {b"/service/leader"}
-    assert keys_in_snap(name, data) == set()
+    assert parse_v2_keys_in_snap(name, varint_field(1, crc32c(body)) + bytes_field(2, body)) == {b"/service/leader"}
+    assert parse_v2_keys_in_snap(name, data) == set()
 
 
 def test_only_the_clients_writes_after_the_snap_file_change_the_keys():
@@ -40,4 +40,4 @@ def test_only_the_clients_writes_after_the_snap_file_change_the_keys():
     for index, data in enumerate(entries, 1):
         writer.entry(2, index, data)
     [(name, segment)] = writer.done()
-    assert with_writes({b"/old/a", b"/older"}, name, segment, 1) == {b"/older", b"/new", b"/queue/"}
+    assert apply_v2_writes({b"/old/a", b"/older"}, name, segment, 1) == {b"/older", b"/new", b"/queue/"}

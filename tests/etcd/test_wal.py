@@ -10,7 +10,7 @@ from hypothesis import given, strategies as st
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import entries, frames, wal
-from fleetrecover.etcd.frames import SECTOR, _claimed_length, frame_record
+from fleetrecover.etcd.frames import SECTOR, _declared_record_length, frame_record
 from fleetrecover.etcd.log import Broken, HardState, Position, V2Left, compare_logs
 from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removals_behind
 from fleetrecover.etcd.protobuf import write_varint
@@ -362,7 +362,7 @@ def test_a_record_length_is_read_if_its_header_ends_at_a_sector_boundary() -> No
     framed = frame_record(2, bytes(99), 2**31)
     length, start = framed[0], SECTOR - 24
     written = bytes(start) + framed[8:32] + bytes(SECTOR)
-    assert _claimed_length(written, start, start + length) == length
+    assert _declared_record_length(written, start, start + length) == length
 
 
 def test_entries_after_a_snapshot_above_commit_are_an_error() -> None:
@@ -847,9 +847,9 @@ def test_an_entry_without_a_type_field_is_parsed_on_the_fast_path(
     found = entries.parse_entry("x", data, 2, 2 + len(body))
     assert found[:3] == (kind, term, index)
     assert data[found[3] : found[4]] == (payload or b"")
-    assert found == entries._slow_entry(body, "x", 2)
+    assert found == entries._parse_entry_slowly(body, "x", 2)
     if len(body) >= 6:
-        monkeypatch.setattr(entries, "_slow_entry", None)
+        monkeypatch.setattr(entries, "_parse_entry_slowly", None)
         assert entries.parse_entry("x", data, 2, 2 + len(body)) == found
 
 
@@ -872,7 +872,7 @@ def test_the_fast_and_slow_entry_parsers_agree(
 ) -> None:
     data = b"".join(numbers) + payload + more
     found = entries.parse_entry("x", before + data + after, len(before), len(before) + len(data))
-    assert found == entries._slow_entry(data, "x", len(before))
+    assert found == entries._parse_entry_slowly(data, "x", len(before))
 
 
 @pytest.mark.parametrize(

@@ -104,7 +104,7 @@ def _serve(todo: Any, done: Any, work: Callable[[Host], Any]) -> None:
     serve(todo, done, one)
 
 
-serve, judge = fanout._serve, fanout._judge
+serve, judge = fanout._run_worker, fanout._order_outcomes_or_raise
 
 
 def _merge(*args: Any) -> Any:
@@ -143,9 +143,9 @@ def in_series(patch: pytest.MonkeyPatch) -> Iterator[Row]:
     """Count from here on, in this thread; the row has all at the end."""
     with patch.context() as patched:
         patched.setattr(fanout, "threading", SimpleNamespace(Thread=_Thread))
-        patched.setattr(fanout, "_serve", _serve)
-        patched.setattr(fanout, "_judge", _merge)
+        patched.setattr(fanout, "_run_worker", _serve)
+        patched.setattr(fanout, "_order_outcomes_or_raise", _merge)
         patched.setattr(waiting, "wait_until", _polling(waiting.wait_until))
-        patched.setattr(RecoveryRun, "verify", _polling(RecoveryRun.verify))
+        patched.setattr(RecoveryRun, "verify_with_retries", _polling(RecoveryRun.verify))
         _mine.row = Row()
         yield _mine.row

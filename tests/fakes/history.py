@@ -87,7 +87,7 @@ class Story:
     def values(self, keys):
         return {key: self.history.value(found) for key in keys if (found := self.history.get(key))}
 
-    def stored(self, keys):
+    def read_keys(self, keys):
         for key in keys:
             if found := self.history.get(key):
                 yield key, StoredKey(self.history.value(found), found.version, found.revision)

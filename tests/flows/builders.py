@@ -124,7 +124,7 @@ class Scenario:
         self.looks += 1
         return self.surveys.pop(0) if len(self.surveys) > 1 else self.surveys[0]
 
-    def step(self, step: s.Step) -> StepResult:
+    def run_step(self, step: s.Step) -> StepResult:
         self.looks_before_changes = self.looks_before_changes or self.looks
         self.done.append(f"{type(step).__name__} on {step.node}")
         return StepResult(type(step).__name__, step.node, 0.0, "", self.fails)
@@ -143,12 +143,12 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
         monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
         monkeypatch.setattr(_leave_out, "take_survey", made.take)
-        monkeypatch.setattr(observe, "with_snapshots", lambda _, __, diagnosis: diagnosis)
-        hold = SimpleNamespace(token="t", at_once=True)
-        monkeypatch.setattr(session, "hold_nodes", lambda *_: contextlib.nullcontext(hold))
+        monkeypatch.setattr(observe, "collect_snapshot_advice", lambda _, __, diagnosis: diagnosis)
+        hold = SimpleNamespace(token="t", is_uncontended=True)
+        monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(hold))
         made.hold = hold
         applier: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
-            reconnect=None, step=made.step, stage=lambda stage: [made.step(each) for each in stage.steps] and {}
+            reconnect_policy=None, run_step=made.run_step, run_stage=lambda stage: [made.run_step(each) for each in stage.steps] and {}
         )
         monkeypatch.setattr(single_step, "Driver", applier)
         monkeypatch.setattr(recover_run, "Driver", applier)

@@ -69,7 +69,7 @@ def commands():
             return do(hands, step)
 
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(Hands, "do", record)
+            patch.setattr(Hands, "call_step_handler", record)
             command(world.copy())
     return found
 
@@ -84,7 +84,7 @@ def fail_once(monkeypatch, kind, failure):
             raise failure(step)
         return do(hands, step)
 
-    monkeypatch.setattr(Hands, "do", failing)
+    monkeypatch.setattr(Hands, "call_step_handler", failing)
 
 
 def blown(step, hint=CURE, exit_code=1):
@@ -99,7 +99,7 @@ def in_a_restore(monkeypatch, kind):
     step = object.__new__(kind)
     vars(step).update(node="n1", paths=plan.steps[0].paths)
     plan = replace(plan, stages=(s.stage("first", "First", [[step]], ["n1"]), *plan.stages))
-    planner = SimpleNamespace(look=lambda *_: (world.survey(), plan), file=None)
+    planner = SimpleNamespace(survey_and_plan=lambda *_: (world.survey(), plan), file=None)
     monkeypatch.setattr(restore, "RestorePlanner", lambda *_: planner)
     monkeypatch.setattr(restore, "stages_document", lambda *_: {})
     monkeypatch.setattr(restore_run, "Driver", Hands)

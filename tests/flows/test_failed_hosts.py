@@ -12,7 +12,7 @@ from fleetrecover.facts import Sighting
 from fleetrecover.flows import undo
 from fleetrecover.flows.observe import look
 from fleetrecover.flows.recover import recover
-from fleetrecover.planning._failed_hosts import Guard, Stakes, guard_against, has_every_write
+from fleetrecover.planning._failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
 from fleetrecover.planning.ending import LastLook, ending
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal
@@ -44,7 +44,7 @@ def before_step(monkeypatch, kind, node, deed):
             hands.world.settle()
         return do(hands, step)
 
-    monkeypatch.setattr(Hands, "do", doing)
+    monkeypatch.setattr(Hands, "call_step_handler", doing)
 
 
 def has_all_writes(world: World) -> bool:
@@ -140,7 +140,7 @@ def test_the_rebuild_is_undone_alone_once_the_first_run_has_been_cleaned(rebuilt
 
 def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
     world, __, first, second = rebuilt
-    monkeypatch.setattr("fleetrecover.planning.undo.left_behind", lambda _survey, run: HIDES if run == first else {})
+    monkeypatch.setattr("fleetrecover.planning.undo.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {})
     assert say(world, "undo", run=LAST).code == 20
     assert available(world) == {1, 3} and not world.host("n1").kept[second].undone
 
@@ -152,7 +152,7 @@ def test_undo_last_finishes_an_undo_that_stopped_between_the_two_runs(rebuilt, m
         return HIDES if run == first and not survey.healthy and world.host("n1").kept[second].undone else {}
 
     with monkeypatch.context() as patch:
-        patch.setattr("fleetrecover.planning.undo.left_behind", left_behind)
+        patch.setattr("fleetrecover.planning.undo.describe_last_copy_risk", left_behind)
         assert say(world, "undo", run=LAST).code == 21
     assert say(world, "undo", run=LAST).code == 0
     assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3
@@ -175,7 +175,7 @@ def test_an_open_etcd_port_keeps_a_failed_host_in_only_if_it_cannot_be_fenced(is
     survey = with_node(cluster().survey(), "n2", reachable=is_reachable)
     survey = replace(survey, sightings=(Sighting(address="10.0.0.2", host="n2", client="open"),))
     hosts = ["n1", "n2", "n3"]
-    assert guard_against(Stakes(hosts=hosts, electorates=[hosts]), survey, ["n2"]) is guard
+    assert find_reason_not_to_continue(Stakes(hosts=hosts, electorates=[hosts]), survey, ["n2"]) is guard
 
 
 @pytest.mark.parametrize(
@@ -185,7 +185,7 @@ def test_an_open_etcd_port_keeps_a_failed_host_in_only_if_it_cannot_be_fenced(is
 def test_a_run_continues_without_lost_hosts_unless_they_are_a_quorum(voters, lost, guard):
     hosts = [f"n{number + 1}" for number in range(voters)]
     gone = hosts[-lost:]
-    assert guard_against(Stakes(hosts=hosts, electorates=[hosts]), cluster(size=voters).survey(), gone, gone) is guard
+    assert find_reason_not_to_continue(Stakes(hosts=hosts, electorates=[hosts]), cluster(size=voters).survey(), gone, gone) is guard
 
 
 @pytest.mark.parametrize(("kind", "code"), [(s.KeepData, 21), (s.Join, 10)])
@@ -207,11 +207,11 @@ def test_a_survivor_that_may_lack_a_write_of_the_failed_hosts_is_not_recovered_f
         host.change(host.containers[0].id, restart_policy="no")
     off(world, "n1", "n2", "n3")
     on(world, "n1", "n2", "n3")
-    assert [has_every_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
+    assert [has_every_acknowledged_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
     off(world, "n3")
-    assert [has_every_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
+    assert [has_every_acknowledged_write(world.survey(), name) for name in ("n1", "n2")] == [False, True]
     off(world, "n1")
-    assert not has_every_write(world.survey(), "n2")
+    assert not has_every_acknowledged_write(world.survey(), "n2")
 
 
 def test_a_host_whose_log_made_the_proof_is_not_left_out_before_it_is_stopped(monkeypatch):
@@ -264,7 +264,7 @@ def test_a_host_that_responds_again_is_not_left_out(monkeypatch):
             raise failures.pop()
         return before(hands, step)
 
-    monkeypatch.setattr(Hands, "do", doing)
+    monkeypatch.setattr(Hands, "call_step_handler", doing)
     assert say(world, "recover").code == 0
 
 

@@ -7,16 +7,16 @@ from unittest import mock
 
 import pytest
 
-from fleetrecover.cluster.certificates import authorities_in
+from fleetrecover.cluster.certificates import ca_key_fingerprints
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup, RunDir
 from fleetrecover.flows import last_checks
-from fleetrecover.flows._rke_sources import state_file_in, write_state_zip
+from fleetrecover.flows._rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.lab import pki
-from fleetrecover.planning.ending import CLEAN_FINISHED, cleaning_advice
+from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.survey.kubernetes import with_pod_setups
+from fleetrecover.survey.kubernetes import collect_pod_setups
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport
@@ -32,9 +32,9 @@ from tests.worlds.builders import off, on, product, say, serving, stopped  # noq
     ],
 )
 def test_backups_that_clean_would_refuse_get_the_option_with_its_cost(leads, accepted):
-    advice = cleaning_advice(leads)
+    advice = clean_backups_advice(leads)
     assert advice.endswith(f"To lose those: `fleetrecover clean --finished --accept-loss {accepted}`")
-    assert cleaning_advice([BackupLead()]) == CLEAN_FINISHED
+    assert clean_backups_advice([BackupLead()]) == CLEAN_FINISHED
 
 
 def recovered_from_an_old_disk(missed):
@@ -55,7 +55,7 @@ def test_plain_clean_is_offered_exactly_if_it_works(missed):
 
 
 def test_backups_that_cannot_be_read_get_no_command_and_fail_no_run():
-    with mock.patch.object(last_checks, "look_at_kept", side_effect=RemoteError("n2", "timed out")):
+    with mock.patch.object(last_checks, "probe_run_backups", side_effect=RemoteError("n2", "timed out")):
         __, report = recovered_from_an_old_disk(3)
     assert (report.outcome, "`" in report.cleaning, "timed out" in report.cleaning) == ("recovered", False, True)
 
@@ -63,7 +63,7 @@ def test_backups_that_cannot_be_read_get_no_command_and_fail_no_run():
 def test_nothing_is_read_if_only_the_survivor_had_data():
     first = survey(node(1, log(1, [(2, 9)])), node(2))
     last = survey(node(1, keeps=(RunDir("r1", "/k/r1", None, original=True, finished=True),)), node(2))
-    assert last_checks.check_backups(SimpleNamespace(), first, last, survivor="etcd1") == CLEAN_FINISHED
+    assert last_checks.compare_backups_for_clean(SimpleNamespace(), first, last, survivor="etcd1") == CLEAN_FINISHED
 
 
 def state_with(ca):
@@ -72,11 +72,11 @@ def state_with(ca):
 
 def test_only_a_state_with_the_ca_in_use_is_offered():
     ours, other = pki.Authority().certificate, pki.Authority().certificate
-    in_use = Certificate("/peer.pem", "", "", "", False, (), True, True, authorities=authorities_in(ours))
+    in_use = Certificate("/peer.pem", "", "", "", False, (), True, True, authorities=ca_key_fingerprints(ours))
     hosts = survey(node(1, certificates=(in_use,)))
-    assert state_file_in(Attachments(rke_state=state_with(ours)), hosts) == state_with(ours)
-    assert state_file_in(Attachments(rke_state=state_with(other)), hosts) is None
-    assert state_file_in(Attachments(rke_state=b"{"), hosts) is None
+    assert find_state_with_trusted_ca(Attachments(rke_state=state_with(ours)), hosts) == state_with(ours)
+    assert find_state_with_trusted_ca(Attachments(rke_state=state_with(other)), hosts) is None
+    assert find_state_with_trusted_ca(Attachments(rke_state=b"{"), hosts) is None
 
 
 def test_the_saved_state_is_private(tmp_path):
@@ -88,5 +88,5 @@ def test_the_saved_state_is_private(tmp_path):
 
 def test_a_resumed_restore_still_sees_that_its_hosts_are_no_nodes():
     hosts = survey(node(1, containers=(container(labels={RUN_LABEL: "r1"}),)), node(2))
-    seen = with_pod_setups(hosts, FakeTransport({name: {"pod-setup": "not-a-node"} for name in ("etcd1", "etcd2")}))
+    seen = collect_pod_setups(hosts, FakeTransport({name: {"pod-setup": "not-a-node"} for name in ("etcd1", "etcd2")}))
     assert [each.pod_setup for each in seen.nodes] == [PodSetup.NOT_A_NODE, None]

@@ -11,9 +11,9 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.etcd import bbolt, snapshot, wal
 from fleetrecover.etcd._leases import LeasedKeys
 from fleetrecover.flows import _locks
-from fleetrecover.flows._locks import leased_keys_in, with_leased_keys
+from fleetrecover.flows._locks import read_leased_keys_from_file, collect_survivor_leased_keys
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
-from fleetrecover.report._locks import lock_rows
+from fleetrecover.report._locks import leased_key_warning_rows
 from tests.etcd.writers import DbWriter, bytes_field, cluster, revision, varint_field
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, status, survey
@@ -82,16 +82,16 @@ def test_the_host_a_copy_and_a_snapshot_give_the_keys_whose_last_version_has_a_l
     tmp_path, without_perl, writes, expected
 ):
     seen, transport = survivor(tmp_path, writes), LocalTransport()
-    assert with_leased_keys(LOSSY, seen, transport).leased == expected
+    assert collect_survivor_leased_keys(LOSSY, seen, transport).leased == expected
     assert transport.names == ["leased-keys"], "the database stays on its host"
-    assert with_leased_keys(LOSSY, seen, without_perl).leased == expected
-    assert leased_keys_in(tmp_path / "snap/db") == expected
+    assert collect_survivor_leased_keys(LOSSY, seen, without_perl).leased == expected
+    assert read_leased_keys_from_file(tmp_path / "snap/db") == expected
 
 
 @pytest.mark.parametrize("later", [0, 1000])
 def test_a_lock_that_only_the_wal_has_is_named_without_a_ttl(tmp_path, later):
     unapplied = [(LEADER, 11), (b"/registry/events/shop/e", 11), *[(b"/plain", 0)] * later]
-    found = with_leased_keys(LOSSY, survivor(tmp_path, [], unapplied), LocalTransport()).leased
+    found = collect_survivor_leased_keys(LOSSY, survivor(tmp_path, [], unapplied), LocalTransport()).leased
     assert found == LeasedKeys(frozenset({LEADER}))
 
 
@@ -100,29 +100,29 @@ def test_a_lock_that_only_the_wal_has_is_named_without_a_ttl(tmp_path, later):
 )
 def test_nothing_is_read_if_no_write_can_be_missing(tmp_path, change):
     transport = LocalTransport()
-    assert with_leased_keys(replace(LOSSY, revision=change), survivor(tmp_path, HISTORY), transport).leased is None
+    assert collect_survivor_leased_keys(replace(LOSSY, revision=change), survivor(tmp_path, HISTORY), transport).leased is None
     assert not transport.names
 
 
 def test_keeping_the_revision_does_not_hide_the_locks_but_a_survivor_that_serves_has_none_to_revive(tmp_path):
     seen, plan = survivor(tmp_path, HISTORY), replace(LOSSY, revision=RevisionChange(RevisionAction.KEEP))
-    assert LEADER in with_leased_keys(plan, seen, LocalTransport()).leased.keys
+    assert LEADER in collect_survivor_leased_keys(plan, seen, LocalTransport()).leased.keys
     serving = survey(replace(seen.nodes[0], status=status(1, healthy=True)))
-    assert with_leased_keys(plan, serving, LocalTransport()).leased is None
+    assert collect_survivor_leased_keys(plan, serving, LocalTransport()).leased is None
 
 
 def test_keys_that_could_not_be_read_are_reported_and_block_nothing(tmp_path, without_perl, monkeypatch):
     seen = survivor(tmp_path, HISTORY)
     (tmp_path / "snap/db").write_bytes(b"x" * seen.nodes[0].db.size)
-    [(__, damaged)] = lock_rows(with_leased_keys(LOSSY, seen, LocalTransport()).leased)
+    [(__, damaged)] = leased_key_warning_rows(collect_survivor_leased_keys(LOSSY, seen, LocalTransport()).leased)
     assert "could be listed" in damaged and "not a meta page" in damaged
     monkeypatch.setattr(_locks, "_COPIED", 4096)
-    assert "no perl" in with_leased_keys(LOSSY, seen, without_perl).leased.problem
+    assert "no perl" in collect_survivor_leased_keys(LOSSY, seen, without_perl).leased.problem
 
 
 def test_the_prompt_names_a_leaders_key_before_those_of_its_members_and_nothing_without_keys():
     keys = frozenset({LEADER, *(b"/service/shop/a/%d\x1b" % number for number in range(9))})
-    [(label, text)] = lock_rows(LeasedKeys(keys, 30))
+    [(label, text)] = leased_key_warning_rows(LeasedKeys(keys, 30))
     assert label == "Locks" and text.startswith("The leases of /service/shop/leader, ")
     assert "and 6 more" in text and "30 s" in text and text.isprintable()
-    assert lock_rows(LeasedKeys()) == lock_rows(None) == []
+    assert leased_key_warning_rows(LeasedKeys()) == leased_key_warning_rows(None) == []

@@ -252,7 +252,7 @@ def test_redaction_does_not_change_the_diagnosis_of_generated_scenarios() -> Non
 
 
 def test_redaction_keeps_the_order_of_addresses_and_leaves_generic_values() -> None:
-    redactor = redact.Redactor({}, redact._stand_ins(["10.0.0.9", "10.0.0.10", "fe80::1"]))
+    redactor = redact.Redactor({}, redact._placeholder_addresses(["10.0.0.9", "10.0.0.10", "fe80::1"]))
     assert redactor("https://10.0.0.9:2380,https://10.0.0.10:2380") == "https://198.18.0.1:2380,https://198.18.0.2:2380"
     assert (
         redactor("127.0.0.1 0.0.0.0 3.4.23 12:30:05 [fe80::1]:22")

@@ -131,7 +131,7 @@ def test_the_later_of_two_open_runs_is_resumed_even_if_an_earlier_bastions_clock
         return say(made, "recover", "n2")
 
     ahead: list[str] = []
-    monkeypatch.setattr(observe, "now", lambda: next((moment for moment in ahead if moment), Clock.now()))
+    monkeypatch.setattr(observe, "utc_now_iso", lambda: next((moment for moment in ahead if moment), Clock.now()))
     wrong = False
     assert second_recovery().code == 10
     wrong = True

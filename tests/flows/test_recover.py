@@ -25,7 +25,7 @@ from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.saved_plan import plan_text, read_plan
-from fleetrecover.survey.collect import _ask_again
+from fleetrecover.survey.collect import _refresh_etcd_status
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.util.files import write_private
 from tests.diagnosis.builders import unreachable_node
@@ -60,7 +60,7 @@ def test_nothing_is_changed_if_the_cluster_recovers_during_the_prompt(
     scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in (observe, salvage):
-        monkeypatch.setattr(module, "take_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
+        monkeypatch.setattr(module, "collect_member_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
     seen = scenario(broken(), recovered_survey())
     report = flow.recover(seen.means(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])
@@ -96,7 +96,7 @@ def test_without_a_prompt_a_fresh_survey_is_not_repeated(
     """With --yes the nodes are locked right after the survey, unless that is slow or another run held the lock."""
     seen = scenario(broken())
     seen.fails = CommandFailed("n1", "docker stop failed", exit_code=1)
-    seen.hold.at_once = why != "another run was met"
+    seen.hold.is_uncontended = why != "another run was met"
     if why == "it took long":
         monkeypatch.setattr(limits, "JUST_SEEN", 0.0)
     with contextlib.suppress(FleetRecoverError, AttributeError):
@@ -238,7 +238,7 @@ def test_the_wait_is_the_containers_election_timeout_and_only_for_a_reported_lea
 def test_a_quorum_whose_status_query_fails_is_blocked_and_not_reset() -> None:
     nodes = [node(n, log(n, [(2, 20)]), containers=(replace(make_container(n, 3), state="running"),)) for n in (1, 2)]
     transport = FakeTransport({f"etcd{n}": {"*": failed(1, "context deadline exceeded")} for n in (1, 2)})
-    asked = _ask_again(survey(*nodes, node(3, None, containers=(container("exited"),))), transport)
+    asked = _refresh_etcd_status(survey(*nodes, node(3, None, containers=(container("exited"),))), transport)
     assert [n.status for n in asked.nodes] == [None] * 3
     from fleetrecover.diagnosis.diagnose import diagnose
 
@@ -418,7 +418,7 @@ class TestRevisionToReach:
         ]
         seen = survey(*nodes)
         monkeypatch.setattr(
-            recover_run, "verify", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
+            recover_run, "verify_cluster", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
         )
         scenario = Scenario([seen])
         run = recover_run.RecoveryRun(
@@ -450,7 +450,7 @@ class TestRevisionToReach:
             noted.append(self.highest)
             raise Confirmed
 
-        monkeypatch.setattr(recover_run.RecoveryRun, "driver_for", driver_for)
+        monkeypatch.setattr(recover_run.RecoveryRun, "build_driver_for_plan", driver_for)
         fleet = FakeFleet.broken(3, wiped=2).survey()
         first = replace(fleet.nodes[0], db=database(18, applied=22))
         with pytest.raises(Confirmed):
@@ -513,7 +513,7 @@ def test_an_obstacle_to_a_reseed_is_refused_before_the_fence_and_stops_the_run_a
     with pytest.raises(Refused, match=r"a downgrade to 3\.4\.0 is enabled"):
         flow.recover(seen.means(), RecoverOptions(method=RESEED))
     assert seen.done == []
-    monkeypatch.setattr(observe, "new_run", lambda *_: "r1")
+    monkeypatch.setattr(observe, "generate_run_id", lambda *_: "r1")
     recorded = with_node(to_reseed(downgrade="3.4.0"), "n1", keeps=(RunDir("r1", "/kept/r1", None),))
     seen = scenario(to_reseed(), to_reseed(), recorded)
     with pytest.raises(StoppedPartWay, match=r"a downgrade to 3\.4\.0 is enabled") as caught:
@@ -529,8 +529,8 @@ def test_nothing_was_lost_is_printed_only_for_provably_complete_data() -> None:
     choice = diagnose(broken(), RecoverOptions()).choice
     assert choice is not None
     proven, best = (replace(choice, proof=kind) for kind in (ProofKind.COMPLETE, ProofKind.BEST))
-    assert flow._describe_data(proven) == flow._describe_data(None) == "and nothing was lost"
-    assert "nothing was lost" not in flow._describe_data(best) and f"{choice.survivor}'s data" in flow._describe_data(
+    assert flow._describe_recovered_data(proven) == flow._describe_recovered_data(None) == "and nothing was lost"
+    assert "nothing was lost" not in flow._describe_recovered_data(best) and f"{choice.survivor}'s data" in flow._describe_recovered_data(
         best
     )
 
@@ -541,7 +541,7 @@ def test_a_failure_after_the_last_check_does_not_exit_as_a_refusal(serving: int,
     whole = recovered_survey()
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
-    assert recover_run._exit_code_after(conclude(left, RecoverOptions())) == code
+    assert recover_run._exit_code_from_conclusion(conclude(left, RecoverOptions())) == code
 
 
 @pytest.mark.parametrize(

@@ -57,12 +57,12 @@ def play(monkeypatch: pytest.MonkeyPatch) -> Callable[..., list[str | None]]:
             raise Begun
 
         held = type("Held", (), {"token": "t"})()
-        monkeypatch.setattr(flow, "look", look)
-        monkeypatch.setattr(session, "hold_nodes", lambda *_: nullcontext(held))
+        monkeypatch.setattr(flow, "survey_and_plan", look)
+        monkeypatch.setattr(session, "lock_nodes", lambda *_: nullcontext(held))
         monkeypatch.setattr(Journal, "open", begin)
-        monkeypatch.setattr(flow, "drop_dead_holds", lambda *_: None)
+        monkeypatch.setattr(flow, "remove_stale_locks", lambda *_: None)
         for module in (observe, salvage):
-            monkeypatch.setattr(module, "take_hashes", lambda *_: None)
+            monkeypatch.setattr(module, "collect_member_hashes", lambda *_: None)
         means = RecoverEnvironment(looks[0][0].fleet, cast("Any", None), cast("Any", Silent()), lambda *_: None)
         recover(means, RecoverOptions(), agreed=agreed)
         return asked
@@ -252,7 +252,7 @@ def test_a_plan_from_before_the_revision_bump_runs_without_one_and_says_so(
     document = plan_document(*look(None, RecoverOptions(keep_revision=True)))
     del document["revision"]
     (tmp_path / "plan.json").write_text(plan_text(document))
-    monkeypatch.setattr(flow, "look", look)
+    monkeypatch.setattr(flow, "survey_and_plan", look)
     events, notes = Silent(), []
     events.note = notes.append
     means = RecoverEnvironment(survey.fleet, cast("Any", None), cast("Any", events), confirm)

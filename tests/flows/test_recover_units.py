@@ -57,7 +57,7 @@ def units(scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch) ->
         made.__class__ = ByRun
         monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
-        monkeypatch.setattr(observe, "new_run", lambda *_: "r-now")
+        monkeypatch.setattr(observe, "generate_run_id", lambda *_: "r-now")
         ByRun.run = "r-now"
         return made
 
@@ -111,13 +111,13 @@ def test_a_failed_hold_releases_the_units_on_every_host(
 
     def failing(*words: object, **more: object) -> object:
         made = real(*words, **more)
-        took = made.stage
+        took = made.run_stage
 
         def stage(part: s.Stage) -> object:
             took(part)
             raise StoppedPartWay("n2: systemd has not loaded the drop-in")
 
-        made.stage = stage
+        made.run_stage = stage
         return made
 
     monkeypatch.setattr(recover_run, "Driver", failing)
@@ -171,7 +171,7 @@ def test_undo_does_not_wait_for_the_health_of_a_released_unit(
 ) -> None:
     made = applier(undo_driver, tmp_path, {"release-unit": "started\n"})
     given: list[str] = []
-    monkeypatch.setattr(apply_undo, "give_head_start", lambda _, node, name: given.append(f"{node} {name}"))
+    monkeypatch.setattr(apply_undo, "await_first_member_start", lambda _, node, name: given.append(f"{node} {name}"))
     assert made.do(RELEASE) == "etcd.service, started"
     assert (waited, given) == ([], ["etcd1 etcd"])
 

@@ -22,13 +22,13 @@ class Recorder:
         self.stages: list[str] = []
         self.let_go: list[str] = []
 
-    def stage(self, stage: s.Stage) -> dict[str, Any]:
+    def run_stage(self, stage: s.Stage) -> dict[str, Any]:
         self.stages.append(stage.name)
         if stage.name == self.fails:
             raise StoppedPartWay("n2: no")
         return {}
 
-    def step(self, step: s.Step) -> None:
+    def run_step(self, step: s.Step) -> None:
         assert isinstance(step, s.ReleaseUnit) and not step.starts
         self.let_go.append(step.node)
 
@@ -37,7 +37,7 @@ class Looker:
     def __init__(self, plan: RestorePlan) -> None:
         self.plan = plan
 
-    def look(self, run: str, token: str) -> tuple[Any, RestorePlan]:
+    def survey_and_plan(self, run: str, token: str) -> tuple[Any, RestorePlan]:
         assert (run, token) == (self.plan.run, self.plan.token)
         return "seen", self.plan
 

@@ -41,7 +41,7 @@ from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, redacted, texts
 from fleetrecover.report.losses import prompt_rows
 from fleetrecover.steps import AssemblePair
-from fleetrecover.survey.data_files import _read_evidence
+from fleetrecover.survey.data_files import _read_data_unless_cached
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import version_numbers
@@ -111,7 +111,7 @@ class Hosts:
         for host in fleet.hosts:
             reader, member = NodeReader(host, self.transport), str(self.members[host.name])
             files = reader.read(probes.member_files(member))
-            nodes.append(_read_evidence(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
+            nodes.append(_read_data_unless_cached(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
         return Survey(fleet, tuple(nodes), "")
 
     def examine(self, **options):
@@ -424,7 +424,7 @@ def test_beside_a_damaged_database_another_is_verified_only_by_a_second_base(
     pasts, hosts, monkeypatch, own, other, backup, base, verified
 ):
     monkeypatch.setattr(
-        salvage, "specify_reseed", lambda *_: ReseedSpec("n1", None, 0, (), ())
+        salvage, "build_reseed_spec", lambda *_: ReseedSpec("n1", None, 0, (), ())
     )  # these hosts run nothing
     hosts.add(pasts(), *own)
     hosts.add(pasts(), other, name="n2")

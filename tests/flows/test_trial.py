@@ -36,7 +36,7 @@ def _held(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
     def hold(*_: Any) -> Iterator[Any]:
         yield SimpleNamespace(token="t")
 
-    monkeypatch.setattr(trial, "hold_nodes", hold)
+    monkeypatch.setattr(trial, "lock_nodes", hold)
 
 
 def tried(found: Survey) -> list[trial.Trial]:
@@ -45,8 +45,8 @@ def tried(found: Survey) -> list[trial.Trial]:
 
 
 def test_a_trial_returns_revision_keys_and_hash_and_is_journaled(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(trial, "_boot", lambda *_: (7, 3, 99, 1))
-    monkeypatch.setattr(Driver, "act", lambda *_: None)
+    monkeypatch.setattr(trial, "_boot_copy_and_query", lambda *_: (7, 3, 99, 1))
+    monkeypatch.setattr(Driver, "run_action", lambda *_: None)
     [one] = tried(lost())
     assert (one.node, one.revision, one.keys, one.hash, one.error) == ("etcd1", 7, 3, 99, None)
     [run] = past_runs()
@@ -58,7 +58,7 @@ def test_a_candidate_that_does_not_start_is_returned_with_its_error(monkeypatch:
     def fails(*_: Any) -> None:
         raise CommandFailed("etcd1", "no space", exit_code=1)
 
-    monkeypatch.setattr(Driver, "act", fails)
+    monkeypatch.setattr(Driver, "run_action", fails)
     [one] = tried(lost())
     assert one.error is not None
     assert "no space" in one.error
@@ -68,7 +68,7 @@ def test_a_trial_writes_no_journal_if_another_run_holds_the_lock(monkeypatch: py
     def taken(*_: Any) -> None:
         raise Held("another run is at work")
 
-    monkeypatch.setattr(trial, "hold_nodes", taken)
+    monkeypatch.setattr(trial, "lock_nodes", taken)
     with pytest.raises(Held):
         tried(lost())
     assert list(past_runs()) == []

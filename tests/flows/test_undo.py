@@ -35,11 +35,11 @@ class World:
         self.shown: Callable[[Survey], Survey] = lambda survey: survey
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
         monkeypatch.setattr(undo, "take_survey", lambda *_, **__: self.survey())
-        monkeypatch.setattr(undo, "verify", lambda *_, **__: (self.survey(), self.judged()))
-        monkeypatch.setattr(session, "hold_nodes", lambda *_: contextlib.nullcontext(SimpleNamespace(token="t")))
-        monkeypatch.setattr(undo, "_worker", lambda *_: self)
+        monkeypatch.setattr(undo, "verify_cluster", lambda *_, **__: (self.survey(), self.judged()))
+        monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(SimpleNamespace(token="t")))
+        monkeypatch.setattr(undo, "_build_undo_driver", lambda *_: self)
 
-    def run_past_failures(self, stages: Any) -> dict[str, Any]:
+    def run_stages_despite_failures(self, stages: Any) -> dict[str, Any]:
         for part in stages:
             self.done += [type(step).__name__ for step in part.steps]
             self.fleet.do(part.steps)

@@ -137,32 +137,32 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
     for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):
-        yield module, "take_hashes", hashes
+        yield module, "collect_member_hashes", hashes
     for module in (observe, restore):
-        yield module, "new_run", lambda *_: RUN
-        yield module, "now", lambda: NOW
-    yield fleetrecover.survey.collect, "begin_survey", lambda *_: None
-    yield observe, "settled_survey", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
-    yield observe, "look_at_work_dir", lambda *_: situation.work_dir
-    yield undo, "look_at_kept", lambda found, *_: found
-    yield fleetrecover.flows.losses, "_compare", _compared
+        yield module, "generate_run_id", lambda *_: RUN
+        yield module, "utc_now_iso", lambda: NOW
+    yield fleetrecover.survey.collect, "start_background_survey", lambda *_: None
+    yield observe, "survey_until_settled", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
+    yield observe, "read_survivor_work_dir", lambda *_: situation.work_dir
+    yield undo, "probe_run_backups", lambda found, *_: found
+    yield fleetrecover.flows.losses, "_diff_keys_into_losses", _compared
     yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
-    yield restore.RestorePlanner, "states", lambda *_: dict(situation.states)
-    yield restore.RestorePlanner, "choose", lambda *_: situation.chosen
-    yield restore.RestorePlanner, "neighbours", lambda *_: dict(situation.neighbours)
+    yield restore.RestorePlanner, "read_restore_states", lambda *_: dict(situation.states)
+    yield restore.RestorePlanner, "fetch_and_check_snapshot", lambda *_: situation.chosen
+    yield restore.RestorePlanner, "query_dependent_containers", lambda *_: dict(situation.neighbours)
     yield (
         restore.RestorePlanner,
-        "with_tools",
+        "collect_restore_tools",
         lambda _s, found, inputs: replace(
             inputs, tools={node.name: RestoreTool("etcdctl", False) for node in found.nodes if node.accessible}
         ),
     )
-    yield fleetrecover.flows.observe, "with_fuller_snapshots", lambda survey, *_: survey
-    yield fleetrecover.flows.check, "observe", _observed(situation)
-    yield fleetrecover.snapshots.advice, "youngest", lambda *_: situation.catalogue
+    yield fleetrecover.flows.observe, "probe_snapshots_ahead", lambda survey, *_: survey
+    yield fleetrecover.flows.check, "collect_check_inputs", _observed(situation)
+    yield fleetrecover.snapshots.advice, "list_latest_snapshots", lambda *_: situation.catalogue
     yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet
-    yield context, "connected", _connected
+    yield context, "connect_to_hosts", _connected
 
 
 @contextmanager
@@ -172,8 +172,8 @@ def _connected(_fleet: object, _asked: object) -> Iterator[Nobody]:
 
 _PLANNERS = (
     (fleetrecover.flows.observe, "make_plan"),
-    (fleetrecover.planning.undo, "make_undo"),
-    (fleetrecover.flows.undo, "make_clean"),
+    (fleetrecover.planning.undo, "make_undo_plan"),
+    (fleetrecover.flows.undo, "make_clean_plan"),
     (fleetrecover.planning.restore, "make_restore_plan"),
 )
 

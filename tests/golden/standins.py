@@ -39,18 +39,18 @@ INVENTORY = "/var/lib/fleetrecover-lab/lab/hosts.toml"
 
 def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     """Module, name and what stands there instead."""
-    yield fleetrecover.flows.run_config, "read_config", lambda _fleet, _transport, host, _: _config(survey, host)
+    yield fleetrecover.flows.run_config, "read_run_config", lambda _fleet, _transport, host, _: _config(survey, host)
     yield fleetrecover.snapshots.listing, "list_snapshots", lambda *_a, **_k: catalogue()
-    yield fleetrecover.snapshots.save, "save", lambda *_a, **_k: _saved()
-    for name in ("schedule", "status"):
+    yield fleetrecover.snapshots.save, "save_snapshot", lambda *_a, **_k: _saved()
+    for name in ("install_schedules", "query_schedule_statuses"):
         yield fleetrecover.snapshots.schedule, name, lambda *_: _scheduled()
     gone = ScheduleStatus(False, "", 0, 0, 0, None, "", "", None, "", 0, DAY)
-    yield fleetrecover.snapshots.schedule, "unschedule", lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3))
+    yield fleetrecover.snapshots.schedule, "remove_schedules", lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3))
     late = datetime(2026, 2, 1, tzinfo=UTC)
-    yield fleetrecover.snapshots.prune, "plan", lambda *_: superfluous(catalogue(), 1, 0, late)
-    yield fleetrecover.snapshots.prune, "apply", lambda *_: None
-    yield fleetrecover.lab.drill, "check_root", lambda: None
-    yield fleetrecover.lab.drill, "drill", lambda _recover, _say, **_: _proof()
+    yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: superfluous(catalogue(), 1, 0, late)
+    yield fleetrecover.snapshots.prune, "delete_pruned_snapshots", lambda *_: None
+    yield fleetrecover.lab.drill, "require_root", lambda: None
+    yield fleetrecover.lab.drill, "run_drill", lambda _recover, _say, **_: _proof()
     yield fleetrecover.lab, "Lab", _lab()
 
 

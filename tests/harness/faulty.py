@@ -247,10 +247,10 @@ def wrap(fault: Fault) -> None:
         finally:
             _here.several = {}
 
-    _put(driver.Driver, "step", step)
-    _put(lane, "together", together)
+    _put(driver.Driver, "run_step", step)
+    _put(lane, "run_batch", together)
     if fault.elsewhere:
-        _put(lease, "this_machine", lambda: "another-bastion 0")
+        _put(lease, "read_local_host_and_boot_id", lambda: "another-bastion 0")
     if fault.kind not in ("kill", "none") and fault.mend_after is None:
         for where, name, total in (
             (driver, "RECONNECT", 6.0),
@@ -258,7 +258,7 @@ def wrap(fault: Fault) -> None:
         ):
             quick = replace(getattr(limits, name), total=total)
             _put(where, f"{name}_POLICY", replace(getattr(where, f"{name}_POLICY"), tries=quick))
-        for name in ("HEALTHY", "QUARANTINE", "JOINED"):
+        for name in ("HEALTHY", "ISOLATED_BOOT", "JOINED"):
             _put(limits, name, 15.0)
 
 

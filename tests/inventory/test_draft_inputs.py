@@ -20,7 +20,7 @@ from fleetrecover.inventory.draft import gateway_of, render, shared
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here."""
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
 
 
 def made(tmp_path: Path, name: str, text: str, **options: Any) -> tuple[dict[str, Any], str]:

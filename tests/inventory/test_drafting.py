@@ -24,7 +24,7 @@ from tests.fakes.nodes import FakeFleet
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here, also where Ansible is installed."""
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
 
 
 RKE = """
@@ -230,7 +230,7 @@ def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeyp
         asked.extend(fleet.hosts)
         raise InputError("asked")
 
-    monkeypatch.setattr(_discovery, "connected", connected)
+    monkeypatch.setattr(_discovery, "connect_to_hosts", connected)
     assert root.run(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]
 

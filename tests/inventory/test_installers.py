@@ -108,7 +108,7 @@ ca_dir="/etc/kubernetes/ssl"
 @pytest.fixture
 def init(tmp_path, capsys, monkeypatch):
     """Run `init` on a file with this text. Return the inventory, or None if it is refused, and the other output."""
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
 
     def run(name, text, *options):
         settings._consoles.clear()
@@ -222,7 +222,7 @@ def test_a_file_that_cannot_be_used_names_the_cause_and_no_password(init, text, 
     ],
 )
 def test_any_other_file_gets_one_sentence_and_is_not_given_to_ansible(init, monkeypatch, name, text):
-    monkeypatch.setattr(program, "installed", lambda: "/bin/false")
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: "/bin/false")
     made, said = init(name, text)
     sentence, hint = said.splitlines()
     assert made is None

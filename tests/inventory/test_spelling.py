@@ -20,7 +20,7 @@ NODES: list[dict[str, object]] = [{"address": "10.0.0.1", "role": ["etcd"]}, {"a
 @pytest.fixture(autouse=True)
 def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
     """Our own reading is what is tested here."""
-    monkeypatch.setattr(program, "installed", lambda: None)
+    monkeypatch.setattr(program, "find_ansible_inventory", lambda: None)
 
 
 def told(path: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, str]:

@@ -126,7 +126,7 @@ class FakeLab:
 def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[FakeLab]:
     made = FakeLab(tmp_path, lost=2)
     monkeypatch.setattr(practice, "Lab", SimpleNamespace(clear=lambda _: None, up=lambda *_, **__: made))
-    monkeypatch.setattr(practice, "leader_of", lambda _: "etcd2")
+    monkeypatch.setattr(practice, "query_leader", lambda _: "etcd2")
     yield made
 
 
@@ -167,7 +167,7 @@ def test_without_a_terminal_the_exports_for_another_shell_are_printed(monkeypatc
 
 @pytest.mark.parametrize("words", [["--seed", "3"], ["--interactive", "--nodes", "2"]])
 def test_invalid_drill_options_are_a_usage_error(words: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("fleetrecover.lab.drill.check_root", lambda: None)
+    monkeypatch.setattr("fleetrecover.lab.drill.require_root", lambda: None)
     assert root.run(["drill", *words]) == 2
 
 

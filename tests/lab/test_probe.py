@@ -60,8 +60,8 @@ def test_a_missing_lab_fails_only_where_it_is_required(monkeypatch, required, ou
 def test_the_default_etcd_is_one_that_this_machine_can_get(monkeypatch, tmp_path, offered, chosen):
     index = [apt.Package(name, version, "", "") for version in offered for name in packages.NAMES]
     monkeypatch.setenv("FLEETRECOVER_CACHE", str(tmp_path))
-    monkeypatch.setattr(apt, "architecture", lambda: "amd64")
-    monkeypatch.setattr(apt, "configured_sources", lambda: [apt.Source("file:/mirror", ("noble",), ("main",))])
-    monkeypatch.setattr(apt, "fetch", lambda _: None)
-    monkeypatch.setattr(packages, "_indexed", lambda *_: [("file:/mirror", index)])
+    monkeypatch.setattr(apt, "query_dpkg_architecture", lambda: "amd64")
+    monkeypatch.setattr(apt, "read_apt_sources", lambda: [apt.Source("file:/mirror", ("noble",), ("main",))])
+    monkeypatch.setattr(apt, "download_url", lambda _: None)
+    monkeypatch.setattr(packages, "_search_package_indexes", lambda *_: [("file:/mirror", index)])
     assert packages.default_version.__wrapped__() == chosen

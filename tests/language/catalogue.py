@@ -29,7 +29,7 @@ def extract_implicit(
         if isinstance(node, ast.FunctionDef) and _is_command(node):
             for paragraph in (ast.get_docstring(node) or "").split("\n\n"):
                 yield node.lineno, "_", " ".join(paragraph.split()), []
-        elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "counted":
+        elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "pluralize":
             nouns = [each.value for each in node.args[1:] if isinstance(each, ast.Constant)]
             if nouns:
                 message = counted(2, *nouns)

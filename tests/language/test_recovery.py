@@ -51,9 +51,9 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
     with exchanged(), pytest.MonkeyPatch.context() as patch:
         patch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         patch.setattr(loader, "load_fleet", lambda _path: world.fleet)
-        patch.setattr(context, "connected", lambda *_: nullcontext(world))
-        patch.setattr(collect, "begin_survey", lambda *_: None)
-        patch.setattr(session, "hold_nodes", lambda *_: nullcontext(SimpleNamespace(token="token", at_once=True)))
+        patch.setattr(context, "connect_to_hosts", lambda *_: nullcontext(world))
+        patch.setattr(collect, "start_background_survey", lambda *_: None)
+        patch.setattr(session, "lock_nodes", lambda *_: nullcontext(SimpleNamespace(token="token", is_uncontended=True)))
         # Unlike the other tests on a simulated cluster, these write a journal.
         patch.setattr(session, "Journal", Journal)
         for name in ("diagnosis_document", "plan_document", "report_document"):

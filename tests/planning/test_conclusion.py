@@ -110,7 +110,7 @@ def same_hashes(seen: Survey) -> Hashes:
 
 def three(seen: Survey, wish: RecoverOptions, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
     """What verify concludes, and the exit codes of `diagnose` and of a `recover` that has nothing to do."""
-    monkeypatch.setattr(observe, "take_hashes", lambda survey, _: same_hashes(survey))
+    monkeypatch.setattr(observe, "collect_member_hashes", lambda survey, _: same_hashes(survey))
     verified = concluded(seen, diagnose(seen, wish), cast("Any", None))
     diagnosed = conclude(seen, wish, same_hashes(seen)).exit_code
     nothing = cast("Any", None)

@@ -59,7 +59,7 @@ def test_a_join_with_force_new_cluster_is_rejected() -> None:
 
 def test_every_plan_is_checked(monkeypatch: pytest.MonkeyPatch) -> None:
     checked: list[object] = []
-    monkeypatch.setattr(module, "check_plan", lambda _, plan: checked.append(plan))
+    monkeypatch.setattr(module, "check_plan_invariants", lambda _, plan: checked.append(plan))
     assert checked == [] and plan_for_survey(FLEET.survey()) in checked
 
 

@@ -11,7 +11,7 @@ from fleetrecover.commands.paths import spare_root
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
-from fleetrecover.flows._replan import as_confirmed
+from fleetrecover.flows._replan import with_confirmed_choices
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
@@ -317,7 +317,7 @@ def test_a_host_stays_left_out_after_the_fence_has_hidden_a_rejecting_firewall()
     options = RecoverOptions(survivor="n1")
     running = replace(running, nodes=tuple(with_cluster_of(stopped, node) for node in running.nodes))
     confirmed = make_plan(running, diagnose(running, options), options, run="r1", started="")
-    options = as_confirmed(options, confirmed)
+    options = with_confirmed_choices(options, confirmed)
     again = make_plan(stopped, diagnose(stopped, options), options, run="r1", started="")
     assert (again.method.name, again.unable) == (confirmed.method.name, confirmed.unable) == ("reset", ("n3",))
 

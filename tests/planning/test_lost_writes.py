@@ -9,18 +9,18 @@ from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd.replay import replay
 from fleetrecover.etcd.requests import Grants
 from fleetrecover.etcd.salvage import LogFiles, unbroken_log
-from fleetrecover.flows._lost_writes import _last_permitted
+from fleetrecover.flows._lost_writes import _last_safely_replayable_index
 from fleetrecover.planning._lost_writes import (
     LostWrites,
-    compared,
-    fork_revision,
-    has_served_since,
-    last_writes,
-    lost_cautions,
-    requests_after,
-    way_to_undelete,
-    with_keys,
-    without_deleted_since,
+    classify_lost_writes,
+    find_last_shared_revision,
+    has_served_since_recovery,
+    last_writes_after,
+    lost_writes_warnings,
+    read_newest_requests_after,
+    undelete_from_backup_advice,
+    append_lost_keys,
+    with_later_deletions_applied,
 )
 from tests.etcd.writers import bytes_field, cluster, put, varint_field
 from tests.fakes.history import Story
@@ -61,9 +61,9 @@ def logged(*payloads):
 @pytest.mark.parametrize("survivors_own", [0, 1, 5])
 def test_writes_that_only_the_survivor_logged_hide_no_lost_write(survivors_own):
     wal, history = logged(put("/a"), put("/a"), put("/a"), delete("/absent"), put("/b"))
-    lost = list(requests_after(wal, 5))
+    lost = list(read_newest_requests_after(wal, 5))
     assert [each.index for each in lost] == [8, 7, 6]
-    assert fork_revision(history, lost, replace(FORK, revision=3 + survivors_own)) == 3
+    assert find_last_shared_revision(history, lost, replace(FORK, revision=3 + survivors_own)) == 3
 
 
 def test_only_keys_that_the_survivor_never_had_are_missing():
@@ -74,7 +74,7 @@ def test_only_keys_that_the_survivor_never_had_are_missing():
     __, history = logged(*shared, *lost)
     old, new = StoredKey(b"old", 1, 2, created=2), StoredKey(b"v", 1, 900, created=900)
     live = {b"/changed": old, b"/deleted": old, b"/back": new, b"/brief": new}
-    found = compared(LOST, history, 6, ((write, live.get(key)) for key, write in last_writes(history, 6).items()))
+    found = classify_lost_writes(LOST, history, 6, ((write, live.get(key)) for key, write in last_writes_after(history, 6).items()))
     assert (found.missing, found.changed, found.deleted) == ((b"/new",), (b"/changed",), (b"/deleted",))
     assert (found.gone, found.present) == ((b"/gone", b"/made-again"), (b"/back",))
 
@@ -83,14 +83,14 @@ def test_only_keys_that_the_survivor_never_had_are_missing():
 def test_the_end_of_a_key_that_has_a_lease_in_the_cluster_is_no_lost_deletion(lease, deleted):
     revoke = bytes_field(9, varint_field(1, 7))
     __, history = logged(GRANT, leased("/lock"), revoke)
-    stored = [(write, StoredKey(b"", 1, 2, created=2, lease=lease)) for write in last_writes(history, 2).values()]
-    assert compared(LOST, history, 2, stored).deleted == deleted
+    stored = [(write, StoredKey(b"", 1, 2, created=2, lease=lease)) for write in last_writes_after(history, 2).values()]
+    assert classify_lost_writes(LOST, history, 2, stored).deleted == deleted
 
 
 def test_a_key_that_the_cluster_has_deleted_since_is_not_missing():
     wal, __ = logged(delete("/early"), delete("/a"), delete("/b/", "/b0"), leased("/c"), put("/d"))
     lost = replace(LOST, missing=(b"/a", b"/b/1", b"/c", b"/d", b"/early"))
-    found = without_deleted_since(lost, requests_after(wal, 4))
+    found = with_later_deletions_applied(lost, read_newest_requests_after(wal, 4))
     assert (found.missing, found.gone) == ((b"/d", b"/early"), (b"/a", b"/b/1", b"/c"))
 
 
@@ -99,17 +99,17 @@ def test_with_authentication_the_replay_ends_before_a_write_that_may_have_been_d
         return bytes_field(4, bytes_field(1, key)) + bytes_field(100, bytes_field(2, user) + varint_field(3, 5))
 
     wal, history = logged(by(b"root", b"/a"), by(b"guest", b"/b"), by(b"root", b"/c"))
-    requests, grants = list(requests_after(wal, 3)), Grants(revision=5, spans={b"root": None, b"guest": []})
-    assert _last_permitted(history, grants, requests, 6) == 6
+    requests, grants = list(read_newest_requests_after(wal, 3)), Grants(revision=5, spans={b"root": None, b"guest": []})
+    assert _last_safely_replayable_index(history, grants, requests, 6) == 6
     history.base = replace(history.base, auth_enabled=True)
-    assert _last_permitted(history, grants, requests, 6) == 4
+    assert _last_safely_replayable_index(history, grants, requests, 6) == 4
 
 
 def test_unreadable_keys_are_not_called_absent_and_the_backup_is_named():
     unread = replace(LOST, problem="database is missing")
-    assert with_keys("n2 is ahead", unread).endswith("could not be read: database is missing")
-    assert "n2:/k/original" in way_to_undelete(unread) and "undelete" not in way_to_undelete(unread)
-    assert way_to_undelete(replace(LOST, present=(b"/a",))) == ""
+    assert append_lost_keys("n2 is ahead", unread).endswith("could not be read: database is missing")
+    assert "n2:/k/original" in undelete_from_backup_advice(unread) and "undelete" not in undelete_from_backup_advice(unread)
+    assert undelete_from_backup_advice(replace(LOST, present=(b"/a",))) == ""
 
 
 @pytest.mark.parametrize(
@@ -121,15 +121,15 @@ def test_unreadable_keys_are_not_called_absent_and_the_backup_is_named():
     ],
 )
 def test_the_advised_replace_selects_one_changed_key(keys, selector):
-    assert f"--from n2:/k/original {selector} --replace`" in lost_cautions(LOST, keys)[0]
+    assert f"--from n2:/k/original {selector} --replace`" in lost_writes_warnings(LOST, keys)[0]
 
 
 def test_the_advised_replace_says_which_keys_clients_have_written_since():
     __, history = logged(put("/old", "old"), put("/new", "old"), put("/old"), put("/new"))
     live = {b"/old": StoredKey(b"old", 1, 2, created=2), b"/new": StoredKey(b"later", 2, 900, created=3)}
-    found = compared(LOST, history, 3, ((write, live[key]) for key, write in last_writes(history, 3).items()))
-    assert lost_cautions(found, found.changed)[1].endswith("--replace overwrites that: /new")
-    assert len(lost_cautions(found, [b"/old"])) == 1
+    found = classify_lost_writes(LOST, history, 3, ((write, live[key]) for key, write in last_writes_after(history, 3).items()))
+    assert lost_writes_warnings(found, found.changed)[1].endswith("--replace overwrites that: /new")
+    assert len(lost_writes_warnings(found, [b"/old"])) == 1
 
 
 BEGAN = 1_800_000_000.0
@@ -152,6 +152,6 @@ def request_id(started):
 )
 def test_a_member_has_served_since_if_its_log_has_a_later_request_or_lease(payload, renewed, has_served):
     wal = wal_with(payload)
-    member, lost = node(2, replace(wal.log, renewed=renewed)), list(requests_after(wal, 3))
-    assert has_served_since(member, lost, replace(FORK, began=BEGAN)) is has_served
-    assert has_served_since(member, lost, replace(FORK, began=None))
+    member, lost = node(2, replace(wal.log, renewed=renewed)), list(read_newest_requests_after(wal, 3))
+    assert has_served_since_recovery(member, lost, replace(FORK, began=BEGAN)) is has_served
+    assert has_served_since_recovery(member, lost, replace(FORK, began=None))

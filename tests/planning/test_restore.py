@@ -316,7 +316,7 @@ def test_an_open_restore_refuses_another_snapshot() -> None:
 
 def test_every_restore_plan_is_checked(monkeypatch: pytest.MonkeyPatch) -> None:
     checked: list[object] = []
-    monkeypatch.setattr(r, "check_restore", lambda _, plan: checked.append(plan))
+    monkeypatch.setattr(r, "check_restore_invariants", lambda _, plan: checked.append(plan))
     plan = plan_restore(FakeFleet.broken(2).survey())
     assert checked == [plan]
 

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover import limits, steps as s
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Server
-from fleetrecover.planning._stop_order import stop_grace
+from fleetrecover.planning._stop_order import choose_stop_grace_seconds
 from fleetrecover.steps._hung import RestartHung
 from tests.planning.builders import (
     database_at,
@@ -40,14 +40,14 @@ def member(version="3.4.23", *, has_leader=True):
 )
 def test_only_a_member_that_serves_nobody_gets_the_short_grace(version, has_leader, keeps_serving, grace):
     node = member(version, has_leader=has_leader)
-    assert stop_grace(node, node.containers[0], keeps_serving=keeps_serving) == grace
+    assert choose_stop_grace_seconds(node, node.containers[0], stays_available=keeps_serving) == grace
 
 
 @pytest.mark.parametrize(("stored", "grace"), [("3.5.0", FULL), ("", FULL), ("3.4.0", SHORT)])
 def test_a_member_that_does_not_answer_may_be_an_early_35_that_defragments(stored, grace):
     node = member()
     node = replace(node, status=None, db=replace(database_at(9), cluster_version=stored))
-    assert stop_grace(node, node.containers[0], keeps_serving=False) == grace
+    assert choose_stop_grace_seconds(node, node.containers[0], stays_available=False) == grace
 
 
 def test_a_whole_server_and_an_etcd_without_fsync_keep_the_full_grace():
@@ -55,7 +55,7 @@ def test_a_whole_server_and_an_etcd_without_fsync_keep_the_full_grace():
     [own] = node.containers
     no_fsync = replace(own, config=replace(own.config, unsafe_no_fsync=True))
     for instance in (no_fsync, replace(own, config=None), replace(own, server=Server("k3s", "/s", "", "disk"))):
-        assert stop_grace(node, instance, keeps_serving=False) == FULL
+        assert choose_stop_grace_seconds(node, instance, stays_available=False) == FULL
 
 
 def graces(plan):

@@ -5,9 +5,9 @@ import json
 import pytest
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster._encoding import fields, with_fields
+from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
 from fleetrecover.etcd.protobuf import number_field
-from fleetrecover.flows._undelete_advice import with_note_on_created, with_replace_commands
+from fleetrecover.flows._undelete_advice import with_created_objects_caution, with_replace_commands
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete_selection import UndeleteOptions
 from fleetrecover.planning.undelete import Wanted
@@ -149,7 +149,7 @@ def service(address, *node_ports, chosen=(), kind="NodePort", managed=True, **me
     value = stored(address, spec=b"".join(ports) + nested(3, address) + nested(4, kind) + nested(18, address), **meta)
     owned = {"f:clusterIP": {}} if "address" in chosen else {}
     owned["f:ports"] = {'k:{"port":80,"protocol":"TCP"}': {"f:nodePort": {}} if "port" in chosen else {}}
-    return with_fields(value, (1, 17), [nested(7, 1, json.dumps({"f:spec": owned}))] * managed)
+    return replace_object_fields(value, (1, 17), [nested(7, 1, json.dumps({"f:spec": owned}))] * managed)
 
 
 def made_again(story, old, new):
@@ -234,7 +234,7 @@ def test_replace_never_lowers_the_number_of_replicas(story, now, written):
     story.put(WEB, spec=number_field(1, now) + nested(3, "wrong"))
     story.put(WIDGET, widget(replicas=now, image="wrong"))
     plan = rescue(story, at=at, replace=True)
-    assert fields(live(story, WEB), 2) == [number_field(1, written) + nested(3, "right")]
+    assert object_fields_at(live(story, WEB), 2) == [number_field(1, written) + nested(3, "right")]
     assert json.loads(live(story, WIDGET))["spec"] == {"replicas": written, "image": "right"}
     assert screen(plan).count("replicas: 6, not 2") == 2 * (now == 6) and not planned(story, at=at).is_partial
 
@@ -244,7 +244,7 @@ def test_putting_back_a_nodes_label_keeps_its_cordon(story):
     story.put(NODE, spec=number_field(4, 1))
     plan = rescue(story, only(NODE), at, replace=True)
     assert plan.replaces[key_of(NODE)].parts == ("labels",) and "nodes/worker (cordon)" in screen(plan)
-    assert fields(live(story, NODE), 2, 4) == [b"1"]
+    assert object_fields_at(live(story, NODE), 2, 4) == [b"1"]
 
 
 def advised(story, at, wanted=None):
@@ -286,5 +286,5 @@ def test_a_namespace_is_not_advised_as_an_object_because_that_means_its_contents
 def test_taking_a_namespace_back_to_a_moment_says_that_created_objects_stay(story, wanted, is_said):
     at = story.put(SECRET)
     story.put("networkpolicies/shop/deny-all")
-    plan = with_note_on_created(planned(story, wanted, at), UndeleteOptions(wanted, Moment(at)))
+    plan = with_created_objects_caution(planned(story, wanted, at), UndeleteOptions(wanted, Moment(at)))
     assert ("the accident created stay" in screen(plan)) == is_said

@@ -6,10 +6,10 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.cluster import objects
-from fleetrecover.cluster._encoding import fields, with_fields
+from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
 from fleetrecover.cluster.objects import ObjectName, metadata, name_of
 from fleetrecover.etcd.protobuf import number_field
-from fleetrecover.flows._late_changes import with_late_changes
+from fleetrecover.flows._late_changes import with_late_change_cautions
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
 from fleetrecover.flows.undelete_selection import UndeleteOptions, has_lost_keys, revision_in_snapshot
@@ -57,12 +57,12 @@ def test_a_replaced_deployment_keeps_its_uid_and_status_and_rolls_to_its_old_rep
     story.put("replicasets/shop/old", controller=WEB, spec=number_field(1, 2), status=number_field(1, 2))
     at = story.put("pods/shop/old-1", controller="replicasets/shop/old")
     story.delete(WEB, "replicasets/shop/old", "pods/shop/old-1")
-    story.put(WEB, with_fields(stored("new/web", spec=nested(3, "new"), status=b"new"), (1, 7), [4]))
+    story.put(WEB, replace_object_fields(stored("new/web", spec=nested(3, "new"), status=b"new"), (1, 7), [4]))
     plan = rescue(story, at=at, replace=True)
     web, replica_set = live(story, WEB), live(story, "replicasets/shop/old")
     assert metadata(web).uid == metadata(replica_set).controller == "new/web"
-    assert [fields(web, *path) for path in ((2, 3), (3,), (1, 7))] == [[b"old"], [b"new"], [b"5"]]
-    assert (fields(replica_set, 2), fields(replica_set, 3)) == ([number_field(1, 0)], [b""])
+    assert [object_fields_at(web, *path) for path in ((2, 3), (3,), (1, 7))] == [[b"old"], [b"new"], [b"5"]]
+    assert (object_fields_at(replica_set, 2), object_fields_at(replica_set, 3)) == ([number_field(1, 0)], [b""])
     assert left_out(plan) == {"controlled": ["pods/shop/old-1"]} and not plan.is_partial
     assert f"the pods of {WEB} roll" in screen(plan) and not planned(story, at=at, replace=True).writes
 
@@ -70,12 +70,12 @@ def test_a_replaced_deployment_keeps_its_uid_and_status_and_rolls_to_its_old_rep
 def test_a_replaced_daemon_set_gets_a_new_template_generation(story):
     def daemon_set(image, generation):
         annotation = nested(1, "deprecated.daemonset.template.generation") + nested(2, generation)
-        return with_fields(stored("uid", spec=nested(2, image)), (1, 12), [annotation])
+        return replace_object_fields(stored("uid", spec=nested(2, image)), (1, 12), [annotation])
 
     at = story.put("daemonsets/shop/agent", daemon_set("old", "1"))
     story.put("daemonsets/shop/agent", daemon_set("new", "2"))
     rescue(story, at=at, replace=True)
-    assert fields(live(story, "daemonsets/shop/agent"), 1, 12, 2) == [b"3"]
+    assert object_fields_at(live(story, "daemonsets/shop/agent"), 1, 12, 2) == [b"3"]
 
 
 def test_a_custom_resource_is_updated_and_its_restored_dependent_names_the_live_uid(story):
@@ -121,9 +121,9 @@ def test_a_live_object_is_not_given_an_owner_that_is_gone(story):
     ],
 )
 def test_a_field_that_cannot_change_is_named_with_the_steps(story, name, path, field):
-    at = story.put(name, with_fields(stored("old"), path, [nested(1, "old")]))
+    at = story.put(name, replace_object_fields(stored("old"), path, [nested(1, "old")]))
     story.delete(name)
-    story.put(name, with_fields(stored("new"), path, [nested(1, "new")]))
+    story.put(name, replace_object_fields(stored("new"), path, [nested(1, "new")]))
     plan = planned(story, at=at, replace=True, snapshot="nightly")
     [conflict] = plan.conflicts
     delete, undelete = conflict.steps
@@ -134,7 +134,7 @@ def test_a_field_that_cannot_change_is_named_with_the_steps(story, name, path, f
 @pytest.mark.parametrize("immutable", [0, 1])
 def test_the_data_of_a_config_map_is_replaced_unless_it_is_immutable(story, immutable):
     at = story.put("configmaps/shop/c", spec=b"old")
-    story.put("configmaps/shop/c", with_fields(stored("new", spec=b"new"), (4,), [immutable]))
+    story.put("configmaps/shop/c", replace_object_fields(stored("new", spec=b"new"), (4,), [immutable]))
     assert bool(planned(story, at=at, replace=True).writes) != bool(immutable)
 
 
@@ -149,8 +149,8 @@ def test_a_nodes_labels_and_taints_come_back_but_not_what_the_cluster_assigned(s
     assert planned(story, only(NODE), at).conflicts[0].parts == ("spec", "labels")
     rescue(story, only(NODE), at, replace=True)
     node = live(story, NODE)
-    assert fields(node, 2, 5, 1) == [b"dedicated", b"node.kubernetes.io/unreachable"]
-    assert fields(node, 2, 1) == [b"10.42.0.0/24"] and objects.labels_and_annotations(node) == {"role": "db"}
+    assert object_fields_at(node, 2, 5, 1) == [b"dedicated", b"node.kubernetes.io/unreachable"]
+    assert object_fields_at(node, 2, 1) == [b"10.42.0.0/24"] and objects.labels_and_annotations(node) == {"role": "db"}
 
 
 def test_a_claims_labels_come_back_on_its_live_volume_but_its_size_does_not(story):
@@ -210,7 +210,7 @@ def test_an_encrypted_secret_that_owns_a_live_object_is_not_replaced(story):
     at = story.put(SECRET, ENCRYPTED + b"old")
     story.delete(SECRET)
     story.put(SECRET, ENCRYPTED + b"new")
-    story.put("configmaps/shop/c", with_fields(stored("c"), (1, 13), [nested(1, "Secret") + nested(3, "db")]))
+    story.put("configmaps/shop/c", replace_object_fields(stored("c"), (1, 13), [nested(1, "Secret") + nested(3, "db")]))
     assert conflicts(planned(story, at=at, replace=True)) == {SECRET: ("made-again", True)}
 
 
@@ -304,7 +304,7 @@ def test_a_definition_without_its_resources_says_to_repeat_the_first_command(sto
 
 def late_cautions(story, at):
     options = UndeleteOptions(Wanted("shop"))
-    return with_late_changes(planned(story, at=at), OpenHistory(story.history), options).cautions
+    return with_late_change_cautions(planned(story, at=at), OpenHistory(story.history), options).cautions
 
 
 @pytest.mark.parametrize(("seconds", "is_late"), [(40, True), (3600, False)])

@@ -12,7 +12,7 @@ from dataclasses import dataclass, field
 import pytest
 
 from fleetrecover.apply.undelete import read_back
-from fleetrecover.cli.subcommands.history import _object_names, _wanted
+from fleetrecover.cli.subcommands.history import _parse_object_names, _parse_undelete_selectors
 from fleetrecover.cluster.deletions import Scope, deletions_in
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import bytes_field, fields, number_field
@@ -242,8 +242,8 @@ class World:
         parser.add_argument("--replace", action="store_true")
         parser.add_argument("--without-dependencies", action="store_true")
         typed = parser.parse_args(shlex.split(command))
-        wanted, *more = _wanted(
-            typed.namespace, typed.object, typed.prefix, bool(typed.deletion), dated=bool(typed.at), backup=False
+        wanted, *more = _parse_undelete_selectors(
+            typed.namespace, typed.object, typed.prefix, bool(typed.deletion), has_moment=bool(typed.at), is_from_backup=False
         )
         options = UndeleteOptions(
             wanted,
@@ -251,7 +251,7 @@ class World:
             more=tuple(more),
             replace=typed.replace,
             more_deletions=tuple(map(int, typed.deletion)),
-            include=tuple(_object_names(typed.include, [])),
+            include=tuple(_parse_object_names(typed.include, [])),
             without_dependencies=typed.without_dependencies,
         )
         history = OpenHistory(self.story.history)

@@ -467,7 +467,7 @@ def test_an_inactive_unit_is_not_released_if_its_etcd_is_held_back() -> None:
     for unit, released in ((ATTACHING_UNIT, True), (replace(ATTACHING_UNIT, active=False), False)):
         seen = lost(unit).survey()
         node = replace(seen.nodes[0], keeps=(keep,))
-        found = u._release(seen, RUN, [node], StartOrder(None, {node.name: "it is behind"}))
+        found = u._unblock_units_stages(seen, RUN, [node], StartOrder(None, {node.name: "it is behind"}))
         assert bool(found) is released
 
 

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.docker._passwords import passwords_in, passwords_of
+from fleetrecover.docker._passwords import find_script_passwords, find_container_passwords
 from fleetrecover.docker.argv import from_argv, masked, to_argv
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import plan_text, read_plan
 from fleetrecover.remote.credentials import Credentials, SecretKind
 from fleetrecover.report.events import Lines
-from fleetrecover.util._secrets import keep_readable, remember, without_secrets
+from fleetrecover.util._secrets import exempt_from_masking, register_secrets, redact_secrets
 
 PASSWORD = "planted4c1d"
 
@@ -41,32 +41,32 @@ def test_a_known_password_is_in_no_journal_log_or_plan(tmp_path: Path, password:
 
 
 def test_a_short_or_ordinary_password_does_not_garble_other_words() -> None:
-    remember("etcd", "x", "2380", "node")
+    register_secrets("etcd", "x", "2380", "node")
     document = {"node": "etcd on node1 at x:23801", "text": "user:2380 node"}
-    assert without_secrets(document) == {"node": "etcd on node1 at x:23801", "text": "user:*** ***"}
+    assert redact_secrets(document) == {"node": "etcd on node1 at x:23801", "text": "user:*** ***"}
 
 
 @pytest.mark.parametrize("word", ["rancher", "kubernetes"])
 def test_a_password_that_is_a_word_is_not_spelled_out_by_its_mask(word: str) -> None:
-    remember(word)
+    register_secrets(word)
     names = {
         "script": f"mv /var/lib/{word}/etcd /etc/{word}; docker run -l io.{word}.rke {word}/etcd {word}-tools",
         "name": word,
     }
-    assert without_secrets(names) == names
+    assert redact_secrets(names) == names
     uses = f"sshpass -p{word} x; --user=root:{word} http://u:{word}@proxy; sh: {word}: not found; bad '{word}'."
-    assert without_secrets(uses) == uses.replace(word, "***")
+    assert redact_secrets(uses) == uses.replace(word, "***")
 
 
 def test_a_password_that_is_no_word_is_masked_in_a_path_too() -> None:
-    remember(PASSWORD)
-    assert without_secrets({"name": PASSWORD, "path": f"/a/{PASSWORD}.txt"}) == {"name": "***", "path": "/a/***.txt"}
+    register_secrets(PASSWORD)
+    assert redact_secrets({"name": PASSWORD, "path": f"/a/{PASSWORD}.txt"}) == {"name": "***", "path": "/a/***.txt"}
 
 
 def test_a_password_that_is_the_clusters_name_does_not_hide_that_name() -> None:
-    remember("shop", "other")
-    keep_readable("shop", None)
-    assert without_secrets("Cluster shop: bad other") == "Cluster shop: bad ***"
+    register_secrets("shop", "other")
+    exempt_from_masking("shop", None)
+    assert redact_secrets("Cluster shop: bad other") == "Cluster shop: bad ***"
 
 
 @pytest.mark.parametrize(
@@ -91,11 +91,11 @@ def test_names_and_addresses_are_not_taken_for_passwords() -> None:
     command = ("etcd", "--initial-cluster=keystone=https://a:2380", "--key-file=/k.pem", "--user", "1000:1000")
     spec = from_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
     assert masked(replace(spec, command=command)).command == command
-    assert passwords_of(replace(spec, command=command)) == set()
+    assert find_container_passwords(replace(spec, command=command)) == set()
 
 
 @pytest.mark.parametrize(
     "command", ["sshpass -p {} ssh -W %h:%p jump", "env SSHPASS={} ssh jump", "ncat --proxy-auth me:{} %h %p"]
 )
 def test_the_password_of_a_proxy_command_is_found(command: str) -> None:
-    assert passwords_in(command.format(PASSWORD)) == {PASSWORD}
+    assert find_script_passwords(command.format(PASSWORD)) == {PASSWORD}

@@ -38,7 +38,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         names.append(query.host)
         return ask_client(client, config, query)
 
-    monkeypatch.setattr(settings, "ask_client", ask)
+    monkeypatch.setattr(settings, "query_ssh_config", ask)
     return names
 
 
@@ -61,7 +61,7 @@ def test_a_shared_ssh_config_lookup_equals_per_host_lookups(
         assert asked == ["host", *ODD]
     else:
         assert set(HOSTS) <= set(asked)
-    monkeypatch.setattr("fleetrecover.remote.config.parser.alike", lambda _: False)
+    monkeypatch.setattr("fleetrecover.remote.config.parser.is_same_for_all_hosts", lambda _: False)
     each = TargetResolver(fleet, config=path)
     assert found == [each.target(host) for host in fleet.hosts]
 

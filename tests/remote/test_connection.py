@@ -328,7 +328,7 @@ def agent(tmp_path: Path, key: Path, monkeypatch: pytest.MonkeyPatch) -> Iterato
 def test_the_default_identities_are_tried_when_no_key_is_configured(
     sshd: Sshd, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("fleetrecover.remote.config.tokens.home", lambda: tmp_path)  # as ssh: not $HOME
+    monkeypatch.setattr("fleetrecover.remote.config.tokens.find_home_directory", lambda: tmp_path)  # as ssh: not $HOME
     monkeypatch.delenv("SSH_AUTH_SOCK", raising=False)
     (tmp_path / ".ssh").mkdir()
     assert "no keys (none found)" in refusal(sshd.fleet(key=None), LoginFailed).message
@@ -374,7 +374,7 @@ def test_a_locked_key_of_ssh_config_is_answered_with_ssh_add(sshd: Sshd, tmp_pat
 
 
 def test_a_bug_in_the_transport_is_not_blamed_on_the_node(monkeypatch) -> None:
-    monkeypatch.setattr("fleetrecover.remote.login_shell.LoginShells.of", lambda *_: socket.NO_SUCH_OPTION)
+    monkeypatch.setattr("fleetrecover.remote.login_shell.LoginShells.choose_shell", lambda *_: socket.NO_SUCH_OPTION)
     fleet = nowhere(free_port())
     with transport(fleet) as carrier, pytest.raises(FleetRecoverError, match="internal error") as caught:
         take_survey(fleet, carrier)

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover import limits
 from fleetrecover.model import Command
 from fleetrecover.remote import _connecting, open_transport
-from fleetrecover.remote._handover import handing_over
+from fleetrecover.remote._handover import share_connections
 
 pytestmark = pytest.mark.lab
 
@@ -34,7 +34,7 @@ def answers(fleet):
 
 def test_the_login_uses_the_early_connection(sshd, attempts, monkeypatch):
     monkeypatch.setattr(limits, "FRESH", 60)
-    with handing_over() as handover:
+    with share_connections() as handover:
         connect_early(handover, sshd.fleet())
         assert answers(sshd.fleet())
     assert attempts == [""]
@@ -47,7 +47,7 @@ def test_a_transport_without_a_handover_begins_with_an_early_connection(sshd, at
 
 
 def test_a_link_that_is_handed_over_gets_no_early_connection(sshd, attempts):
-    with handing_over() as handover:
+    with share_connections() as handover:
         assert answers(sshd.fleet())
         handover.collects = False
         assert answers(sshd.fleet())
@@ -58,7 +58,7 @@ def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypat
     def refuse(_):
         raise ConnectionRefusedError
 
-    with handing_over() as handover:
+    with share_connections() as handover:
         with monkeypatch.context() as patch:
             patch.setattr(_connecting, "connect_to", refuse)
             connect_early(handover, sshd.fleet())
@@ -69,7 +69,7 @@ def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypat
 
 def test_an_early_connection_that_nobody_takes_is_closed_and_carries_nothing(sshd, monkeypatch):
     monkeypatch.setattr(limits, "FRESH", 0)
-    with socket.create_server(("127.0.0.1", 0)) as server, handing_over() as handover:
+    with socket.create_server(("127.0.0.1", 0)) as server, share_connections() as handover:
         connect_early(handover, sshd.fleet(port=server.getsockname()[1]))
         with server.accept()[0] as accepted:
             assert accepted.recv(1) == b""
@@ -77,6 +77,6 @@ def test_an_early_connection_that_nobody_takes_is_closed_and_carries_nothing(ssh
 
 def test_a_host_behind_a_jump_host_gets_no_early_connection(sshd):
     fleet = sshd.fleet(gateway=f"root@127.0.0.2:{sshd.port}")
-    with handing_over() as handover:
+    with share_connections() as handover:
         connect_early(handover, fleet)
         assert not handover._early

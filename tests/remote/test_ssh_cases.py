@@ -245,7 +245,7 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     (directory / "part").write_text("User included\n")
     fleet = Fleet("c", (Host("h", case.host, **case.inventory),))
     shown = json.dumps(document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
-    shown = shown.replace(f"{tokens.home()}/", "~/")  # the tests' home; ssh(1) prints paths in the real one
+    shown = shown.replace(f"{tokens.find_home_directory()}/", "~/")  # the tests' home; ssh(1) prints paths in the real one
     found: dict[str, Any] = json.loads(shown.replace(f"{home()}/", "~/"))["hosts"][0]
     found["known_hosts"] = [path for path in found["known_hosts"] if not path.startswith("/etc/")]
     return found

@@ -65,8 +65,8 @@ def test_every_connection_uses_the_known_keys_only_policy(tmp_path: Path, monkey
     where = target(tmp_path)
     fleet = Fleet("prod", (Host("etcd1", "10.0.0.1"),), SshSettings(known_hosts=tmp_path / "known_hosts"))
     with SshTransport(fleet, bulk_client="") as carrier:
-        link = carrier._link(where)
-        client = link._make(Login(where, carrier._keys), False).client
+        link = carrier._find_or_create_link(where)
+        client = link._build_connection(Login(where, carrier._keys), False).client
     assert isinstance(client._policy, KnownKeysOnly)
     assert not client._host_keys
     assert not client._system_host_keys

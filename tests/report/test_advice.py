@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.report._advice import with_inventory
+from fleetrecover.report._advice import add_inventory_option
 from fleetrecover.report.tables import prose
 from fleetrecover.report.terminal import SafeConsole
 from tests.terminal import commands_in
@@ -25,8 +25,8 @@ from tests.terminal import commands_in
 )
 def test_a_command_on_the_cluster_ends_with_the_inventory_only_if_one_was_typed(text):
     plain = text.replace("{}", "")
-    assert with_inventory(plain, Path("my prod.toml")) == text.replace("{}", " --inventory 'my prod.toml'")
-    assert with_inventory(plain, None) == plain
+    assert add_inventory_option(plain, Path("my prod.toml")) == text.replace("{}", " --inventory 'my prod.toml'")
+    assert add_inventory_option(plain, None) == plain
 
 
 @pytest.mark.parametrize(
@@ -39,7 +39,7 @@ def test_a_command_on_the_cluster_ends_with_the_inventory_only_if_one_was_typed(
     ],
 )
 def test_prose_and_commands_that_need_no_inventory_stay_as_they_are(text):
-    assert with_inventory(text, "prod.toml") == text
+    assert add_inventory_option(text, "prod.toml") == text
 
 
 def test_a_command_that_the_option_makes_longer_than_a_line_can_be_pasted():

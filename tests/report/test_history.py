@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 from rich.console import Console
 
-from fleetrecover.cluster._changes import overwrites_in
+from fleetrecover.cluster._changes import find_overwrites
 from fleetrecover.cluster.deletions import Scope, deletions_in
 from fleetrecover.cluster.object_lookup import versions_of
 from fleetrecover.etcd.protobuf import number_field
@@ -48,7 +48,7 @@ def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers
     cluster.put("configmaps/shop/new")
 
     opened, scope = OpenHistory(cluster.history), Scope(since=since)
-    found = overwrites_in(cluster.history, scope)
+    found = find_overwrites(cluster.history, scope)
     document = history_document("prod", opened, (), scope=scope, overwrites=found)
     schemas.check("history", document)
     assert [(each["name"], each["parts"], each["revision"]) for each in document["changes"]] == [
@@ -59,7 +59,7 @@ def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers
     screen = printed(print_history, "prod", opened, (), whole=True, scope=scope, overwrites=found)
     assert "deploy/shop/web: spec, labels (2 changes)" in screen and "secrets/shop/db: encrypted content" in screen
     assert "hunter2" not in screen + json.dumps(document)
-    assert overwrites_in(cluster.history, Scope(("mail",), since=since)) == found[:1]
+    assert find_overwrites(cluster.history, Scope(("mail",), since=since)) == found[:1]
 
 
 def test_each_version_names_the_parts_that_changed_also_across_a_deletion():

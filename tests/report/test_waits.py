@@ -168,9 +168,9 @@ def test_a_finished_transfer_names_the_step_that_goes_on() -> None:
     told.waits.begin("etcd1", "stage the data, at most 90 s", step="stage the data")
     told.waits.begin("etcd1", "transferring data")
     told.clock.now += 9
-    told.waits.moved(5_000_000, 10_000_000)
+    told.waits.record_bytes(5_000_000, 10_000_000)
     assert told.after(1) == ["   … etcd1: stage the data: 5 of 10 MB, 10 s left"]
-    told.waits.moved(10_000_000)
+    told.waits.record_bytes(10_000_000)
     assert told.after(29)[1:] == []
     assert told.after(1)[1:] == ["   … etcd1: stage the data, at most 90 s (40 s elapsed)"]
 
@@ -196,14 +196,14 @@ def test_a_full_segment_download_shows_bytes_and_time_left(tmp_path, packs) -> N
     if packs:
         content = b"".join(content[at : at + 1000] * 3 for at in range(0, len(content), 1000))
     (tmp_path / "0.wal").write_bytes(content)
-    moved = told.waits.moved
+    moved = told.waits.record_bytes
 
     def slowly(done, whole):
         moved(done, whole)
         if done >= 1_000_000 and not lines:
             lines.extend(told.after(limits.TELL_AFTER))
 
-    told.waits.moved = slowly
+    told.waits.record_bytes = slowly
     probe = probes.wal_file(str(tmp_path / "0.wal"))
     [result] = PatientTransport(Conversing(), told.waits, 5).batch(Host("etcd1", "127.0.0.1"), [probe.command])
     assert re.search(r"etcd1: .* \d+ of 1[23] MB, \d+ s left", lines[0])

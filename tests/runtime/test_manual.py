@@ -62,7 +62,7 @@ def test_no_message_spells_a_command_that_changes_something():
         for module in MODULES
         if not module.startswith(NOT_ADVICE)
         for call in nodes_of(module, ast.Call)
-        if getattr(call.func, "id", "") in ("_", "N_", "NN_", "ngettext", "suggest")
+        if getattr(call.func, "id", "") in ("_", "N_", "NN_", "ngettext", "render_advice")
         for template in call.args
         if isinstance(template, ast.Constant) and CHANGING_COMMAND.search(str(template.value))
     ]
@@ -76,6 +76,6 @@ def test_only_the_manual_commands_module_uses_a_runtimes_changing_commands():
         for module in MODULES
         if not module.startswith((*NOT_ADVICE, manual.__name__))
         for node in nodes_of(module, ast.Attribute)
-        if node.attr in CHANGING_VERBS and ast.unparse(node.value).rpartition(".")[2] == "hand"
+        if node.attr in CHANGING_VERBS and ast.unparse(node.value).rpartition(".")[2] in ("hand", "manual_commands")
     ]
     assert used == []

@@ -110,9 +110,9 @@ def test_the_model_catches_a_rule_that_checks_too_few_voter_sets(
     weaker: Callable[[Log], Electorates], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     whole = electorates.combined_commit
-    monkeypatch.setattr(choice, "electorates", weaker)
+    monkeypatch.setattr(choice, "possible_voter_sets", weaker)
     monkeypatch.setattr(
-        choice, "combined_commit", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by))
+        choice, "combine_commit_knowledge", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by))
     )
     assert lost(monkeypatch)
 
@@ -124,7 +124,7 @@ def test_the_model_catches_a_rule_that_trusts_a_snapshots_voters(monkeypatch: py
     def sure(logs: list[Log]) -> Committed:
         return replace(whole(logs), unknown="")
 
-    monkeypatch.setattr(choice, "combined_commit", sure)
+    monkeypatch.setattr(choice, "combine_commit_knowledge", sure)
     assert lost(monkeypatch, 6000)
 
 
@@ -137,8 +137,8 @@ def test_the_model_catches_a_rule_that_trusts_newly_bootstrapped_disks(monkeypat
 
 def test_the_model_catches_a_rule_that_disqualifies_by_one_voter_set(monkeypatch: pytest.MonkeyPatch) -> None:
     """By one electorate instead of all."""
-    monkeypatch.setattr(electorates, "before_last_change", lambda log, index, after=0: ())
-    monkeypatch.setattr(candidates, "before_last_change", lambda log, index, after=0: ())
+    monkeypatch.setattr(electorates, "voters_before_last_change", lambda log, index, after=0: ())
+    monkeypatch.setattr(candidates, "voters_before_last_change", lambda log, index, after=0: ())
     assert lost(monkeypatch)
 
 

@@ -160,7 +160,7 @@ def looked(monkeypatch: pytest.MonkeyPatch, *nodes: Any, problems: tuple[tuple[s
     rows = [SimpleNamespace(status=SimpleNamespace(installed=True, every=HOURS)), SimpleNamespace(status=None)]
     monkeypatch.setattr(flow, "take_survey", lambda *_, **__: seen)
     monkeypatch.setattr(flow, "list_snapshots", lambda *_, **__: made)
-    monkeypatch.setattr("fleetrecover.snapshots.schedule.status", lambda *_: rows)
+    monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: rows)
     return flow.plan(seen.fleet, None, 1, 0, lambda *_: None)  # type: ignore[arg-type]
 
 
@@ -198,8 +198,8 @@ def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -
             return None
 
     monkeypatch.setattr(snapshot, "open_fleet", Reached)
-    monkeypatch.setattr(flow, "plan", lambda *_: plan)
-    monkeypatch.setattr(flow, "apply", lambda _fleet, _transport, pruning: removed.append(pruning))
+    monkeypatch.setattr(flow, "plan_pruning", lambda *_: plan)
+    monkeypatch.setattr(flow, "delete_pruned_snapshots", lambda _fleet, _transport, pruning: removed.append(pruning))
     monkeypatch.setattr(settings, "json", False)
 
     def run(*answers: str, terminal: bool = True, **options: Any) -> tuple[list[str], str, str]:

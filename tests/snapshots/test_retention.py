@@ -22,9 +22,9 @@ def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_wiped(monkey
     good = [replace(file("etcd1", scheduled(hour * HOURS)), revision=50_000 + hour) for hour in range(6)]
     empty = [replace(file("etcd1", scheduled(hour * HOURS)), revision=3) for hour in range(6, 12)]
     monkeypatch.setattr(prune, "take_survey", lambda *_, **__: seen)
-    monkeypatch.setattr(prune, "refuse_without_snapshots", lambda *_: None)
+    monkeypatch.setattr(prune, "require_snapshot_dir_access", lambda *_: None)
     monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue([*good, *empty]))
-    monkeypatch.setattr("fleetrecover.snapshots.schedule.status", lambda *_: [])
+    monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: [])
     assert datetime.now(UTC) - START > timedelta(hours=12)
     gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
     assert not [row.first.revision for row in gone if (row.first.revision or 0) > 3]
@@ -60,8 +60,8 @@ def test_prune_keeps_the_last_snapshots_though_this_machines_clock_is_late(monke
     youngest = int((now - START + timedelta(seconds=late)).total_seconds()) - 60
     files = [replace(file("etcd1", scheduled(youngest - hour * HOURS)), revision=100 - hour) for hour in range(12)]
     monkeypatch.setattr(prune, "take_survey", lambda *_, **__: seen)
-    monkeypatch.setattr(prune, "refuse_without_snapshots", lambda *_: None)
+    monkeypatch.setattr(prune, "require_snapshot_dir_access", lambda *_: None)
     monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue(files, now=now))
-    monkeypatch.setattr("fleetrecover.snapshots.schedule.status", lambda *_: [])
+    monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: [])
     gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
     assert 100 not in [row.first.revision for row in gone], "the last snapshot that was taken goes"

@@ -83,7 +83,7 @@ def test_a_peer_address_is_lost_only_if_the_host_neither_has_nor_reaches_it(adve
 )
 def test_a_service_needs_its_user_unless_systemd_makes_one(settings, missing):
     instance = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), **settings))
-    probe = _hosts.missing_user(instance)
+    probe = _hosts.find_missing_user(instance)
     assert (probe and answer(probe)) == missing
 
 
@@ -104,7 +104,7 @@ KILLED = "k3s.service: Main process exited, code=killed, status=9/KILL"
 )
 def test_systemd_tells_an_exit_from_a_kill(shell, journal, ended, tmp_path):
     program(tmp_path, "journalctl", "\n".join(["cat <<'END'", *journal, "END"]))
-    assert answer(_stops.last_exit("k3s"), shell, tmp_path) == ended
+    assert answer(_stops.read_last_unit_exit("k3s"), shell, tmp_path) == ended
 
 
 @pytest.mark.parametrize("shell", EACH_SHELL)
@@ -121,7 +121,7 @@ def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandbox
     program(tmp_path, "containerd", f"echo '  SystemdCgroup = {systemd}'")
     drivers = (("/etc/containerd/config.toml", "cgroupfs"), (str(config), "systemd"))
     expected = _stops.PodStops(True, drivers) if systemd == "false" else _stops.PodStops(False, ())
-    assert answer(_stops.pod_stops(), shell, tmp_path) == expected
+    assert answer(_stops.read_pod_stop_causes(), shell, tmp_path) == expected
 
 
 @pytest.mark.parametrize(("listens", "addresses"), [("10.0.0.9", ("10.0.0.1", "10.0.0.9")), ("0.0.0.0", ())])

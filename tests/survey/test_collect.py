@@ -60,7 +60,7 @@ def test_a_member_that_seems_to_skip_writes_is_asked_for_its_commit_index_again(
     def read_data(reader, seen, *_):
         return replace(seen, log=log(2, [(2, 20)]), db=database(seen.status.revision, applied=21))
 
-    monkeypatch.setattr("fleetrecover.survey.node.read_data", read_data)
+    monkeypatch.setattr("fleetrecover.survey.node.read_wal_and_database", read_data)
     answers = {
         "containers": sound(2)["containers"].replace('"exited"', '"running"'),
         "endpoint-status": [said(20), said(commit_then) if commit_then else failed(1, "connection refused")],
@@ -78,7 +78,7 @@ def test_a_stopped_member_that_writes_its_database_past_its_wal_is_read_again(
     stopped = survey(node(1, log(1, [(2, 20)]), db=db, signs=(LastWrite("db", written),), **STOPPED))
     started = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
     surveys = iter([stopped, started])
-    monkeypatch.setattr(collect, "_complete", lambda *_: next(surveys))
+    monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
     assert bool(take_survey(stopped.fleet, FakeTransport({})).healthy) is read_twice
 
 
@@ -130,8 +130,8 @@ def test_only_an_etcd_that_stayed_silent_during_the_election_wait_is_inspected_a
     """An etcd in a crash loop runs for a moment, and the first look may fall into that moment."""
     running = [node(n, log(n, [(1, 3)]), **answer) for n in (1, 2, 3)]
     looks = [survey(*running), survey(*(replace(each, **STOPPED) for each in running))]
-    monkeypatch.setattr(collect, "_complete", lambda *_: looks.pop(0))
-    monkeypatch.setattr(collect, "_ask_again", lambda seen, *_: seen)
+    monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: looks.pop(0))
+    monkeypatch.setattr(collect, "_refresh_etcd_status", lambda seen, *_: seen)
     pauses = []
     seen = take_survey(looks[0].fleet, LocalTransport(), sleep=pauses.append, clock=count().__next__)
     assert pauses

@@ -34,10 +34,10 @@ class Member:
     def has_revision(self, revision):
         return True
 
-    def contents(self, revision):
+    def read_all_keys(self, revision):
         return [(key, StoredKey(*stored)) for key, stored in self.keys.items()]
 
-    def stored(self, keys):
+    def read_keys(self, keys):
         return [(key, StoredKey(*self.later[key])) for key in keys if key in self.later]
 
 
@@ -88,7 +88,7 @@ def test_a_node_is_a_heartbeat_only_if_nothing_but_its_status_differs(own, lost)
 
 def test_a_member_that_cannot_be_listed_may_have_more():
     class Compacted(Member):
-        def contents(self, revision):
+        def read_all_keys(self, revision):
             raise FormatError("required revision has been compacted")
 
     found = compare_keys(Compacted({}), Member({}), 41)

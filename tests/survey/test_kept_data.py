@@ -72,7 +72,7 @@ def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fleet:
     made = Fleet(tmp_path)
     monkeypatch.setattr(RunningMember, "has_revision", lambda *_: False)
     monkeypatch.setattr(
-        RunningMember, "stored", lambda _, keys, revision: [(key, made.live[key]) for key in keys if key in made.live]
+        RunningMember, "read_keys", lambda _, keys, revision: [(key, made.live[key]) for key in keys if key in made.live]
     )
     return made
 
@@ -112,7 +112,7 @@ def test_only_the_keys_since_the_shared_write_are_read_and_once_for_all_hosts(fl
         asked.extend(keys)
         return [(key, StoredKey(writes[10], 1, 10)) for key in keys if key == b"k10"]
 
-    monkeypatch.setattr(RunningMember, "stored", stored)
+    monkeypatch.setattr(RunningMember, "read_keys", stored)
     found = fleet.look(node(3, None, keeps=(RunDir(RUN, str(fleet.keep), None, original=True),)))
     assert [data.unmatched for host in ("etcd2", "etcd3") for data in found.node(host).keep(RUN).kept] == [1, 1]
     assert asked == [b"k11", b"k10"]

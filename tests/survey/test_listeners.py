@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.facts import Sighting
-from fleetrecover.survey._second_opinion import ask_nodes
+from fleetrecover.survey._second_opinion import probe_targets_from_nodes
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
@@ -73,7 +73,7 @@ def sighted(pki, role, certificate, answer, *, own="ours", path=None):
     with listening(pki, certificate, answer) as port, socket.socket() as closed:
         closed.bind(("127.0.0.1", 0))
         place = Sighting(address="127.0.0.1", client_port=closed.getsockname()[1], peer_port=closed.getsockname()[1])
-        [found] = ask_nodes(survey(witness), transport, [replace(place, **{f"{role}_port": port})])
+        [found] = probe_targets_from_nodes(survey(witness), transport, [replace(place, **{f"{role}_port": port})])
     assert found.etcd_answers
     return found.is_this_cluster, found.is_other_cluster
 

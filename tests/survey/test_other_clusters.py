@@ -6,10 +6,10 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.supervisors import dependents_of
+from fleetrecover.cluster.supervisors import dependent_names_of
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import PodSetup, Supervisor, SupervisorKind
-from fleetrecover.flows.run_config import read_config
+from fleetrecover.flows.run_config import read_run_config
 from fleetrecover.model import EtcdSettings, Fleet, Host, KubernetesSettings
 from fleetrecover.runtime.identity import ClusterIdentity
 from fleetrecover.survey import other_clusters
@@ -72,9 +72,9 @@ def test_the_data_directory_of_an_unidentified_etcd_is_not_read():
 
 def test_rkes_helpers_and_the_control_plane_belong_to_the_container_etcd():
     [primary], [secondary] = (surveyed(OWN, SHOP, ROLLING, fleet=fleet).nodes for fleet in (FLEET, SHOP_FLEET))
-    assert (len(primary.helpers), len(dependents_of(FLEET, primary))) == (1, 4)
-    assert (secondary.helpers, dependents_of(SHOP_FLEET, secondary)) == ((), ())
-    assert dependents_of(replace(SHOP_FLEET, kubernetes=KubernetesSettings(("till",))), secondary) == ("till",)
+    assert (len(primary.helpers), len(dependent_names_of(FLEET, primary))) == (1, 4)
+    assert (secondary.helpers, dependent_names_of(SHOP_FLEET, secondary)) == ((), ())
+    assert dependent_names_of(replace(SHOP_FLEET, kubernetes=KubernetesSettings(("till",))), secondary) == ("till",)
 
 
 STATUS = {"header": {"cluster_id": 9, "member_id": 1, "revision": 5, "raft_term": 2}, "version": "3.4.23", "dbSize": 1}
@@ -118,9 +118,9 @@ APART = etcd(
 )
 @pytest.mark.parametrize("starter", [UNIT, Supervisor(SupervisorKind.ENGINE, "podman", "")], ids=["unit", "engine"])
 def test_a_starter_is_dropped_only_if_its_etcd_is_shown_to_be_apart(monkeypatch, starter, instances, is_dropped):
-    monkeypatch.setattr(other_clusters, "_read_instances", lambda *_: instances)
+    monkeypatch.setattr(other_clusters, "_read_runtime_instances", lambda *_: instances)
     facts = node(1, containers=(), starters=(starter,), pod_setup=PodSetup.STATIC_POD)
-    found = other_clusters.without_other_starters(FLEET, None, facts, ClusterIdentity(remote=(member(number=2),)))
+    found = other_clusters.drop_foreign_supervisors(FLEET, None, facts, ClusterIdentity(remote=(member(number=2),)))
     assert (found.starters, found.pod_setup) == (((), None) if is_dropped else ((starter,), PodSetup.STATIC_POD))
 
 
@@ -136,5 +136,5 @@ def test_run_config_prints_an_etcd_with_another_name_only_if_it_is_the_member(in
 
     fleet = replace(FLEET, hosts=(*FLEET.hosts, Host("etcd2", "10.0.0.2")))
     second = inspected("etcd", "/var/lib/etcd", url="https://10.0.0.2:2380")
-    config = read_config(fleet, FakeTransport({"etcd1": host(1, instance), "etcd2": host(2, second)}), "etcd1")
+    config = read_run_config(fleet, FakeTransport({"etcd1": host(1, instance), "etcd2": host(2, second)}), "etcd1")
     assert (config.like, "/var/lib/shop" in config.command) == (like, False)

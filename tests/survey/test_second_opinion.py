@@ -13,7 +13,7 @@ from fleetrecover.flows import session
 from fleetrecover.flows.session import Observation
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.reach import NotReady, _NoGreeting
-from fleetrecover.survey._second_opinion import with_second_opinion
+from fleetrecover.survey._second_opinion import with_peer_sightings
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import ReadCache
 from tests.fakes import surveys
@@ -77,18 +77,18 @@ def test_a_mute_client_port_shows_nothing_while_the_peer_port_is_filtered():
 def test_the_sighting_of_a_late_host_is_dropped_once_it_has_greeted(kind, is_kept):
     late = surveys.node(2, reachable=False, cli_version=None, problem=Problem(kind, "late"))
     sighting = Sighting(address="10.0.0.2", host="etcd2", witness="etcd1", ssh="open")
-    assert bool(with_second_opinion(surveys.survey(surveys.node(1), late), [sighting]).sightings) is is_kept
+    assert bool(with_peer_sightings(surveys.survey(surveys.node(1), late), [sighting]).sightings) is is_kept
 
 
 def test_a_silent_address_is_tried_again_after_the_prompt(monkeypatch):
     ports = ["0 silent\n1 silent\n2 silent\n"]
     answers = {**sound(1), "peer-ports": lambda *_: ports[0]}
     transport = FakeTransport({"etcd1": answers, "etcd2": Unreachable("etcd2", "no answer")})
-    flow = Mock(memory=ReadCache(), unasked=False)
-    flow.look = lambda _: Observation(take_survey(FLEET, transport, memory=flow.memory), "r1", None)
+    flow = Mock(cache=ReadCache(), unasked=False)
+    flow.survey_and_plan = lambda _: Observation(take_survey(FLEET, transport, memory=flow.cache), "r1", None)
     flow.confirm = lambda _: ports.insert(0, "0 open\n1 open\n2 open\n")
-    flow.compare.side_effect = Refused("changed")
-    monkeypatch.setattr(session, "hold_nodes", lambda *_: nullcontext(Mock()))
+    flow.refuse_changed_plan.side_effect = Refused("changed")
+    monkeypatch.setattr(session, "lock_nodes", lambda *_: nullcontext(Mock()))
     with pytest.raises(Refused):
         session.carry_out(flow, Mock())
-    assert [ssh_responds(seen.survey.node("etcd2")) for seen in flow.compare.call_args.args] == [False, True]
+    assert [ssh_responds(seen.survey.node("etcd2")) for seen in flow.refuse_changed_plan.call_args.args] == [False, True]

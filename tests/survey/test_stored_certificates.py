@@ -12,9 +12,9 @@ from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
 from fleetrecover.lab.pki import NOT_AFTER, Authority
-from fleetrecover.planning.certificates import _key_owner
-from fleetrecover.survey._rke_state import _state_in, _why_unfit
-from fleetrecover.survey.prerequisites import _key_digest, _may_be_copied
+from fleetrecover.planning.certificates import _choose_private_key_owner
+from fleetrecover.survey._rke_state import _extract_state_json, _describe_certificate_problem
+from fleetrecover.survey.prerequisites import _public_key_digest, _may_be_copied
 from tests.fakes.surveys import node, survey
 
 CA, HOST = Authority(), node(3)
@@ -27,7 +27,7 @@ def found(
     cert: bytes, key: bytes | None, ca: bytes = CA.certificate, files: CertificateFiles = FILES
 ) -> CertificateBytes:
     """Without `key`, the host has no openssl to read it with."""
-    return CertificateBytes(files, cert, ca, key and _key_digest(key), ("there", "there", "there"))
+    return CertificateBytes(files, cert, ca, key and _public_key_digest(key), ("there", "there", "there"))
 
 
 @pytest.mark.parametrize(
@@ -64,7 +64,7 @@ def test_the_key_of_a_ca_is_not_copied_even_if_it_names_the_host() -> None:
 )
 def test_a_key_is_roots_unless_etcd_has_a_user(spec: ContainerSpec, directory: str, owner: str) -> None:
     host = replace(HOST, data=replace(HOST.data, owner=directory, exists=True))
-    assert _key_owner(spec, host, [host]) == owner
+    assert _choose_private_key_owner(spec, host, [host]) == owner
 
 
 @pytest.mark.parametrize(
@@ -78,7 +78,7 @@ def test_a_key_is_roots_unless_etcd_has_a_user(spec: ContainerSpec, directory: s
 )
 def test_a_stored_certificate_counts_only_if_it_fits(there: CertificateBytes, at: datetime, why: str) -> None:
     host = replace(HOST, certificates=(read_certificate(there, at),))
-    told = _why_unfit(survey(host), host, "the state")
+    told = _describe_certificate_problem(survey(host), host, "the state")
     assert told.endswith(why) and bool(told) == bool(why)
 
 
@@ -88,8 +88,8 @@ def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
         read = read_certificate(found(pair.certificate, pair.key, ca.certificate), datetime.now(UTC))
         return replace(node(number), certificates=(read,))
 
-    assert not _why_unfit(survey(trusting(1, CA), HOST), trusting(3, CA), "the state")
-    assert "is stale" in _why_unfit(survey(trusting(1, Authority()), HOST), trusting(3, CA), "the state")
+    assert not _describe_certificate_problem(survey(trusting(1, CA), HOST), trusting(3, CA), "the state")
+    assert "is stale" in _describe_certificate_problem(survey(trusting(1, Authority()), HOST), trusting(3, CA), "the state")
 
 
 @pytest.mark.parametrize(
@@ -97,4 +97,4 @@ def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
 )
 def test_a_state_that_cannot_be_read_has_a_reason(value: bytes, why: str) -> None:
     with pytest.raises(FormatError, match=why):
-        _state_in(value)
+        _extract_state_json(value)

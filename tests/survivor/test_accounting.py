@@ -22,7 +22,7 @@ from tests.fakes.surveys import container, database, node, status, survey
 
 def test_a_learner_is_not_counted_as_a_former_voter() -> None:
     there = survey(node(1, log(1, [(2, 20)], voters=(1, 2), learners=(3,))), node(2), unreachable_node(3))
-    assert accounting._former_voters(there) == {"etcd1", "etcd2"}
+    assert accounting._past_and_present_voter_hosts(there) == {"etcd1", "etcd2"}
 
 
 @pytest.mark.parametrize("address", ["10.0.0.3", "node3.example.com"])
@@ -31,7 +31,7 @@ def test_an_unreachable_host_stays_a_former_voter_when_its_disk_is_on_another_ho
     holder = node(2, log(3, [(2, 20)]), containers=(make_container(2, 3),))
     silent = replace(unreachable_node(3), host=Host("third", address))
     spare = replace(unreachable_node(4), host=Host("spare", "10.0.0.4"))
-    found = accounting._former_voters(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
+    found = accounting._past_and_present_voter_hosts(survey(node(1, log(1, [(2, 20)])), holder, silent, spare))
     assert ("third" in found, "spare" in found) == (True, address != "10.0.0.3")
 
 
@@ -49,13 +49,13 @@ def test_a_removed_member_with_an_unknown_host_may_be_on_an_unreachable_host(
     removed: tuple[int, ...], second: Any, others: bool
 ) -> None:
     first = node(1, log(1, [(2, 20)], voters=(1,), removed=removed))
-    assert accounting._others_removed(survey(first, node(2, second), unreachable_node(3))) is others
+    assert accounting._has_unlocated_removed_member(survey(first, node(2, second), unreachable_node(3))) is others
 
 
 def test_a_removed_members_disk_on_another_members_host_does_not_locate_it() -> None:
     removed = log(1, [(2, 20)], voters=(1, 2), removed=(7,))
     copy = log(7, [(2, 9)], voters=(1, 2))
-    assert accounting._others_removed(survey(node(1, removed), node(2, copy), unreachable_node(3)))
+    assert accounting._has_unlocated_removed_member(survey(node(1, removed), node(2, copy), unreachable_node(3)))
 
 
 def test_members_are_known_by_address_unless_no_advertised_peer_url_matches_the_inventory() -> None:
@@ -65,8 +65,8 @@ def test_members_are_known_by_address_unless_no_advertised_peer_url_matches_the_
     elsewhere = replace(own, config=replace(own.config, advertise_peer_urls=("https://192.168.7.1:2380",)))
     at_home = replace(own, config=replace(own.config, advertise_peer_urls=("https://10.0.0.1:2380",)))
     for containers, known in (((), True), ((elsewhere,), False), ((at_home,), True)):
-        assert accounting._known_by_address(survey(node(1, containers=containers), unreachable_node(2))) is known
-    assert accounting._known_by_address(survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,))))
+        assert accounting._inventory_has_peer_addresses(survey(node(1, containers=containers), unreachable_node(2))) is known
+    assert accounting._inventory_has_peer_addresses(survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,))))
 
 
 def test_voters_of_a_newly_bootstrapped_cluster_need_not_be_accounted_for() -> None:

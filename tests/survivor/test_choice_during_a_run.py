@@ -67,8 +67,8 @@ def test_a_member_joined_after_a_reset_if_that_run_or_a_later_repair_replaced_it
     kept: Any, came_in: bool
 ) -> None:
     there = node(2, log(2, [(2, 20)]), keeps=(kept,))
-    assert evidence._came_in_after(there, "r2", "etcd1") is came_in
-    assert not evidence._came_in_after(node(2, None, keeps=(kept,)), "r2", "etcd1")
+    assert evidence._joined_after_reset(there, "r2", "etcd1") is came_in
+    assert not evidence._joined_after_reset(node(2, None, keeps=(kept,)), "r2", "etcd1")
 
 
 def test_a_disqualified_wal_is_reported_with_the_severity_and_advice_for_its_reason() -> None:
@@ -96,7 +96,7 @@ def test_a_disqualified_wal_is_reported_with_the_severity_and_advice_for_its_rea
 
 def test_a_reset_may_have_served_writes_unless_it_was_undone_on_every_host() -> None:
     def before(*nodes: NodeFacts) -> list[tuple[str, str]]:
-        return evidence._resets_before(survey(*nodes), "etcd1")
+        return evidence._list_earlier_resets(survey(*nodes), "etcd1")
 
     by_third = reset_run_dir("r1", survivor="etcd3")
     undone = replace(by_third, undone=True)

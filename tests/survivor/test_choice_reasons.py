@@ -11,7 +11,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import _agreed, _reach, before_last_change, combined_commit, electorates
+from fleetrecover.survivor.electorates import _last_shared_committed_index, _lowest_covered_index, before_last_change, combined_commit, electorates
 from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)
@@ -273,10 +273,10 @@ def test_a_wal_without_known_voters_gives_no_electorate() -> None:
 
 def test_two_wals_agree_up_to_their_last_common_committed_entry() -> None:
     top = log(1, [(2, 30)], commit=20)
-    assert _agreed(log(2, [(2, 30)], commit=5), top) == 20
-    assert _agreed(log(2, [(2, 12)], commit=5), top) == 12
-    assert _agreed(log(2, [(2, 10), (3, 9)], commit=5), top) == 10
-    assert _agreed(log(2, [(2, 11), (3, 2)], commit=5), log(1, [(2, 10)], first=11, snapshot=(1, 9), commit=20)) == 11
+    assert _last_shared_committed_index(log(2, [(2, 30)], commit=5), top) == 20
+    assert _last_shared_committed_index(log(2, [(2, 12)], commit=5), top) == 12
+    assert _last_shared_committed_index(log(2, [(2, 10), (3, 9)], commit=5), top) == 10
+    assert _last_shared_committed_index(log(2, [(2, 11), (3, 2)], commit=5), log(1, [(2, 10)], first=11, snapshot=(1, 9), commit=20)) == 11
 
 
 def changed(number: int, runs: tuple[int, int], changes: list[VoterChange], **more: int) -> Log:
@@ -310,6 +310,6 @@ def test_unknown_voters_are_reported_from_the_first_entry_read_behind_the_snapsh
 
 
 def test_known_entries_reach_back_only_through_contiguous_spans() -> None:
-    assert _reach([(21, 20)], 20) == 21
-    assert _reach([(11, 20), (1, 10)], 20) == 1
-    assert _reach([(12, 20), (1, 10)], 20) == 12
+    assert _lowest_covered_index([(21, 20)], 20) == 21
+    assert _lowest_covered_index([(11, 20), (1, 10)], 20) == 1
+    assert _lowest_covered_index([(12, 20), (1, 10)], 20) == 12

@@ -10,7 +10,7 @@ from fleetrecover.cluster.logs import is_bootstrap_only
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.wal import read_log
-from fleetrecover.survivor.candidates import Candidate, _too_many
+from fleetrecover.survivor.candidates import Candidate, _would_break_every_quorum
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.etcd.writers import WalWriter, cluster, snap
 from tests.fakes.logs import FIVE, candidate, log
@@ -246,10 +246,10 @@ def test_members_added_after_an_election_are_not_rolled_back_for_missing_its_ter
 
 def test_an_empty_electorate_disqualifies_no_member() -> None:
     group = [candidate(log(2, [(2, 9)]))]
-    assert not _too_many(group, ())
-    assert not _too_many(group, (frozenset(),))
-    assert not _too_many([], (frozenset({2}),))
-    assert _too_many(group, (frozenset({2}), frozenset()))
+    assert not _would_break_every_quorum(group, ())
+    assert not _would_break_every_quorum(group, (frozenset(),))
+    assert not _would_break_every_quorum([], (frozenset({2}),))
+    assert _would_break_every_quorum(group, (frozenset({2}), frozenset()))
 
 
 @pytest.mark.parametrize(("before", "after", "accused"), [(3, 4, True), (4, 5, False), (5, 4, False)])

@@ -160,7 +160,7 @@ def test_a_member_one_membership_change_behind_may_vote_with_the_others() -> Non
     """The quorums of the two memberships overlap."""
     best = log(1, [(2, 20)], voters=(1, 2, 3), voters_at_end=FOUR)
     others = {2: ("etcd2", log(2, [(2, 19)], voters=(1, 2))), 3: ("etcd3", log(3, [(2, 19)]))}
-    assert set(module._electable({1: ("etcd1", best), **others})) == {1, 2, 3}
+    assert set(module._filter_electable({1: ("etcd1", best), **others})) == {1, 2, 3}
 
 
 @pytest.mark.parametrize(
@@ -175,8 +175,8 @@ def test_a_member_one_membership_change_behind_may_vote_with_the_others() -> Non
 def test_files_are_awaited_on_a_startable_quorum_or_else_on_the_survivor(
     survivor: str | None, with_files: Any, without: Any, asked: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(quorum_lost, "startable", lambda *_, files=True: with_files if files else without)
-    monkeypatch.setattr(quorum_lost, "blocked_by_files", lambda _, hosts, *rest: hosts)
+    monkeypatch.setattr(quorum_lost, "find_startable_hosts", lambda *_, files=True: with_files if files else without)
+    monkeypatch.setattr(quorum_lost, "block_if_etcd_cannot_run", lambda _, hosts, *rest: hosts)
     there = survey(*three())
     known = members_of(there, configuration((1, 2, 3)))
     assert (

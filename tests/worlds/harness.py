@@ -253,46 +253,46 @@ class Clock:
         return f"2026-01-01T{cls.count // 60 % 24:02d}:{cls.count % 60:02d}:00Z"
 
 
-_IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "take_hashes": hashes_of}
-_IN_OBSERVE |= {"new_run": Clock.new_run, "now": Clock.now}
-_IN_OBSERVE |= {"with_fuller_snapshots": lambda survey, *_: survey}  # a world has no snapshots
-_IN_OBSERVE |= {"latest_attachments": lambda *_: Attachments()}
-_IN_OBSERVE |= {"with_lost_keys": lambda _survey, _transport, diagnosis: diagnosis}
-_IN_RECOVER: dict[str, Any] = {"drop_dead_holds": nothing, "with_leased_keys": lambda plan, *_: plan}
+_IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "collect_member_hashes": hashes_of}
+_IN_OBSERVE |= {"generate_run_id": Clock.new_run, "utc_now_iso": Clock.now}
+_IN_OBSERVE |= {"probe_snapshots_ahead": lambda survey, *_: survey}  # a world has no snapshots
+_IN_OBSERVE |= {"download_latest_attachments": lambda *_: Attachments()}
+_IN_OBSERVE |= {"collect_lost_keys_for_diagnosis": lambda _survey, _transport, diagnosis: diagnosis}
+_IN_RECOVER: dict[str, Any] = {"remove_stale_locks": nothing, "collect_survivor_leased_keys": lambda plan, *_: plan}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
-_IN_RECOVER |= {"ways_to_undelete": lambda *_: []}
-_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "look_at_kept": kept_of}
+_IN_RECOVER |= {"read_backups_for_undelete_advice": lambda *_: []}
+_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "probe_run_backups": kept_of}
 _IN_UNDO |= {"stages_document": nothing}
-_IN_UNDO |= {"naming_lost_keys": lambda *_: nullcontext()}
+_IN_UNDO |= {"add_lost_keys_to_refusal": lambda *_: nullcontext()}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
-    fleetrecover.flows.recover: {**_IN_RECOVER, "losses_of_choice": lambda *_: None},  # a world has no keys
+    fleetrecover.flows.recover: {**_IN_RECOVER, "compute_survivor_choice_losses": lambda *_: None},  # a world has no keys
     fleetrecover.flows.recover_run: {
         "take_survey": survey_of,
         "Driver": Hands,
-        "losses_of_choice": lambda *_: None,
+        "compute_survivor_choice_losses": lambda *_: None,
     },
-    fleetrecover.flows.last_checks: {"take_survey": survey_of, "look_at_kept": kept_of},
-    fleetrecover.flows._replan: {"new_run": Clock.new_run},
-    fleetrecover.flows.undo: {**_IN_UNDO, "losses_of_undo": lambda *_: None},
-    fleetrecover.flows.new_hosts: {"latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
-    fleetrecover.flows.new_hosts.DefinitionFinder: {"_left_by_a_run": lambda *_: None},  # nor files to read
-    fleetrecover.flows.salvage: {"take_hashes": hashes_of},
+    fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},
+    fleetrecover.flows._replan: {"generate_run_id": Clock.new_run},
+    fleetrecover.flows.undo: {**_IN_UNDO, "compute_undo_losses": lambda *_: None},
+    fleetrecover.flows.new_hosts: {"download_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
+    fleetrecover.flows.new_hosts.DefinitionFinder: {"_read_from_earlier_run": lambda *_: None},  # nor files to read
+    fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
     fleetrecover.flows.session: {
-        "hold_nodes": held,
+        "lock_nodes": held,
         "Journal": NoJournal,
         "take_survey": survey_of,
-        "with_commits": as_surveyed,
+        "probe_which_members_commit": as_surveyed,
     },
     fleetrecover.flows._leave_out: {
         "take_survey": survey_of,
-        "with_inaccessible": as_surveyed,
-        "with_commits": as_surveyed,
-        "now": Clock.now,
+        "probe_inaccessible_hosts": as_surveyed,
+        "probe_which_members_commit": as_surveyed,
+        "utc_now_iso": Clock.now,
     },
-    fleetrecover.survey.verify: {"take_survey": survey_of, "take_hashes": hashes_of},
+    fleetrecover.survey.verify: {"take_survey": survey_of, "collect_member_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},
-    fleetrecover.snapshots.advice: {"advised": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},
+    fleetrecover.snapshots.advice: {"check_snapshots_for_diagnosis": lambda _f, _t, _s, diagnosis, _m=None: diagnosis},
 }
 
 
@@ -314,7 +314,7 @@ def exchanged() -> Iterator[None]:
 def stopping_at_failures() -> Iterator[None]:
     """While this lasts a run leaves no host out, and stops as that of a saved plan does."""
     run = fleetrecover.flows.recover_run.RecoveryRun
-    with mock.patch.object(run, "_plan_after", return_value=None), mock.patch.object(run, "_await_members"):
+    with mock.patch.object(run, "_plan_after_failures", return_value=None), mock.patch.object(run, "_await_unhealthy_members"):
         yield
 
 

@@ -118,8 +118,8 @@ def test_parsed_wals_match_the_simulated_disks() -> None:
 def test_the_oracle_for_failing_hosts_catches_a_run_without_its_guards(
     product: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_replan, "guard_against", lambda *_: None)
-    monkeypatch.setattr(Attempt, "keeps_every_write", lambda *_: True)
+    monkeypatch.setattr(_replan, "find_reason_not_to_continue", lambda *_: None)
+    monkeypatch.setattr(Attempt, "preserves_every_write", lambda *_: True)
     found = {failure.invariant for seed in range(301, 361, 2) for failure in judge_failing_host(seed).failures}
     assert found == {"F1", "F2"}
 
@@ -173,8 +173,8 @@ SABOTAGES: list[tuple[str, Any, str, Callable[..., Any], int]] = [
     ("I4", step_effects, "_move_aside", loses_the_original, 1),
     ("I5", step_effects, "_put_back", forgets_to_put_back, 1),
     ("I1", step_effects, "_raise", forgets_the_commit, 41),
-    ("I6", RecoveryRun, "after_fence", refuses_late, 1),
-    ("I8", diagnosis_module, "with_quorum", sees_nobody_serve, 1),
+    ("I6", RecoveryRun, "replan_after_fence", refuses_late, 1),
+    ("I8", diagnosis_module, "diagnose_with_quorum", sees_nobody_serve, 1),
     ("I2", harness, "_advice", without_hints, 0),
 ]
 

@@ -8,7 +8,7 @@ from typing import Annotated
 
 import typer
 
-from fleetrecover.cli.context import open_fleet, print_json, say, settings, transport_to
+from fleetrecover.cli.context import open_fleet, open_fleet_transport, print_json, print_message, settings
 from fleetrecover.errors import UsageError
 from fleetrecover.language import _
 
@@ -43,49 +43,53 @@ def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile
             _("--prometheus {prometheus}: node_exporter reads files called *.prom only", prometheus=prometheus),
             hint=f"fleetrecover check --prometheus {quote(str(prometheus.with_suffix('.prom')))}",
         )
-    raise typer.Exit(_many(every, prometheus) if every is not None else _single(without, prometheus))
+    raise typer.Exit(
+        _check_all_clusters(every, prometheus) if every is not None else _check_one_cluster(without, prometheus)
+    )
 
 
-def _single(without: str | None, prometheus: Path | None) -> int:
-    from fleetrecover.flows.check import check as work
-    from fleetrecover.report.checks import check_document, print_check
+def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
+    from fleetrecover.flows.check import check_cluster as work
+    from fleetrecover.report.checks import check_document, print_check_report
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
     with open_fleet() as (fleet, transport):
         report = work(fleet, transport, without)
-    metrics.add(report)
-    _write(metrics.text(), prometheus)
+    metrics.add_report(report)
+    _write_metrics_file(metrics.render(), prometheus)
     if settings.json:
         print_json(check_document(report))
     else:
-        print_check(settings.out, report, whole=settings.verbose)
+        print_check_report(settings.out, report, verbose=settings.verbose)
     return report.exit_code
 
 
-def _many(directory: Path, prometheus: Path | None) -> int:
-    from fleetrecover.flows.check import check_many, worst
-    from fleetrecover.report.checks import clusters_document, print_clusters
+def _check_all_clusters(directory: Path, prometheus: Path | None) -> int:
+    from fleetrecover.flows.check import check_clusters_in_directory, worst_exit_code
+    from fleetrecover.report.checks import clusters_document, print_cluster_table
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
     settings.inventory = None  # advice about one of these clusters must not name another inventory
     credentials = settings.credentials  # shared, so that a wrong password is not tried on every cluster
-    rows = check_many(directory, lambda fleet: transport_to(fleet, credentials), metrics.add)
+    rows = check_clusters_in_directory(
+        directory, lambda fleet: open_fleet_transport(fleet, credentials), metrics.add_report
+    )
     for row in rows:
         if not row.verdict:
             metrics.add_failure(row.cluster, row.exit_code)
-    _write(metrics.text(), prometheus)
+    _write_metrics_file(metrics.render(), prometheus)
     if settings.json:
         print_json(clusters_document(rows))
     else:
-        print_clusters(settings.out, rows)
-    return worst(rows)
+        print_cluster_table(settings.out, rows)
+    return worst_exit_code(rows)
 
 
-def _write(text: str, path: Path | None) -> None:
+def _write_metrics_file(text: str, path: Path | None) -> None:
     from fleetrecover.util.files import write_private
 
     if path is not None:
         write_private(path, text, READABLE)
-        say(_("written to {path}", path=path))
+        print_message(_("written to {path}", path=path))

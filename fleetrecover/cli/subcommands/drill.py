@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli.context import environment, open_fleet, print_json, say, settings
-from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, recover_options
+from fleetrecover.cli.context import build_recover_environment, open_fleet, print_json, print_message, settings
+from fleetrecover.cli.params import Binaries, Interactive, KubernetesVersion, Method, Seed, build_recover_options
 from fleetrecover.errors import UsageError
-from fleetrecover.language import _, formatted, term
+from fleetrecover.language import _, code_to_message, format_text
 
 if TYPE_CHECKING:
     from fleetrecover.lab.drill import DrillResult
@@ -43,57 +43,62 @@ def drill(
     """Build a real cluster on this machine, break it, recover it and verify the result."""
     from fleetrecover.flows.recover import recover as run
     from fleetrecover.lab import drill as rehearsal
-    from fleetrecover.lab.packages import version_of
+    from fleetrecover.lab.packages import choose_etcd_version
     from fleetrecover.records.results import RecoveryReport
 
-    _check_options(seed, kubernetes_version, interactive=interactive)
+    _refuse_conflicting_options(seed, kubernetes_version, interactive=interactive)
     try:
-        rehearsal.check_root()
+        rehearsal.require_root()
     except UsageError:
         if not settings.json:
-            _show_example(rehearsal.EXAMPLE, method)
+            _print_recorded_outage(rehearsal.EXAMPLE, method)
         raise
     if interactive:
-        practise(seed, nodes=nodes, version=version_of(etcd, etcd_binaries), name=name, keep=keep)
+        run_drill_and_print_score(
+            seed, nodes=nodes, version=choose_etcd_version(etcd, etcd_binaries), name=name, retain_lab=keep
+        )
 
-    def bring_back(inventory: Path, cluster: str) -> RecoveryReport:
+    def recover_lab_cluster(inventory: Path, cluster: str) -> RecoveryReport:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
-            return run(environment(fleet, transport, cluster, "drill"), recover_options(None, None, None, method))
+            return run(
+                build_recover_environment(fleet, transport, cluster, "drill"),
+                build_recover_options(None, None, None, method),
+            )
 
-    proof = rehearsal.drill(
-        bring_back,
-        say,
+    proof = rehearsal.run_drill(
+        recover_lab_cluster,
+        print_message,
         nodes=nodes,
-        version=version_of(etcd, etcd_binaries),
+        version=choose_etcd_version(etcd, etcd_binaries),
         lose=lose,
-        keep=keep,
+        leave_running=keep,
         name=name,
         runtime=runtime,
         kubernetes_version=kubernetes_version,
     )
-    _print_proof(proof)
+    _print_drill_result(proof)
 
 
-def _check_options(seed: int | None, kubernetes_version: str, *, interactive: bool) -> None:
+def _refuse_conflicting_options(seed: int | None, kubernetes_version: str, *, interactive: bool) -> None:
     if seed is not None and not interactive:
         raise UsageError(_("--seed needs --interactive"), hint="fleetrecover drill --interactive")
     if interactive and kubernetes_version:
         raise UsageError(_("--kubernetes-version does not work with --interactive"), hint=_("leave one of them out"))
 
 
-def _show_example(saved: Path, method: str) -> None:
+def _print_recorded_outage(saved: Path, method: str) -> None:
     """Print the diagnosis of a recorded outage, and the stages of its recovery."""
-    from fleetrecover.cli.offline import diagnose_file, plan_file
+    from fleetrecover.cli.offline import plan_from_survey_file, print_saved_survey_diagnosis
     from fleetrecover.report.console import print_stages
 
-    options = recover_options(None, None, None, method)
-    say(_("No lab can be built here, so this is a recorded outage."))
-    diagnose_file(saved, options)
-    _survey, _diagnosis, plan = plan_file(saved, options)
+    options = build_recover_options(None, None, None, method)
+    print_message(_("No lab can be built here, so this is a recorded outage."))
+    print_saved_survey_diagnosis(saved, options)
+    _survey, _diagnosis, plan = plan_from_survey_file(saved, options)
     assert plan is not None  # the example has lost quorum
     settings.out.print()
-    say(
+    print_message(
         _(
             "`recover` would run these stages. For the commands: `fleetrecover plan --from {path}`",
             path=quote(str(saved)),
@@ -102,33 +107,35 @@ def _show_example(saved: Path, method: str) -> None:
     print_stages(settings.out, plan.stages)
 
 
-def _print_proof(proof: DrillResult) -> None:
-    from fleetrecover.report.console import print_facts
+def _print_drill_result(proof: DrillResult) -> None:
+    from fleetrecover.report.console import print_name_value_pairs
 
     if settings.json:
         print_json(proof.document)
     else:
-        print_facts(settings.out, _("The proof"), proof.rows)
+        print_name_value_pairs(settings.out, _("The proof"), proof.rows)
 
 
-def practise(seed: int | None, *, nodes: int, version: str, name: str, keep: bool) -> None:
+def run_drill_and_print_score(seed: int | None, *, nodes: int, version: str, name: str, retain_lab: bool) -> None:
     """Run the drill in which the operator does the recovery, and print the score."""
-    from fleetrecover.lab.practice import practise as run
-    from fleetrecover.report.console import print_facts
-    from fleetrecover.survey.verify import verify as judged
+    from fleetrecover.lab.practice import run_practice_drill as run
+    from fleetrecover.report.console import print_name_value_pairs
+    from fleetrecover.survey.verify import verify_cluster as judged
 
-    def left(inventory: Path) -> list[str]:
+    def list_failed_checks(inventory: Path) -> list[str]:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
             return [
-                formatted("{}: {}", term(check.name), check.detail)
+                format_text("{}: {}", code_to_message(check.name), check.detail)
                 for check in judged(fleet, transport)[1].checks
                 if not check.ok
             ]
 
-    score = run(say, left, seed=seed, nodes=nodes, version=version, name=name, keep=keep)
+    score = run(
+        print_message, list_failed_checks, seed=seed, nodes=nodes, version=version, name=name, leave_running=retain_lab
+    )
     if settings.json:
         print_json(score.document)
     else:
-        print_facts(settings.out, _("The score"), score.rows)
+        print_name_value_pairs(settings.out, _("The score"), score.rows)
     raise typer.Exit(score.exit_code)

@@ -8,7 +8,14 @@ from typing import TYPE_CHECKING, Annotated, TypeVar
 
 import typer
 
-from fleetrecover.cli.context import ask, moment_of, open_fleet, print_json, say, settings
+from fleetrecover.cli.context import (
+    open_fleet,
+    parse_moment_option,
+    print_json,
+    print_message,
+    require_confirmation,
+    settings,
+)
 from fleetrecover.cli.params import At, Yes
 from fleetrecover.errors import Degraded, UsageError
 from fleetrecover.language import _
@@ -34,8 +41,8 @@ _Prefix = Annotated[str | None, typer.Option("--prefix", metavar="P", help=_("Th
 _SNAPSHOTS = _("`fleetrecover snapshot list` shows the snapshots; --from takes the objects from one of them")
 
 
-def _progress(_what: str, done: int, whole: int) -> None:
-    settings.waits.moved(done, whole)
+def _report_transfer_progress(_what: str, done: int, total: int) -> None:
+    settings.waits.record_bytes(done, total)
 
 
 @app.command()
@@ -54,82 +61,86 @@ def history(
 
     With --object, list that object's versions instead, without their values.
     """
-    from fleetrecover.flows._earlier_snapshots import advice_for_objects, advising_snapshots
-    from fleetrecover.flows.history import history_reader
+    from fleetrecover.flows._earlier_snapshots import add_snapshot_advice_on_error, earlier_snapshot_advice
+    from fleetrecover.flows.history import open_history_reader
     from fleetrecover.flows.undelete_selection import UndeleteOptions
     from fleetrecover.planning.undelete import Wanted
     from fleetrecover.survey.collect import take_survey
 
-    start = moment_of(since, "--since")
+    start = parse_moment_option(since, "--since")
     if named and prefix is not None:
         raise UsageError(_("give one of --namespace, --object and --prefix"))
-    names = _object_names(_listed(named), _listed(namespace))
+    names = _parse_object_names(_distinct_option_values(named), _distinct_option_values(namespace))
     with open_fleet() as (fleet, transport):
-        events, survey = settings.events(fleet), take_survey(fleet, transport, logs=False)
-        with history_reader(survey, transport, events, _progress) as reader:
-            opened = reader.widest()
-            first = opened.since(start) if start is not None else 0
+        events, survey = settings.build_progress_reporter(fleet), take_survey(fleet, transport, logs=False)
+        with open_history_reader(survey, transport, events, _report_transfer_progress) as reader:
+            opened = reader.open_longest_history()
+            first = opened.first_revision_since(start) if start is not None else 0
             if names:
                 wanted, *more = (Wanted(object=name) for name in names)
                 options = UndeleteOptions(wanted, more=tuple(more))
-                with advising_snapshots(reader, opened, options):
-                    _show_versions(fleet.cluster, opened, names, first)
-                if not settings.json and (advice := advice_for_objects(reader, opened, options)):
-                    say(advice)
+                with add_snapshot_advice_on_error(reader, opened, options):
+                    _print_object_versions(fleet.cluster, opened, names, first)
+                if not settings.json and (advice := earlier_snapshot_advice(reader, opened, options)):
+                    print_message(advice)
             else:
-                _show_deletions(
+                _find_and_print_deletions(
                     fleet.cluster,
                     opened,
-                    _listed(namespace),
+                    _distinct_option_values(namespace),
                     os.fsencode(prefix or ""),
                     None if start is None else first,
                 )
 
 
-def _show_deletions(cluster: str, opened: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None) -> None:
-    from fleetrecover.cluster._changes import overwrites_in
-    from fleetrecover.cluster.deletions import Scope, deletions_in
+def _find_and_print_deletions(
+    cluster: str, open_history: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None
+) -> None:
+    from fleetrecover.cluster._changes import find_overwrites
+    from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
     from fleetrecover.cluster.objects import namespace_of
-    from fleetrecover.diagnosis.terminating import terminating
+    from fleetrecover.diagnosis.terminating import list_terminating_objects
     from fleetrecover.report.history import history_document, print_history
 
     scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
-    overwrites = None if since is None else overwrites_in(opened.keys, scope)
-    found = deletions_in(opened.keys, opened.clock, scope)
-    begun = [each for each in terminating(opened.keys) if each.key.startswith(prefix)]
+    overwrites = None if since is None else find_overwrites(open_history.keys, scope)
+    found = list_deletions_in_scope(open_history.keys, open_history.clock, scope)
+    begun = [each for each in list_terminating_objects(open_history.keys) if each.key.startswith(prefix)]
     if scope.namespaces:  # their volumes are in no namespace
         begun = [each for each in begun if namespace_of(each.key) in ("", *namespaces)]
-    if opened.failure and not (found or begun or overwrites) and scope.since < opened.keys.first:
-        raise opened.refusal(_("the earlier history cannot be read, and may have deletions"), _SNAPSHOTS)
+    if open_history.failure and not (found or begun or overwrites) and scope.since < open_history.keys.first:
+        raise open_history.build_out_of_range_error(
+            _("the earlier history cannot be read, and may have deletions"), _SNAPSHOTS
+        )
     if settings.json:
-        print_json(history_document(cluster, opened, found, begun, scope=scope, overwrites=overwrites))
+        print_json(history_document(cluster, open_history, found, begun, scope=scope, overwrites=overwrites))
     else:
         print_history(
             settings.out,
             cluster,
-            opened,
+            open_history,
             found,
-            whole=settings.verbose,
+            verbose=settings.verbose,
             begun=begun,
             scope=scope,
             overwrites=overwrites,
         )
 
 
-def _show_versions(cluster: str, opened: OpenHistory, names: list[ObjectName], first: int) -> None:
-    from fleetrecover.cluster.object_lookup import find_object, versions_of
+def _print_object_versions(cluster: str, open_history: OpenHistory, names: list[ObjectName], first: int) -> None:
+    from fleetrecover.cluster.object_lookup import find_object_key, list_object_versions
     from fleetrecover.report.history import print_versions, versions_document
 
     versions = {}
     for name in names:
-        key = find_object(opened.keys, name)
+        key = find_object_key(open_history.keys, name)
         if key is None:
-            raise opened.refusal(_("{name} is not in the history", name=name), _SNAPSHOTS)
-        versions[key] = [each for each in versions_of(opened.keys, key) if each.revision >= first]
+            raise open_history.build_out_of_range_error(_("{name} is not in the history", name=name), _SNAPSHOTS)
+        versions[key] = [each for each in list_object_versions(open_history.keys, key) if each.revision >= first]
     if settings.json:
-        print_json(versions_document(cluster, opened, versions))
+        print_json(versions_document(cluster, open_history, versions))
     else:
-        print_versions(settings.out, cluster, opened, versions, whole=settings.verbose)
+        print_versions(settings.out, cluster, open_history, versions, verbose=settings.verbose)
 
 
 @app.command()
@@ -174,58 +185,66 @@ def undelete(
     """
     from fleetrecover.flows import undelete as flow
     from fleetrecover.flows.undelete_selection import UndeleteOptions
-    from fleetrecover.report.history import print_undelete_plan, print_undeleted, undelete_document
+    from fleetrecover.report.history import print_undelete_plan, print_undelete_result, undelete_document
 
     dated = at is not None or snapshot is not None
-    rows = _listed(deletion)
-    wanted, *more = _wanted(
-        _listed(namespace), _listed(named), prefix, bool(rows), dated=dated, backup=_is_backup(snapshot)
+    rows = _distinct_option_values(deletion)
+    wanted, *more = _parse_undelete_selectors(
+        _distinct_option_values(namespace),
+        _distinct_option_values(named),
+        prefix,
+        bool(rows),
+        has_moment=dated,
+        is_from_backup=_is_backup_path(snapshot),
     )
     options = UndeleteOptions(
         wanted,
-        at=moment_of(at, "--at"),
+        at=parse_moment_option(at, "--at"),
         snapshot=snapshot or "",
         dry_run=dry_run,
         more=tuple(more),
         deletion=rows[0] if rows else 0,
         replace=replace,
         more_deletions=tuple(rows[1:]),
-        include=tuple(_object_names(_listed(include), [], "--include")),
+        include=tuple(_parse_object_names(_distinct_option_values(include), [], "--include")),
         without_dependencies=without_dependencies,
     )
     with open_fleet() as (fleet, transport):
 
         def confirm(planned: UndeleteReport) -> None:
-            print_undelete_plan(settings.err, fleet.cluster, planned, whole=settings.verbose)
-            ask(fleet.cluster, yes)
+            print_undelete_plan(settings.err, fleet.cluster, planned, verbose=settings.verbose)
+            require_confirmation(fleet.cluster, yes)
 
-        report = flow.undelete(
-            flow.UndeleteEnvironment(fleet, transport, settings.events(fleet), confirm, _progress), options
+        report = flow.undelete_keys(
+            flow.UndeleteEnvironment(
+                fleet, transport, settings.build_progress_reporter(fleet), confirm, _report_transfer_progress
+            ),
+            options,
         )
     if settings.json:
         print_json(undelete_document(fleet.cluster, report))
     elif dry_run:
-        print_undelete_plan(settings.out, fleet.cluster, report, whole=settings.verbose)
-        say(_("Dry run: nothing was changed."))
+        print_undelete_plan(settings.out, fleet.cluster, report, verbose=settings.verbose)
+        print_message(_("Dry run: nothing was changed."))
     else:
-        print_undeleted(settings.out, report, whole=settings.verbose)
+        print_undelete_result(settings.out, report, verbose=settings.verbose)
     if report.plan.is_partial and not dry_run:
         raise typer.Exit(Degraded.code)
 
 
-def _listed(given: list[_T] | _T | None) -> list[_T]:
+def _distinct_option_values(option_value: list[_T] | _T | None) -> list[_T]:
     """Return the distinct values of an option. A program that calls the command's function may pass a single one."""
-    if given is None:
+    if option_value is None:
         return []
-    return list(dict.fromkeys(given)) if isinstance(given, list | tuple) else [given]
+    return list(dict.fromkeys(option_value)) if isinstance(option_value, list | tuple) else [option_value]
 
 
-def _object_names(named: list[str], namespaces: list[str], option: str = "--object") -> list[ObjectName]:
+def _parse_object_names(object_options: list[str], namespaces: list[str], option: str = "--object") -> list[ObjectName]:
     """Parse each --object. As in kubectl, --namespace then says where it is. Raises UsageError."""
     from fleetrecover.cluster.objects import ObjectName
 
     names = []
-    for text in named:
+    for text in object_options:
         parts = text.split("/")
         if len(parts) not in (2, 3) or not all(parts):
             raise UsageError(_("{option} {text}: write it as KIND/NS/NAME or KIND/NAME", option=option, text=text))
@@ -240,37 +259,45 @@ def _object_names(named: list[str], namespaces: list[str], option: str = "--obje
     return names
 
 
-def _is_backup(source: str | None) -> bool:
+def _is_backup_path(source: str | None) -> bool:
     """Return whether --from has the form of a run's backup, NODE:/PATH/original."""
     return re.fullmatch(r"[^/:]+:/.*/(original|discarded-[^/]+)/?", source or "") is not None
 
 
-def _wanted(
-    namespaces: list[str], named: list[str], prefix: str | None, deletion: bool, *, dated: bool, backup: bool
+def _parse_undelete_selectors(
+    namespaces: list[str],
+    object_options: list[str],
+    prefix: str | None,
+    has_deletion: bool,
+    *,
+    has_moment: bool,
+    is_from_backup: bool,
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
     from fleetrecover.cluster.objects import ObjectName
     from fleetrecover.planning.undelete import Wanted
 
     hint = _("`fleetrecover history` lists the deletions")
-    if deletion and dated:
+    if has_deletion and has_moment:
         raise UsageError(_("--deletion has its own moment, so it takes neither --at nor --from"), hint=hint)
-    selectors = bool(namespaces or named) + (prefix is not None)
-    if (deletion or backup) and not selectors:
+    selectors = bool(namespaces or object_options) + (prefix is not None)
+    if (has_deletion or is_from_backup) and not selectors:
         return [Wanted()]
-    if deletion and prefix is not None and namespaces and all(namespaces) and not named:  # as `history` takes both
+    if (
+        has_deletion and prefix is not None and namespaces and all(namespaces) and not object_options
+    ):  # as `history` takes both
         return [Wanted(namespace, prefix=os.fsencode(prefix)) for namespace in namespaces]
     if selectors != 1 or "" in namespaces:
         raise UsageError(_("give one of --namespace, --object and --prefix"), hint=hint)
     if prefix is not None:
-        if not (dated or deletion):
+        if not (has_moment or has_deletion):
             raise UsageError(_("--prefix needs --at or --from"), hint=hint)
         return [Wanted(prefix=os.fsencode(prefix))]
-    if not named:
+    if not object_options:
         return [Wanted(namespace) for namespace in namespaces]
     wanted = []
-    for name in _object_names(named, namespaces):
-        if ObjectName("namespaces", name.namespace, name.name).is_meant_by(name):
+    for name in _parse_object_names(object_options, namespaces):
+        if ObjectName("namespaces", name.namespace, name.name).matches_kubectl_name(name):
             wanted.append(Wanted(name.name))  # `kubectl delete ns/shop` took its contents too
         else:
             wanted.append(Wanted(object=name))

@@ -12,13 +12,13 @@ app = typer.Typer()
 @app.command()
 def hosts() -> None:
     """Show the SSH settings of each host, as `ssh -G` resolves them, without connecting."""
-    from fleetrecover.flows.hosts import document, lines, targets
+    from fleetrecover.flows.hosts import format_ssh_settings, resolve_ssh_targets, ssh_settings_document
     from fleetrecover.inventory.loader import load_fleet
 
     fleet = load_fleet(settings.inventory)
-    reached = targets(fleet)
+    reached = resolve_ssh_targets(fleet)
     if settings.json:
-        print_json(document(fleet, reached))
+        print_json(ssh_settings_document(fleet, reached))
         return
-    for line in lines(fleet, reached):
+    for line in format_ssh_settings(fleet, reached):
         settings.out.print(line, markup=False, soft_wrap=True)

@@ -9,7 +9,11 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._discovery import from_host, not_reached, tell
+from fleetrecover.cli._discovery import (
+    build_unreachable_node_error,
+    draft_inventory_from_host,
+    print_draft_hosts_and_notes,
+)
 from fleetrecover.cli._source import (
     FILE_ENDS,
     TARGET,
@@ -20,16 +24,16 @@ from fleetrecover.cli._source import (
     Instance,
     Key,
     Sudo,
-    key_file,
+    resolve_key_file,
 )
-from fleetrecover.cli.context import print_json, say, settings
+from fleetrecover.cli.context import print_json, print_message, settings
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
 
-__all__ = ["FILE_ENDS", "TARGET", "Origin", "app", "init", "not_reached"]
+__all__ = ["FILE_ENDS", "TARGET", "Origin", "app", "build_unreachable_node_error", "init"]
 
 app = typer.Typer()
 
@@ -60,8 +64,8 @@ def init(
     instance: Instance = None,
 ) -> None:
     """Write an inventory from one node, or from the file of the tool that installed the cluster. Changes no node."""
-    from fleetrecover.inventory.draft import render, shared
-    from fleetrecover.remote._handover import handing_over
+    from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
+    from fleetrecover.remote._handover import share_connections
     from fleetrecover.util.files import write_private
 
     to_stdout = str(output) == "-"
@@ -70,12 +74,14 @@ def init(
             _("{output} already exists; it was not changed", output=output),
             hint=_("name another file with -o, or - for stdout"),
         )
-    source = ClusterSource(origin, cluster, sudo, gateway, group, key_file(key), instance)
+    source = ClusterSource(origin, cluster, sudo, gateway, group, resolve_key_file(key), instance)
     if instance is not None and source.is_file:
         raise UsageError(_("--instance needs a host, but `init` only reads the file"), hint=_("give --from HOST"))
-    with handing_over():
-        draft = shared(source.read() if source.is_file else from_host(source))
-    text = render(draft, output)
+    with share_connections():
+        draft = hoist_shared_settings(
+            source.read_inventory_draft() if source.is_file else draft_inventory_from_host(source)
+        )
+    text = render_inventory_toml(draft, output)
     if settings.json:
         rows = [{"name": row.name, "address": row.address, "etcd_address": row.etcd_address} for row in draft.rows]
         print_json({"schema": 1, "cluster": draft.cluster, "hosts": rows, "file": None if to_stdout else str(output)})
@@ -83,12 +89,12 @@ def init(
         sys.stdout.write(text)
     elif not to_stdout:
         write_private(output, text)
-    tell(draft, "" if to_stdout else f" → {output}")
-    _tell_next(draft)
+    print_draft_hosts_and_notes(draft, "" if to_stdout else f" → {output}")
+    _print_next_steps(draft)
 
 
-def _tell_next(draft: Draft) -> None:
-    say(_("Next: review it, then run `fleetrecover diagnose`."))
+def _print_next_steps(draft: Draft) -> None:
+    print_message(_("Next: review it, then run `fleetrecover diagnose`."))
     if draft.snapshot:
         restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
-        say(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
+        print_message(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))

@@ -19,8 +19,8 @@ from fleetrecover.cli.params import KubernetesVersion
 from fleetrecover.errors import UsageError
 from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.layout import MAX_NODES
-from fleetrecover.lab.packages import DEFAULT_VERSION, version_of
-from fleetrecover.language import _, joined, told
+from fleetrecover.lab.packages import DEFAULT_VERSION, choose_etcd_version
+from fleetrecover.language import _, join_text, translate
 
 if TYPE_CHECKING:
     from fleetrecover.lab.fleet import LabStatus
@@ -41,8 +41,8 @@ Binaries = Annotated[
 ]
 
 
-def _tell(text: str) -> None:
-    print(told(text), file=sys.stderr, flush=True)
+def _print_to_stderr(text: str) -> None:
+    print(translate(text), file=sys.stderr, flush=True)
 
 
 @app.command()
@@ -69,12 +69,12 @@ def up(
     """Build hosts and a healthy cluster; print the path of its hosts.toml."""
     from fleetrecover.lab.control_plane import kubeconfig_path
 
-    version = version_of(etcd, etcd_binaries)
+    version = choose_etcd_version(etcd, etcd_binaries)
     lab = rehearsal.Lab.up(
         name,
         nodes,
         version,
-        progress=_tell,
+        progress=_print_to_stderr,
         kubernetes=kubernetes,
         runtime=runtime,
         kubernetes_version=kubernetes_version,
@@ -89,7 +89,7 @@ def up(
         f"  fleetrecover lab break {lab.hosts[-1].name} wipe --name {name}",
         "  fleetrecover recover",
     ):
-        _tell(line)
+        _print_to_stderr(line)
 
 
 @app.command()
@@ -100,7 +100,7 @@ def down(
     """Remove a lab, including anything left by an interrupted `up`."""
     for each in rehearsal.Lab.names() if everything else [name]:
         rehearsal.Lab.clear(each)
-        _tell(_("lab {item} removed", item=each))
+        _print_to_stderr(_("lab {item} removed", item=each))
 
 
 @app.command()
@@ -110,19 +110,19 @@ def status(
 ) -> None:
     """Show every host as it is now."""
     now = rehearsal.Lab.load(name).status()
-    print(json.dumps(status_document(now), indent=2) if as_json else render(now))
+    print(json.dumps(lab_status_document(now), indent=2) if as_json else format_status_table(now))
 
 
-def status_document(now: LabStatus) -> dict[str, Any]:
+def lab_status_document(lab_status: LabStatus) -> dict[str, Any]:
     """Return `lab status --json`. `dockerd` is true if the host runs Docker and its daemon responds."""
-    hosts = [{**asdict(host), "dockerd": host.dockerd} for host in now.hosts]
-    return {"schema": 1, **asdict(now), "hosts": hosts}
+    hosts = [{**asdict(host), "dockerd": host.dockerd} for host in lab_status.hosts]
+    return {"schema": 1, **asdict(lab_status), "hosts": hosts}
 
 
-def render(now: LabStatus) -> str:
+def format_status_table(lab_status: LabStatus) -> str:
     """Format the status as a plain-text table."""
     rows = [(_("HOST"), _("ADDRESS"), _("POWER"), _("CABLE"), _("RUNTIME"), "ETCD")]
-    for host in now.hosts:
+    for host in lab_status.hosts:
         etcd = (
             (_("{etcd}, healthy", etcd=host.etcd) if host.healthy else _("{etcd}, not healthy", etcd=host.etcd))
             if host.etcd == "running"
@@ -130,20 +130,25 @@ def render(now: LabStatus) -> str:
         )
         power = "off" if host.pid is None else "on"
         rows.append((host.name, host.address, power, host.cable, host.runtime, etcd))
-    shown = [[told(cell) for cell in row] for row in rows]
+    shown = [[translate(cell) for cell in row] for row in rows]
     widths = [max(cell_len(row[column]) for row in shown) for column in range(len(shown[0]))]
     lines = ["  ".join(set_cell_size(*cell) for cell in zip(row, widths, strict=True)).rstrip() for row in shown]
-    return joined(
+    return join_text(
         "\n",
         [
-            told(
-                _("lab {lab}: etcd {version}, {inventory}", lab=now.name, version=now.version, inventory=now.inventory)
-                if now.complete
+            translate(
+                _(
+                    "lab {lab}: etcd {version}, {inventory}",
+                    lab=lab_status.name,
+                    version=lab_status.version,
+                    inventory=lab_status.inventory,
+                )
+                if lab_status.complete
                 else _(
                     "lab {lab} (not finished): etcd {version}, {inventory}",
-                    lab=now.name,
-                    version=now.version,
-                    inventory=now.inventory,
+                    lab=lab_status.name,
+                    version=lab_status.version,
+                    inventory=lab_status.inventory,
                 )
             ),
             *lines,
@@ -168,7 +173,7 @@ def ssh(
 @app.command(name="break")
 def break_(
     host: Annotated[str, typer.Argument(help="etcd1, etcd2, …")],
-    what: Annotated[str, typer.Argument(help=told(_("One of: {faults}.", faults=", ".join(FAULTS))))],
+    what: Annotated[str, typer.Argument(help=translate(_("One of: {faults}.", faults=", ".join(FAULTS))))],
     name: Name = "lab",
 ) -> None:
     """Inject a fault on a host, or clear one."""
@@ -176,5 +181,5 @@ def break_(
         raise UsageError(
             _("unknown fault {fault!r}", fault=what), hint=_("one of: {choices}", choices=", ".join(FAULTS))
         )
-    BREAKAGES[what](rehearsal.Lab.load(name, progress=_tell), host)
-    _tell(_("{host}: {fault} done", host=host, fault=what))
+    BREAKAGES[what](rehearsal.Lab.load(name, progress=_print_to_stderr), host)
+    _print_to_stderr(_("{host}: {fault} done", host=host, fault=what))

@@ -24,7 +24,7 @@ def completion(
         raise UsageError(
             _("{shell}: unsupported shell", shell=shell), hint=_("one of {shells}", shells=", ".join(manpage.SHELLS))
         )
-    sys.stdout.write(manpage.completion(ctx.find_root().command, shell))
+    sys.stdout.write(manpage.render_completion_script(ctx.find_root().command, shell))
 
 
 @app.command("manual")
@@ -32,4 +32,4 @@ def manual_(ctx: typer.Context) -> None:
     """Print the manual page: `fleetrecover manual | man -l -`."""
     from fleetrecover.cli import manpage
 
-    sys.stdout.write(manpage.page(ctx.find_root().command))
+    sys.stdout.write(manpage.render_man_page(ctx.find_root().command))

@@ -12,9 +12,17 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, key_file
-from fleetrecover.cli._written import WrittenInventory, inventory_from, open_fleet_with_cache
-from fleetrecover.cli.context import ask, ask_etcd_password, environment, open_fleet, print_json, say, settings
+from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
+from fleetrecover.cli._written import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
+from fleetrecover.cli.context import (
+    ask_etcd_password,
+    build_recover_environment,
+    open_fleet,
+    print_json,
+    print_message,
+    require_confirmation,
+    settings,
+)
 from fleetrecover.cli.group import RecoverCommand
 from fleetrecover.cli.params import (
     AcceptDamage,
@@ -30,10 +38,10 @@ from fleetrecover.cli.params import (
     WorkDir,
     WritableFirst,
     Yes,
-    recover_options,
+    build_recover_options,
 )
 from fleetrecover.errors import Undetermined, UsageError
-from fleetrecover.language import _, counted, term
+from fleetrecover.language import _, code_to_message, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
@@ -72,7 +80,7 @@ def survey(
         if save is None:
             found = take_survey(fleet, transport)
         else:
-            from fleetrecover.cli.offline import save as save_to
+            from fleetrecover.cli.offline import take_and_save_survey as save_to
 
             found = save_to(fleet, transport, save, redact=redact)
     if settings.json:
@@ -97,31 +105,37 @@ def diagnose(
 ) -> None:
     """Show the verdict, the survivor and the possible data loss (read only). Exit code 0, 10, 11 or 12."""
     if origin is not None:
-        from fleetrecover.cli.offline import diagnose_file
+        from fleetrecover.cli.offline import print_saved_survey_diagnosis
 
         if trial:
             raise UsageError(
                 _("--trial boots copies on the nodes, but --from connects to no node"), hint=_("leave one of them out")
             )
-        raise typer.Exit(diagnose_file(origin, recover_options(dead, survivor, base=base, accept_damage=accept_damage)))
+        raise typer.Exit(
+            print_saved_survey_diagnosis(
+                origin, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
+            )
+        )
     from fleetrecover.cluster.options import Remedy
-    from fleetrecover.flows._lost_writes import with_lost_keys
-    from fleetrecover.flows.observe import concluded, survey_for
+    from fleetrecover.flows._lost_writes import collect_lost_keys_for_diagnosis
+    from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
-    from fleetrecover.snapshots.advice import advised
+    from fleetrecover.snapshots.advice import check_snapshots_for_diagnosis
 
     with open_fleet() as (fleet, transport):
-        found, options = survey_for(
-            fleet, transport, recover_options(dead, survivor, base=base, accept_damage=accept_damage)
+        found, options = survey_for_recovery(
+            fleet, transport, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
         )
-        diagnosis = concluded(found, _diagnosis_of(found, options), transport, options).diagnosis
-        diagnosis = with_lost_keys(found, transport, advised(fleet, transport, found, diagnosis))
-        trials = tried(found, diagnosis, transport) if trial else []
-    if settings.by_hand is not None and diagnosis.cause is not None:
-        from fleetrecover.flows.single_step import as_fab_task
+        diagnosis = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options).diagnosis
+        diagnosis = collect_lost_keys_for_diagnosis(
+            found, transport, check_snapshots_for_diagnosis(fleet, transport, found, diagnosis)
+        )
+        trials = run_trial_boots(found, diagnosis, transport) if trial else []
+    if settings.fab_options is not None and diagnosis.cause is not None:
+        from fleetrecover.flows.single_step import rewrite_advice_for_fab
 
-        cause = replace(diagnosis.cause, advice=as_fab_task(diagnosis.cause.advice, "diagnose", survivor))
+        cause = replace(diagnosis.cause, advice=rewrite_advice_for_fab(diagnosis.cause.advice, "diagnose", survivor))
         findings = tuple(cause if each == diagnosis.cause else each for each in diagnosis.findings)
         diagnosis = replace(diagnosis, cause=cause, findings=findings)
     if settings.json:
@@ -130,56 +144,56 @@ def diagnose(
         )
     else:
         next_step = None
-        if settings.by_hand is not None and diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
-            next_step = _("Next: `fab plan{options}` shows every step.", options=settings.by_hand)
-        print_diagnosis(settings.out, found, diagnosis, whole=settings.verbose, next_step=next_step)
+        if settings.fab_options is not None and diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
+            next_step = _("Next: `fab plan{options}` shows every step.", options=settings.fab_options)
+        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, next_step=next_step)
         for each in trials:
             _print_trial(each)
     raise typer.Exit(diagnosis.verdict.exit_code)
 
 
-def _diagnosis_of(found: Survey, options: RecoverOptions) -> Diagnosis:
+def _diagnose_and_ask_password(surveyed: Survey, options: RecoverOptions) -> Diagnosis:
     """Diagnose a survey. If etcd needs a user, ask for the password first."""
     from fleetrecover.diagnosis.diagnose import diagnose as judge
     from fleetrecover.diagnosis.rules.members import needs_etcd_user
 
-    diagnosis = judge(found, options)
+    diagnosis = judge(surveyed, options)
     if needs_etcd_user(diagnosis.findings):
         ask_etcd_password()
     return diagnosis
 
 
 @contextmanager
-def _repeating(task: str, survivor: str | None) -> Iterator[None]:
+def _rewrite_hints_for_fab(task: str, survivor: str | None) -> Iterator[None]:
     """Under `fab`, make an error's hint repeat that task, since `recover` would leave the single steps."""
     try:
         yield
     except Undetermined as error:
-        from fleetrecover.flows.single_step import as_fab_task
+        from fleetrecover.flows.single_step import rewrite_advice_for_fab
 
-        if settings.by_hand is not None and error.hint:
-            error.hint = as_fab_task(error.hint, task, survivor)
+        if settings.fab_options is not None and error.hint:
+            error.hint = rewrite_advice_for_fab(error.hint, task, survivor)
         raise
 
 
 def _print_trial(trial: Trial) -> None:
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
 
     result = trial.error or _(
         "revision {revision}, {keys}, hash {hash} ({seconds:.1f} s)",
         revision=trial.revision,
-        keys=counted(trial.keys or 0, "key"),
+        keys=pluralize(trial.keys or 0, "key"),
         hash=trial.hash,
         seconds=trial.seconds,
     )
-    prose(settings.out, _("Trial of {node}: {details}", node=trial.node, details=result))
+    print_wrapped(settings.out, _("Trial of {node}: {details}", node=trial.node, details=result))
 
 
-def tried(found: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
+def run_trial_boots(surveyed: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
     """Run the trial boot of each candidate."""
-    from fleetrecover.flows.trial import try_all
+    from fleetrecover.flows.trial import trial_boot_candidates
 
-    return try_all(found, diagnosis, transport, settings.events(found.fleet))
+    return trial_boot_candidates(surveyed, diagnosis, transport, settings.build_progress_reporter(surveyed.fleet))
 
 
 @app.command()
@@ -201,7 +215,7 @@ def plan(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Show every step of the recovery with its commands (read only)."""
-    options = recover_options(
+    options = build_recover_options(
         dead,
         survivor,
         work_dir,
@@ -214,48 +228,54 @@ def plan(
         image=image,
         bump_revision=bump_revision,
     )
-    _plan(options, origin, output)
+    _make_and_print_plan(options, origin, output)
 
 
-def _plan(
+def _make_and_print_plan(
     options: RecoverOptions,
     origin: Path | None = None,
     output: Path | None = None,
     written: WrittenInventory | None = None,
 ) -> None:
-    from fleetrecover.flows._locks import with_leased_keys
-    from fleetrecover.flows.losses import losses_of_choice
-    from fleetrecover.flows.observe import look
+    from fleetrecover.flows._locks import collect_survivor_leased_keys
+    from fleetrecover.flows.losses import compute_survivor_choice_losses
+    from fleetrecover.flows.observe import survey_and_plan
 
     if origin is not None:
-        from fleetrecover.cli.offline import plan_file
+        from fleetrecover.cli.offline import plan_from_survey_file
 
-        found, diagnosis, made = plan_file(origin, options)
+        found, diagnosis, recovery_plan = plan_from_survey_file(origin, options)
     else:
-        with open_fleet_with_cache(written) as (fleet, transport, memory), _repeating("plan", options.survivor):
-            found, diagnosis, made = look(environment(fleet, transport, None, memory=memory), options)
-            if made is not None and not made.resumed:
-                made = replace(
-                    made, lost_objects=losses_of_choice(found, transport, diagnosis.choice, options.survivor)
+        with (
+            open_fleet_with_cache(written) as (fleet, transport, cache),
+            _rewrite_hints_for_fab("plan", options.survivor),
+        ):
+            found, diagnosis, recovery_plan = survey_and_plan(
+                build_recover_environment(fleet, transport, None, cache=cache), options
+            )
+            if recovery_plan is not None and not recovery_plan.resumed:
+                recovery_plan = replace(
+                    recovery_plan,
+                    lost_objects=compute_survivor_choice_losses(found, transport, diagnosis.choice, options.survivor),
                 )
-                made = with_leased_keys(made, found, transport)
-    if made is None:
+                recovery_plan = collect_survivor_leased_keys(recovery_plan, found, transport)
+    if recovery_plan is None:
         _print_empty_plan(found, diagnosis)
     else:
-        _print_and_save(found, diagnosis, made, output)
+        _print_and_save_plan(found, diagnosis, recovery_plan, output)
 
 
-def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Path | None) -> None:
+def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Plan, output: Path | None) -> None:
     from fleetrecover.records.documents import losses_field, plan_document
-    from fleetrecover.records.saved_plan import plan_text
+    from fleetrecover.records.saved_plan import format_plan_file
     from fleetrecover.report.console import print_plan
     from fleetrecover.util.files import write_private
 
-    document = plan_document(found, diagnosis, made)
+    document = plan_document(found, diagnosis, recovery_plan)
     if output is not None:
-        write_private(output, plan_text(document))
+        write_private(output, format_plan_file(document))
         argument = shlex.quote(str(output)) + diagnosis.options
-        say(
+        print_message(
             _(
                 "saved to {output}; `fleetrecover recover --plan {argument}` runs exactly this plan",
                 output=output,
@@ -263,19 +283,21 @@ def _print_and_save(found: Survey, diagnosis: Diagnosis, made: Plan, output: Pat
             )
         )
     if settings.json:
-        print_json(document | losses_field(made.lost_objects))
+        print_json(document | losses_field(recovery_plan.lost_objects))
     else:
-        from fleetrecover.report.plan import print_outline
-        from fleetrecover.report.terminal import paged
+        from fleetrecover.report.plan import print_plan_outline
+        from fleetrecover.report.terminal import print_with_pager
 
         if settings.out.is_terminal and not settings.verbose:
-            paged(settings.out, lambda out: print_outline(out, found, made, diagnosis=diagnosis))
+            print_with_pager(
+                settings.out, lambda out: print_plan_outline(out, found, recovery_plan, diagnosis=diagnosis)
+            )
         else:
-            paged(settings.out, lambda out: print_plan(out, found, diagnosis, made))
-    if settings.by_hand is not None:
-        from fleetrecover.flows.single_step import what_next
+            print_with_pager(settings.out, lambda out: print_plan(out, found, diagnosis, recovery_plan))
+    if settings.fab_options is not None:
+        from fleetrecover.flows.single_step import describe_next_command
 
-        say(what_next(made, (), settings.by_hand))
+        print_message(describe_next_command(recovery_plan, (), settings.fab_options))
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
@@ -329,17 +351,17 @@ def recover(
     if dry_run and plan_file is not None:
         raise UsageError(_("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out"))
     source = ClusterSource(origin or "", cluster, sudo, gateway, group, key, instance)
-    if origin is None and source.options:
+    if origin is None and source.option_arguments:
         raise UsageError(
-            _("{option} goes with --from", option=source.options[0]),
+            _("{option} goes with --from", option=source.option_arguments[0]),
             hint=_("without --from, hosts.toml has the settings: see hosts.example.toml"),
         )
-    agreed = _saved_plan(plan_file) if plan_file else None
-    if agreed is not None:
+    saved_plan = _read_saved_plan(plan_file) if plan_file else None
+    if saved_plan is not None:
         if method == "auto":
-            method = agreed.method or method  # the method is part of the confirmed plan
-        writable_first = writable_first or agreed.writable_first
-    options = recover_options(
+            method = saved_plan.method or method  # the method is part of the confirmed plan
+        writable_first = writable_first or saved_plan.writable_first
+    options = build_recover_options(
         dead,
         survivor,
         work_dir,
@@ -353,42 +375,46 @@ def recover(
         bump_revision=bump_revision,
     )
     has_inventory = origin is None or settings.connection is not None  # a command that starts over has written it
-    with nullcontext() if has_inventory else inventory_from(replace(source, key=key_file(key))) as written:
+    with (
+        nullcontext()
+        if has_inventory
+        else reuse_or_write_inventory(replace(source, key=resolve_key_file(key))) as written
+    ):
         if dry_run:
-            _plan(options, written=written)
+            _make_and_print_plan(options, written=written)
         else:
-            _recover(options, agreed, yes, written)
+            _recover_and_print_report(options, saved_plan, yes, written)
 
 
-def _saved_plan(path: Path) -> SavedPlan:
+def _read_saved_plan(path: Path) -> SavedPlan:
     from fleetrecover.records.saved_plan import read_plan
 
     return read_plan(path)
 
 
-def _recover(
-    options: RecoverOptions, agreed: SavedPlan | None, yes: str | None, written: WrittenInventory | None = None
+def _recover_and_print_report(
+    options: RecoverOptions, saved_plan: SavedPlan | None, yes: str | None, written: WrittenInventory | None = None
 ) -> None:
     with open_fleet_with_cache(written) as (fleet, transport, surveyed):
-        from fleetrecover.survey.collect import begin_survey
+        from fleetrecover.survey.collect import start_background_survey
         from fleetrecover.survey.reader import ReadCache
 
-        memory = surveyed or ReadCache()
+        cache = surveyed or ReadCache()
         if surveyed is None:
-            begin_survey(fleet, transport, memory)
+            start_background_survey(fleet, transport, cache)
         # These imports run while the nodes respond.
-        from fleetrecover.cli.next_command import recover_on_terminal
+        from fleetrecover.cli.next_command import recover_interactively
         from fleetrecover.flows.recover import recover as run
         from fleetrecover.records.documents import report_document
-        from fleetrecover.report.console import print_report
+        from fleetrecover.report.console import print_recovery_report
 
-        env = environment(fleet, transport, yes, memory=memory)
-        is_attended = yes is None and agreed is None and not settings.json and sys.stdin.isatty()
-        report = recover_on_terminal(env, options) if is_attended else run(env, options, agreed=agreed)
+        env = build_recover_environment(fleet, transport, yes, cache=cache)
+        is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
+        report = recover_interactively(env, options) if is_attended else run(env, options, agreed=saved_plan)
     if settings.json:
         print_json(report_document(report))
     else:
-        print_report(settings.out, report, whole=settings.verbose)
+        print_recovery_report(settings.out, report, verbose=settings.verbose)
     raise typer.Exit(report.exit_code)
 
 
@@ -396,18 +422,18 @@ def _recover(
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.flows.observe import concluded, survey_for
-    from fleetrecover.records.documents import judgement_document
-    from fleetrecover.report.console import print_verified
+    from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
+    from fleetrecover.records.documents import verification_document
+    from fleetrecover.report.console import print_verify_result
 
     with open_fleet() as (fleet, transport):
-        found, options = survey_for(fleet, transport, RecoverOptions())
-        conclusion = concluded(found, _diagnosis_of(found, options), transport, options)
+        found, options = survey_for_recovery(fleet, transport, RecoverOptions())
+        conclusion = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options)
     if settings.json:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
-        print_json(judgement_document(conclusion.judgement) | rest | {"next": conclusion.next})
+        print_json(verification_document(conclusion.verification) | rest | {"next": conclusion.next})
     else:
-        print_verified(settings.out, conclusion, whole=settings.verbose)
+        print_verify_result(settings.out, conclusion, verbose=settings.verbose)
     raise typer.Exit(conclusion.exit_code)
 
 
@@ -422,11 +448,16 @@ def step(
     yes: Yes = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
-    from fleetrecover.flows._confirmed import is_confirmed
-    from fleetrecover.flows.single_step import do_next, named, ready, what_next
+    from fleetrecover.flows._confirmed import was_plan_confirmed_earlier
+    from fleetrecover.flows.single_step import (
+        describe_next_command,
+        find_ready_task_steps,
+        list_step_nodes,
+        run_task_steps,
+    )
     from fleetrecover.report.confirmation import print_summary
     from fleetrecover.report.console import print_stages, print_steps
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.steps import AddMember, Stage
 
     result_text = ""
@@ -434,37 +465,42 @@ def step(
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         nonlocal result_text
-        chosen, __ = ready(plan, task, host)
-        result_text = what_next(plan, chosen, settings.by_hand or "")
+        chosen, __ = find_ready_task_steps(plan, task, host)
+        result_text = describe_next_command(plan, chosen, settings.fab_options or "")
         if not chosen:
             return
-        done[:] = named(chosen)
-        title = _("fab {task}, of run {run}: {verdict}", task=task, run=plan.run, verdict=term(diagnosis.verdict.value))
+        done[:] = list_step_nodes(chosen)
+        title = _(
+            "fab {task}, of run {run}: {verdict}",
+            task=task,
+            run=plan.run,
+            verdict=code_to_message(diagnosis.verdict.value),
+        )
         if settings.verbose:
             print_stages(settings.err, [Stage(task, title, (chosen,))], steps=False, commands_of=survey.fleet)
         else:  # each step is printed as it ends, so only a question needs the list
-            print_steps(settings.err, title, () if is_confirmed(plan) else chosen, survey.fleet)
+            print_steps(settings.err, title, () if was_plan_confirmed_earlier(plan) else chosen, survey.fleet)
         adds_voter = any(isinstance(each, AddMember) and not each.learner for each in chosen)
-        if adds_voter and len(survey.healthy) == 1:
-            say(_("The cluster takes no writes from now until `fab join` has started the new voter."))
+        if adds_voter and len(survey.healthy_nodes) == 1:
+            print_message(_("The cluster takes no writes from now until `fab join` has started the new voter."))
         cluster, answer = survey.fleet.cluster, yes
-        if not is_confirmed(plan):
+        if not was_plan_confirmed_earlier(plan):
             print_summary(settings.err, survey, diagnosis, plan)
         elif yes is None:
             answer = cluster
-        ask(cluster, answer)
+        require_confirmation(cluster, answer)
 
-    with open_fleet() as (fleet, transport), _repeating(task, survivor):
-        with_words = replace(environment(fleet, transport, yes, task), confirm=confirm)
-        outcomes = do_next(with_words, recover_options(dead, survivor, method="reset"), task, host)
+    with open_fleet() as (fleet, transport), _rewrite_hints_for_fab(task, survivor):
+        with_words = replace(build_recover_environment(fleet, transport, yes, task), confirm=confirm)
+        outcomes = run_task_steps(with_words, build_recover_options(dead, survivor, method="reset"), task, host)
     if settings.json:
-        from fleetrecover.records.documents import outcome_document
+        from fleetrecover.records.documents import step_result_document
 
-        steps = [outcome_document(outcome) for outcome in outcomes]
+        steps = [step_result_document(outcome) for outcome in outcomes]
         print_json({"schema": 1, "task": task, "steps": steps, "next": result_text})
     elif not done:
-        prose(settings.out, _("{task}: not needed; {details}", task=task, details=result_text))
+        print_wrapped(settings.out, _("{task}: not needed; {details}", task=task, details=result_text))
     else:
-        prose(
+        print_wrapped(
             settings.out, _("{task}: done on {hosts}; {details}", task=task, hosts=", ".join(done), details=result_text)
         )

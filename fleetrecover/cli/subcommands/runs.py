@@ -10,10 +10,17 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from fleetrecover.cli.context import ask, open_fleet, planned, print_json, say, settings
+from fleetrecover.cli.context import (
+    open_fleet,
+    print_json,
+    print_message,
+    register_plan_with_live_view,
+    require_confirmation,
+    settings,
+)
 from fleetrecover.cli.params import Yes
 from fleetrecover.errors import FleetRecoverError, UsageError
-from fleetrecover.language import _, counted, formatted, joined, ngettext
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
@@ -47,20 +54,20 @@ def undo(
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
-    from fleetrecover.flows.undo import undo as work
-    from fleetrecover.report.tables import prose
+    from fleetrecover.flows.undo import undo_run as work
+    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.run_names import LAST
 
-    wanted = _one(run, LAST if last else None, "--last")
-    accepted = _accepted(accept_loss)
+    wanted = _require_run_or_option(run, LAST if last else None, "--last")
+    accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
-        done = work(_means(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
+        done = work(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
     if settings.json:
-        print_json(_document(done))
+        print_json(_undo_report_document(done))
     elif done.outcome == "nothing":
-        prose(settings.out, _("Nothing to do: run {run} is undone.", run=done.run))
+        print_wrapped(settings.out, _("Nothing to do: run {run} is undone.", run=done.run))
     else:
-        prose(
+        print_wrapped(
             settings.out,
             _(
                 "Run {run} is undone on {nodes}: the previous state is restored.",
@@ -69,9 +76,9 @@ def undo(
             ),
         )
         for note in done.notes:
-            prose(settings.out, _("Note: {note}", note=note))
+            print_wrapped(settings.out, _("Note: {note}", note=note))
         if done.written_since:
-            prose(
+            print_wrapped(
                 settings.out,
                 ngettext(
                     "{revisions} written since is not in the cluster any more; the newer data is backed up in "
@@ -79,7 +86,7 @@ def undo(
                     "{revisions} written since are not in the cluster any more; the newer data is backed up in "
                     "withdrawn/ in the run's directory.",
                     done.written_since,
-                    revisions=counted(done.written_since, "revision"),
+                    revisions=pluralize(done.written_since, "revision"),
                 ),
             )
 
@@ -93,69 +100,75 @@ def clean(
     dry_run: _DryRun = False,
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
-    from fleetrecover.flows.undo import clean as work
-    from fleetrecover.report.tables import prose
+    from fleetrecover.flows.undo import delete_run_backups as work
+    from fleetrecover.report.tables import print_wrapped
 
-    wanted = _one(run, "" if finished else None, "--finished")
-    accepted = _accepted(accept_loss)
+    wanted = _require_run_or_option(run, "" if finished else None, "--finished")
+    accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
-        runs, losses = ([wanted], []) if wanted else _closed(fleet, transport, accepted)
-        env = _means(fleet, transport, yes, of=runs, dry_run=dry_run, as_list=not wanted, losses=losses)
+        runs, losses = ([wanted], []) if wanted else _find_runs_to_clean(fleet, transport, accepted)
+        env = _build_undo_environment(
+            fleet, transport, yes, runs_to_clean=runs, dry_run=dry_run, as_list=not wanted, losses=losses
+        )
         done: list[Any] = []
         for each in runs:
-            with _after(done, each):
+            with _prefix_error_with_cleaned_runs(done, each):
                 done.append(work(env, each, accepted, confirmed=bool(done)))
     if settings.json:
-        print_json(_document(done[0]) if wanted else {"schema": 1, "runs": [_document(each) for each in done]})
+        print_json(
+            _undo_report_document(done[0])
+            if wanted
+            else {"schema": 1, "runs": [_undo_report_document(each) for each in done]}
+        )
         return
     for each in done:
-        prose(
+        print_wrapped(
             settings.out,
             _("Deleted the backups of run {run}: {bytes:,.1f} MB freed.", run=each.run, bytes=each.bytes / 1e6),
         )
     if not done:
-        prose(settings.out, _("Nothing to do: no finished or undone run has backups."))
+        print_wrapped(settings.out, _("Nothing to do: no finished or undone run has backups."))
 
 
 @contextmanager
-def _after(done: Sequence[Any], run: str) -> Iterator[None]:
+def _prefix_error_with_cleaned_runs(cleaned_reports: Sequence[Any], run: str) -> Iterator[None]:
     """Prefix an error with the runs already cleaned, because its own "nothing was removed" applies to one run only."""
     try:
         yield
     except FleetRecoverError as error:
-        if done:
-            gone = ", ".join(each.run for each in done)
+        if cleaned_reports:
+            gone = ", ".join(each.run for each in cleaned_reports)
             error.message = _(
                 "deleted the backups of {gone}. Of run {run}: {error}", gone=gone, run=run, error=error.message
             )
         raise
 
 
-def _one(run: str | None, instead: str | None, option: str) -> str:
+def _require_run_or_option(run: str | None, run_from_option: str | None, option: str) -> str:
     """Return the named run, or the one that the option selects. Raises UsageError unless exactly one is given."""
-    if (run is None) == (instead is None):
+    if (run is None) == (run_from_option is None):
         raise UsageError(_("name one RUN, or give {option}", option=option), hint=_("`fleetrecover runs` lists them"))
-    return run if run is not None else instead or ""
+    return run if run is not None else run_from_option or ""
 
 
-def _closed(fleet: Any, transport: Any, accepted: Any) -> tuple[list[str], list[str]]:
+def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list[str], list[str]]:
     """Return the closed runs and, if there are several, their accepted losses. Raises Refused for any other loss."""
-    from fleetrecover.cluster.runs import closed_runs
-    from fleetrecover.diagnosis.advice import refuse_without_rights
-    from fleetrecover.flows._lost_writes import naming_lost_keys
-    from fleetrecover.planning.clean import check_all_kept, describe_losses
+    from fleetrecover.cluster.runs import closed_run_ids
+    from fleetrecover.diagnosis.advice import refuse_missing_permissions
+    from fleetrecover.flows._lost_writes import add_lost_keys_to_refusal
+    from fleetrecover.planning.clean import describe_losses, refuse_any_unaccepted_loss
     from fleetrecover.survey.collect import take_survey
-    from fleetrecover.survey.kept_data import look_at_kept
+    from fleetrecover.survey.kept_data import probe_run_backups
 
     survey = take_survey(fleet, transport)
-    refuse_without_rights(survey.nodes, _("nothing was removed"))
-    runs = _in_cleaning_order(survey, closed_runs(survey))
-    if len(runs) < 2 or not survey.healthy:
+    refuse_missing_permissions(survey.nodes, _("nothing was removed"))
+    runs = _sort_repairs_first(survey, closed_run_ids(survey))
+    if len(runs) < 2 or not survey.healthy_nodes:
         return runs, []
     for run in runs:
-        survey = look_at_kept(survey, transport, run)
-    with naming_lost_keys(survey, transport, runs):
-        check_all_kept(survey, runs, accepted)
+        survey = probe_run_backups(survey, transport, run)
+    with add_lost_keys_to_refusal(survey, transport, runs):
+        refuse_any_unaccepted_loss(survey, runs, accepted)
     return runs, describe_losses(survey, runs)
 
 
@@ -171,26 +184,26 @@ def report(
     last: Annotated[bool, typer.Option("--last", help=_("The latest run on this workstation."))] = False,
 ) -> None:
     """Show what a run did, from this workstation's journal. Connects to no node."""
-    from fleetrecover.records.journal import find_run, read_events
+    from fleetrecover.records.journal import find_journal_path, read_events
     from fleetrecover.report import markdown as ticket, timeline
-    from fleetrecover.report.console import print_story
-    from fleetrecover.report.html import render
+    from fleetrecover.report.console import print_run_timeline
+    from fleetrecover.report.html import render_html
     from fleetrecover.util.files import write_private
     from fleetrecover.util.run_names import LAST
 
-    journal = find_run(_one(run, LAST if last else None, "--last"))
-    story = timeline.tell(journal.stem, journal.parent.name, read_events(journal, translatable=True))
-    for path, text in ((html, render), (markdown, ticket.render)):
+    journal = find_journal_path(_require_run_or_option(run, LAST if last else None, "--last"))
+    story = timeline.build_timeline(journal.stem, journal.parent.name, read_events(journal, translatable=True))
+    for path, text in ((html, render_html), (markdown, ticket.render_markdown)):
         if path is not None:
             write_private(path, text(story))
-            say(_("written to {path}", path=path))
+            print_message(_("written to {path}", path=path))
     if settings.json:
-        print_json(timeline.document(story))
+        print_json(timeline.timeline_document(story))
     elif html is None and markdown is None:
-        print_story(settings.out, story)
+        print_run_timeline(settings.out, story)
 
 
-def _accepted(argument: str | None) -> Any:
+def _parse_accept_loss(argument: str | None) -> Any:
     """Parse `--accept-loss`. Raises UsageError."""
     from fleetrecover.planning.clean import AcceptedLoss
 
@@ -202,82 +215,84 @@ def _accepted(argument: str | None) -> Any:
     raise UsageError(_("--accept-loss {details}: give a number of revisions, or the word unknown", details=argument))
 
 
-def _means(
+def _build_undo_environment(
     fleet: Any,
     transport: Any,
     yes: str | None,
-    of: Sequence[str] = (),
+    runs_to_clean: Sequence[str] = (),
     *,
     dry_run: bool = False,
     as_list: bool = False,
     losses: Sequence[str] = (),
 ) -> Any:
-    """Return the environment of undo or clean. One prompt confirms all runs in `of`, so it lists their backups and `losses`.
+    """Return the environment of undo or clean. One prompt confirms all runs in `runs_to_clean`, so it lists their backups and `losses`.
 
     A dry run ends the command in place of that prompt. `as_list` selects the JSON document of `clean --finished`.
     """
     from fleetrecover.flows.undo import UndoEnvironment
-    from fleetrecover.planning.clean import to_remove
+    from fleetrecover.planning.clean import plan_backup_removal
 
     agreed: dict[str, Any] = {}
 
     def confirm(survey: Any, plan: Any) -> None:
-        if len(of) < 2:  # the progress of several runs has no numbers, which would start again with each
-            planned(plan)
+        if len(runs_to_clean) < 2:  # the progress of several runs has no numbers, which would start again with each
+            register_plan_with_live_view(plan)
         if plan.run in agreed and plan.frees.keys() <= agreed[plan.run].frees.keys():
             return  # else a node is back, whose backups have not been shown
-        later = of[of.index(plan.run) + 1 :] if len(of) > 1 else ()
-        plans = [plan, *(to_remove(survey, run) for run in later)]
+        later = runs_to_clean[runs_to_clean.index(plan.run) + 1 :] if len(runs_to_clean) > 1 else ()
+        plans = [plan, *(plan_backup_removal(survey, run) for run in later)]
         out = settings.out if dry_run and not settings.json else settings.err
-        if of:
-            _show_clean(out, survey, plans, losses)
+        if runs_to_clean:
+            _print_clean_plans(out, survey, plans, losses)
         else:
-            _show_undo(out, survey, plan)
+            _print_undo_plan(out, survey, plan)
         if dry_run:
             _end_dry_run(plans, as_list=as_list)
-        ask(plan.cluster, yes)
-        if of:
+        require_confirmation(plan.cluster, yes)
+        if runs_to_clean:
             agreed.update({each.run: each for each in plans})
 
-    return UndoEnvironment(fleet, transport, settings.events(fleet), confirm)
+    return UndoEnvironment(fleet, transport, settings.build_progress_reporter(fleet), confirm)
 
 
 def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
     """Exit with 0. With `--json`, first print the documents that the plans would lead to."""
-    from fleetrecover.flows.undo import preview
+    from fleetrecover.flows.undo import build_dry_run_report
 
     if settings.json:
-        documents = [_document(preview(plan)) for plan in plans]
+        documents = [_undo_report_document(build_dry_run_report(plan)) for plan in plans]
         print_json({"schema": 1, "runs": documents} if as_list else documents[0])
-    say(_("Dry run: nothing was changed."))
+    print_message(_("Dry run: nothing was changed."))
     raise typer.Exit(0)
 
 
-def _show_undo(out: Any, survey: Any, plan: Any) -> None:
+def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
     """Print the undo plan, with the warnings last."""
-    from fleetrecover.report.confirmation import downtime
-    from fleetrecover.report.console import print_lines, print_stages
-    from fleetrecover.report.fit import Cut, fitting
-    from fleetrecover.report.losses import print_all, prompt_rows
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.confirmation import describe_downtime
+    from fleetrecover.report.console import print_labelled_rows, print_stages
+    from fleetrecover.report.fit import Cut, print_to_fit_screen
+    from fleetrecover.report.losses import loss_rows_for_prompt, print_plan_losses
+    from fleetrecover.report.tables import print_wrapped
 
-    def show(to: Any, cut: Cut) -> None:
-        prose(to, _("Cluster {cluster}: undo run {run}.", cluster=plan.cluster, run=plan.run), style="bold")
+    def print_plan_to(to: Any, cut: Cut) -> None:
+        print_wrapped(to, _("Cluster {cluster}: undo run {run}.", cluster=plan.cluster, run=plan.run), style="bold")
         for run in plan.later:
-            prose(to, _("Run {run} continued it after a failure, and is undone first.", run=run))
+            print_wrapped(to, _("Run {run} continued it after a failure, and is undone first.", run=run))
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
         for warning in plan.warnings:
-            prose(to, _("WARNING: {warning}", warning=warning), style="bold red")
-        print_all(to, plan.lost_objects if settings.verbose else None)
-        print_lines(to, [*prompt_rows(plan.lost_objects), (_("Downtime"), downtime(survey, plan))])
+            print_wrapped(to, _("WARNING: {warning}", warning=warning), style="bold red")
+        print_plan_losses(to, plan.lost_objects if settings.verbose else None)
+        print_labelled_rows(
+            to, [*loss_rows_for_prompt(plan.lost_objects), (_("Downtime"), describe_downtime(survey, plan))]
+        )
 
-    fitting(out, show, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+    print_to_fit_screen(out, print_plan_to, iter(()) if settings.verbose else iter((Cut(steps=True),)))
 
 
-def _show_clean(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:
+def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:
     """Print each run whose backups would be deleted, then the accepted losses and the total size."""
     from fleetrecover.report.console import print_stages
-    from fleetrecover.report.tables import prose
+    from fleetrecover.report.tables import print_wrapped
 
     total = Counter[str]()
     for plan in plans:
@@ -288,33 +303,33 @@ def _show_clean(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[st
             hosts=", ".join(plan.frees),
             size=plan.bytes / 1e6,
         )
-        prose(out, text, then="  ")
+        print_wrapped(out, text, then="  ")
         if settings.verbose:
             print_stages(out, plan.stages, commands_of=survey.fleet)
     for note in dict.fromkeys(note for plan in plans for note in plan.notes):
-        prose(out, _("Note: {note}", note=note))
+        print_wrapped(out, _("Note: {note}", note=note))
     for loss in losses:
-        prose(out, _("WARNING: {warning}", warning=loss), style="bold red")
-    each = joined(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
-    sizes = formatted("{:,.1f} MB ({})", total.total() / 1e6, each)
-    prose(out, _("This frees {sizes}. It cannot be undone.", sizes=sizes), then="  ")
+        print_wrapped(out, _("WARNING: {warning}", warning=loss), style="bold red")
+    each = join_text(", ", (_("{size:,.1f} MB on {name}", size=size / 1e6, name=name) for name, size in total.items()))
+    sizes = format_text("{:,.1f} MB ({})", total.total() / 1e6, each)
+    print_wrapped(out, _("This frees {sizes}. It cannot be undone.", sizes=sizes), then="  ")
 
 
-def _document(done: Any) -> dict[str, Any]:
+def _undo_report_document(undo_report: Any) -> dict[str, Any]:
     from fleetrecover.records.documents import losses_field
 
     return {
         "schema": 1,
-        "run": done.run,
-        "outcome": done.outcome,
-        "nodes": list(done.nodes),
-        "bytes": done.bytes,
-        "written_since": done.written_since,
-        "notes": list(done.notes),
-        **losses_field(done.losses),
+        "run": undo_report.run,
+        "outcome": undo_report.outcome,
+        "nodes": list(undo_report.nodes),
+        "bytes": undo_report.bytes,
+        "written_since": undo_report.written_since,
+        "notes": list(undo_report.notes),
+        **losses_field(undo_report.losses),
         "steps": [
             {"step": o.step, "node": o.node, "seconds": o.seconds, "detail": o.detail, "ok": o.ok}
-            for o in done.outcomes
+            for o in undo_report.outcomes
         ],
     }
 
@@ -322,19 +337,19 @@ def _document(done: Any) -> dict[str, Any]:
 @listing.command()
 def runs() -> None:
     """List the past runs on this workstation."""
-    from fleetrecover.records.journal import past_runs, runs_document
+    from fleetrecover.records.journal import read_past_runs, runs_document
     from fleetrecover.report.runs import print_runs
 
-    found = list(past_runs())
+    found = list(read_past_runs())
     if settings.json:
         print_json(runs_document(found))
         return
     print_runs(settings.out, found)
 
 
-def _in_cleaning_order(survey: Survey, runs: Sequence[str]) -> list[str]:
+def _sort_repairs_first(survey: Survey, runs: Sequence[str]) -> list[str]:
     """Put the repairs first: their backups are compared through the records of other runs, and no run needs theirs."""
     from fleetrecover.cluster.options import Remedy
-    from fleetrecover.cluster.runs import run_of
+    from fleetrecover.cluster.runs import run_by_id
 
-    return sorted(runs, key=lambda run: run_of(survey, run).kind != Remedy.REPAIR)
+    return sorted(runs, key=lambda run: run_by_id(survey, run).kind != Remedy.REPAIR)

@@ -9,11 +9,19 @@ from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
-from fleetrecover.cli.context import ask, moment_of, open_fleet, planned, print_json, say, settings
+from fleetrecover.cli.context import (
+    open_fleet,
+    parse_moment_option,
+    print_json,
+    print_message,
+    register_plan_with_live_view,
+    require_confirmation,
+    settings,
+)
 from fleetrecover.cli.group import CommandGroup
-from fleetrecover.cli.params import At, BumpRevision, Dead, Yes, recover_options
+from fleetrecover.cli.params import At, BumpRevision, Dead, Yes, build_recover_options
 from fleetrecover.errors import Degraded, InputError, Refused, Undetermined, UsageError
-from fleetrecover.language import _, counted, formatted, joined, ngettext
+from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.snapshots.prune import Pruning
@@ -33,7 +41,7 @@ _DURATION = re.compile(r"(\d+)([smhd])")
 _UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
-def seconds(text: str, option: str) -> int:
+def parse_duration_seconds(text: str, option: str) -> int:
     """Parse a duration such as `90s`, `30m`, `12h` or `3d` into seconds. Raises UsageError."""
     match = _DURATION.fullmatch(text.strip())
     if match is None or int(match[1]) == 0:
@@ -43,9 +51,9 @@ def seconds(text: str, option: str) -> int:
     return int(match[1]) * _UNITS[match[2]]
 
 
-def progress(_what: str, done: int, whole: int) -> None:
+def report_transfer_progress(_what: str, done: int, total: int) -> None:
     """Pass a transfer's bytes done and total bytes to the live view."""
-    settings.waits.moved(done, whole)
+    settings.waits.record_bytes(done, total)
 
 
 @app.command("list")
@@ -57,24 +65,24 @@ def list_(
 ) -> None:
     """List the snapshots on all nodes (read only). With -v or in a pipe, each distinct content has a row."""
     from fleetrecover.report.snapshots import catalogue_document, print_catalogue
-    from fleetrecover.report.tables import prose
-    from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
+    from fleetrecover.report.tables import print_wrapped
+    from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
     from fleetrecover.survey.collect import take_survey
 
     with open_fleet() as (fleet, transport):
         survey = take_survey(fleet, transport) if loss else None
-        found = list_snapshots(fleet, transport, local, survey=survey, progress=progress)
+        found = list_snapshots(fleet, transport, local, survey=survey, progress=report_transfer_progress)
     if settings.json:
         print_json(catalogue_document(fleet.cluster, found))
     else:
-        print_catalogue(settings.out, found, whole=settings.verbose or not settings.out.is_terminal)
+        print_catalogue(settings.out, found, verbose=settings.verbose or not settings.out.is_terminal)
     if {node for node, __ in found.problems} >= {host.name for host in fleet.hosts}:
-        prose(
+        print_wrapped(
             settings.err,
             _("no node could be queried for snapshots. For the cause, run `fleetrecover diagnose`"),
         )
         raise typer.Exit(Undetermined.code)
-    if bucket_problem(found):
+    if bucket_listing_error(found):
         raise typer.Exit(InputError.code)
 
 
@@ -88,17 +96,17 @@ def save(
 ) -> None:
     """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
     from fleetrecover.errors import StoppedPartWay
-    from fleetrecover.report.snapshots import print_saved, saved_document
-    from fleetrecover.snapshots.save import save as take
+    from fleetrecover.report.snapshots import print_save_result, save_result_document
+    from fleetrecover.snapshots.save import save_snapshot as take
 
     with open_fleet() as (fleet, transport):
-        events = settings.events(fleet)
-        saved = take(fleet, transport, events, name, fetch_to=fetch, progress=progress, member=member)
+        events = settings.build_progress_reporter(fleet)
+        saved = take(fleet, transport, events, name, fetch_to=fetch, progress=report_transfer_progress, member=member)
     if settings.json:
-        print_json(saved_document(fleet.cluster, saved))
+        print_json(save_result_document(fleet.cluster, saved))
     else:
-        print_saved(settings.out, saved)
-    missing = joined("; ", (formatted("{}: {}", node, why) for node, why in saved.placed.items() if why))
+        print_save_result(settings.out, saved)
+    missing = join_text("; ", (format_text("{}: {}", node, why) for node, why in saved.placed.items() if why))
     if saved.upload_error:
         problem = _(
             "the snapshot {saved} was saved, but the upload failed: {upload_error}",
@@ -115,7 +123,7 @@ def save(
         return
     finish = _("{steps}, then finish the save: `fleetrecover snapshot save {name}`", steps=first, name=saved.name)
     if settings.json:  # An error would add a second document to stdout.
-        say(formatted("{} → {}", problem, finish))
+        print_message(format_text("{} → {}", problem, finish))
         raise typer.Exit(StoppedPartWay.code)
     raise StoppedPartWay(problem, hint=finish)
 
@@ -172,10 +180,15 @@ def restore(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
-    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview, restore as run
-    from fleetrecover.report.snapshots import preview_document, print_restore_plan, print_restored, restored_document
+    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview_restore, restore_snapshot as run
+    from fleetrecover.report.snapshots import (
+        print_restore_plan,
+        print_restore_result,
+        restore_dry_run_document,
+        restore_result_document,
+    )
 
-    names = recover_options(dead, None).dead
+    names = build_recover_options(dead, None).dead
     wanted = RestoreOptions(
         snapshot,
         names,
@@ -184,7 +197,7 @@ def restore(
         like,
         other_cluster,
         image,
-        at=moment_of(at, "--at"),
+        at=parse_moment_option(at, "--at"),
         accept_missing_keys=accept_missing_keys,
         bump=bump_revision or 0,
     )
@@ -192,23 +205,25 @@ def restore(
 
         def confirm(survey: Any, plan: Any) -> None:
             print_restore_plan(settings.err, survey, plan, commands=settings.verbose)
-            planned(plan)
-            ask(fleet.cluster, yes)
+            register_plan_with_live_view(plan)
+            require_confirmation(fleet.cluster, yes)
 
-        env = RestoreEnvironment(fleet, transport, settings.events(fleet), confirm, progress)
+        env = RestoreEnvironment(
+            fleet, transport, settings.build_progress_reporter(fleet), confirm, report_transfer_progress
+        )
         if dry_run:
-            survey, plan = preview(env, wanted)
+            survey, plan = preview_restore(env, wanted)
             if settings.json:
-                print_json(preview_document(survey, plan))
+                print_json(restore_dry_run_document(survey, plan))
             else:
                 print_restore_plan(settings.out, survey, plan, commands=settings.verbose)
-            say(_("Dry run: nothing was changed."))
+            print_message(_("Dry run: nothing was changed."))
             return
         report = run(env, wanted)
     if settings.json:
-        print_json(restored_document(fleet.cluster, report))
+        print_json(restore_result_document(fleet.cluster, report))
     else:
-        print_restored(settings.out, report, whole=settings.verbose)
+        print_restore_result(settings.out, report, verbose=settings.verbose)
     if report.lacks_members or not report.verification.ok:
         raise typer.Exit(Degraded.code)
 
@@ -225,11 +240,13 @@ def schedule(
     from fleetrecover.commands.schedule import Schedule
     from fleetrecover.snapshots import schedule as flow
 
-    wanted = Schedule(seconds(every, "--every"), keep, seconds(keep_for, "--for") if keep_for else 0)
+    wanted = Schedule(
+        parse_duration_seconds(every, "--every"), keep, parse_duration_seconds(keep_for, "--for") if keep_for else 0
+    )
     with open_fleet() as (fleet, transport):
-        events = settings.events(fleet)
-        found = flow.schedule(fleet, transport, events, wanted)
-    _show_schedule(fleet.cluster, found)
+        events = settings.build_progress_reporter(fleet)
+        found = flow.install_schedules(fleet, transport, events, wanted)
+    _print_schedule_status(fleet.cluster, found)
 
 
 @app.command()
@@ -238,8 +255,8 @@ def unschedule() -> None:
     from fleetrecover.snapshots import schedule as flow
 
     with open_fleet() as (fleet, transport):
-        found = flow.unschedule(fleet, transport)
-    _show_schedule(fleet.cluster, found)
+        found = flow.remove_schedules(fleet, transport)
+    _print_schedule_status(fleet.cluster, found)
 
 
 @app.command()
@@ -248,14 +265,14 @@ def status() -> None:
     from fleetrecover.snapshots import schedule as flow
 
     with open_fleet() as (fleet, transport):
-        found = flow.status(fleet, transport)
-    _show_schedule(fleet.cluster, found)
+        found = flow.query_schedule_statuses(fleet, transport)
+    _print_schedule_status(fleet.cluster, found)
     if all(row.status is None for row in found):
         raise typer.Exit(Undetermined.code)
     raise typer.Exit(Degraded.code if any(row.problem for row in found) else 0)
 
 
-def _show_schedule(cluster: str, found: Any) -> None:
+def _print_schedule_status(cluster: str, found: Any) -> None:
     from fleetrecover.report.snapshots import print_schedule, schedule_document
 
     if settings.json:
@@ -279,44 +296,50 @@ def prune(
     yes: Yes = None,
 ) -> None:
     """Delete old snapshots. Needs quorum, and never deletes the latest or damaged ones."""
-    from fleetrecover.report.snapshots import print_pruned, print_pruning, pruned_document
+    from fleetrecover.report.snapshots import print_prune_result, print_snapshots_to_prune, prune_result_document
     from fleetrecover.snapshots import prune as flow
 
     with open_fleet() as (fleet, transport):
-        plan = flow.plan(fleet, transport, keep, seconds(keep_for, "--for") if keep_for else 0, progress)
-        plan = plan.with_named() if by_hand else plan
+        plan = flow.plan_pruning(
+            fleet,
+            transport,
+            keep,
+            parse_duration_seconds(keep_for, "--for") if keep_for else 0,
+            report_transfer_progress,
+        )
+        plan = plan.delete_manually_named_too() if by_hand else plan
         if plan.ahead:
-            say(
+            print_message(
                 ngettext(
                     "{snapshots} ahead of the cluster stays: `fleetrecover snapshot list` shows which",
                     "{snapshots} ahead of the cluster stay: `fleetrecover snapshot list` shows which",
                     len(plan.ahead),
-                    snapshots=counted(len(plan.ahead), "snapshot"),
+                    snapshots=pluralize(len(plan.ahead), "snapshot"),
                 )
             )
         if plan.rows:
-            print_pruning(settings.err, plan.rows)
-            ask(fleet.cluster, yes)
-        plan = named_too(fleet.cluster, plan, yes)
-        flow.apply(fleet, transport, plan)
+            print_snapshots_to_prune(settings.err, plan.rows)
+            require_confirmation(fleet.cluster, yes)
+        plan = confirm_pruning_named_snapshots(fleet.cluster, plan, yes)
+        flow.delete_pruned_snapshots(fleet, transport, plan)
     if settings.json:
-        print_json(pruned_document(fleet.cluster, plan))
+        print_json(prune_result_document(fleet.cluster, plan))
     else:
-        print_pruned(settings.out, plan)
+        print_prune_result(settings.out, plan)
 
 
-def named_too(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
+def confirm_pruning_named_snapshots(cluster: str, plan: Pruning, yes: str | None) -> Pruning:
     """Ask separately before deleting snapshots that a person named, since a name suggests that they are wanted."""
-    from fleetrecover.report.snapshots import print_pruning
+    from fleetrecover.report.snapshots import print_snapshots_to_prune
 
     if not plan.by_hand:
         return plan
-    print_pruning(settings.err, plan.by_hand, _("old, but named by hand"))
+    print_snapshots_to_prune(settings.err, plan.by_hand, _("old, but named by hand"))
     if yes is not None or not sys.stdin.isatty():
-        say(_("these stay; --by-hand removes them, too"))
-        return plan.without_named()
+        print_message(_("these stay; --by-hand removes them, too"))
+        return plan.retain_manually_named()
     try:
-        ask(cluster, None)
+        require_confirmation(cluster, None)
     except Refused:
-        return plan.without_named()
-    return plan.with_named()
+        return plan.retain_manually_named()
+    return plan.delete_manually_named_too()

@@ -29,20 +29,20 @@ def support(
 
     With --trace FILE, the archive has that trace of an earlier command, and RUN is optional.
     """
-    from fleetrecover.records.journal import find_run
-    from fleetrecover.report.support import files_of, packed
-    from fleetrecover.report.tables import prose
+    from fleetrecover.records.journal import find_journal_path
+    from fleetrecover.report.support import build_support_files, pack_support_archive
+    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.files import write_private_bytes
 
     if run is None and settings.trace_file is None:
         raise UsageError(_("support needs a RUN, or --trace FILE"), hint=_("`fleetrecover runs` lists the runs"))
-    journal = None if run is None else find_run(run)
-    files = files_of(journal, trace=settings.trace_file)
+    journal = None if run is None else find_journal_path(run)
+    files = build_support_files(journal, trace=settings.trace_file)
     run_id = journal.stem if journal else ""
     name = run_id or "trace"
     target = output or Path(f"fleetrecover-{name}.tar.gz")
-    write_private_bytes(target, packed(name, files))
+    write_private_bytes(target, pack_support_archive(name, files))
     if settings.json:
         print_json({"schema": 1, "run": run_id, "file": str(target), "files": list(files)})
     else:
-        prose(settings.out, _("written to {target}: {files}", target=target, files=", ".join(files)))
+        print_wrapped(settings.out, _("written to {target}: {files}", target=target, files=", ".join(files)))

@@ -26,12 +26,12 @@ def run_config(
 
     If the host has no etcd container, the command is derived from another host's.
     """
-    from fleetrecover.facts import KEPT_INFIX, set_aside_by
-    from fleetrecover.flows.run_config import read_config
-    from fleetrecover.report.tables import prose
+    from fleetrecover.facts import KEPT_INFIX, run_id_of_backup_name
+    from fleetrecover.flows.run_config import read_run_config
+    from fleetrecover.report.tables import print_wrapped
 
     with open_fleet(host) as (fleet, transport):
-        found = read_config(fleet, transport, host, container)
+        found = read_run_config(fleet, transport, host, container)
     if settings.json:
         print_json(
             {
@@ -45,7 +45,7 @@ def run_config(
         return
     sys.stdout.write(found.command)
     if found.like:
-        prose(
+        print_wrapped(
             settings.err,
             _(
                 "{host} has no etcd container: this one is derived from {like}'s, with {host}'s name and addresses",
@@ -53,14 +53,14 @@ def run_config(
                 like=found.like,
             ),
         )
-    if run := set_aside_by(found.name):
+    if run := run_id_of_backup_name(found.name):
         own = found.name.partition(KEPT_INFIX)[0]
         notice = _(
             "run {run} has fenced it: its original name is {name}, and the run restores its restart policy at the end",
             run=run,
             name=own,
         )
-        prose(settings.err, notice)
+        print_wrapped(settings.err, notice)
 
 
 @app.command()
@@ -74,10 +74,10 @@ def inspect(
 ) -> None:
     """Inspect a local data directory, WAL file, database or snapshot (read only)."""
     from fleetrecover.etcd import describe
-    from fleetrecover.flows.inspect import inspect as look_inside
+    from fleetrecover.flows.inspect import inspect_local_path as look_inside
 
     found = look_inside(path, full=full)
     if settings.json:
-        print_json({"schema": 1} | describe.to_json(found))
+        print_json({"schema": 1} | describe.inspection_to_json(found))
     else:
-        settings.out.print(describe.describe(found), markup=False, soft_wrap=True)
+        settings.out.print(describe.describe_inspection(found), markup=False, soft_wrap=True)

@@ -9,7 +9,7 @@ from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.facts import AbsentDisk, DataDir, NodeFacts, Survey
 from fleetrecover.language import N_, _
-from fleetrecover.util.timestamps import iso
+from fleetrecover.util.timestamps import format_utc_timestamp
 
 DISK_GIVEN_UP = FindingType(
     "disk-given-up",
@@ -22,12 +22,12 @@ DISK_GIVEN_UP = FindingType(
 
 def given_up_disk_findings(survey: Survey) -> Iterator[Finding]:
     """Yield the disks that a run gives up, and that are still set to come at boot."""
-    for disk, nodes in by_disk(survey.nodes, lambda data: data.unused_mount):
+    for disk, nodes in group_nodes_by_absent_disk(survey.nodes, lambda data: data.unused_mount):
         if disk.at_boot:
-            yield disk_finding(DISK_GIVEN_UP, disk, nodes)
+            yield build_disk_finding(DISK_GIVEN_UP, disk, nodes)
 
 
-def by_disk(
+def group_nodes_by_absent_disk(
     nodes: Sequence[NodeFacts], disk_of: Callable[[DataDir], AbsentDisk | None]
 ) -> Iterator[tuple[AbsentDisk, list[NodeFacts]]]:
     """Group the hosts that have the same setting for a disk. Each group's disk has the latest write of the group."""
@@ -45,14 +45,16 @@ def by_disk(
         yield replace(setting, written=writes.get(setting)), group
 
 
-def disk_finding(declared: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = "") -> Finding:
-    revision = max(Replica.of(node).revision or 0 for node in nodes)
-    return declared.on(
+def build_disk_finding(
+    finding_type: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = ""
+) -> Finding:
+    revision = max(Replica.from_node(node).revision or 0 for node in nodes)
+    return finding_type.build_finding(
         nodes[0].name if len(nodes) == 1 else None,
         path=disk.path,
         source=disk.source,
         hosts=", ".join(node.name for node in nodes),
-        written=iso(disk.written) if disk.written is not None else _("an unknown time"),
+        written=format_utc_timestamp(disk.written) if disk.written is not None else _("an unknown time"),
         revision=_(" at revision {revision:,}", revision=revision) if revision else "",
         device=_describe_device(nodes),
         commands=commands,

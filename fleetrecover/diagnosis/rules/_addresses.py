@@ -18,7 +18,7 @@ ADDRESS_GONE = FindingType(
 )
 
 
-_PEER_ADDRESS_GONE = ADDRESS_GONE.variant(
+_PEER_ADDRESS_GONE = ADDRESS_GONE.with_wording(
     NN_(
         "{hosts} no longer has its peer address {addresses}, and cannot reach it",
         "{hosts} no longer have their peer addresses {addresses}, and cannot reach them",
@@ -31,7 +31,7 @@ _PEER_ADDRESS_GONE = ADDRESS_GONE.variant(
 )
 
 
-def moved_hosts_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
+def lost_peer_address_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
     """Return one finding for those of the hosts that advertise an address which leads nowhere.
 
     It leaves no host out, because a NAT may forward that address for every host but the one behind it.
@@ -39,7 +39,7 @@ def moved_hosts_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
     moved = [node for node in nodes if node.lost_peer_addresses]
     if not moved:
         return None
-    return _PEER_ADDRESS_GONE.on(
+    return _PEER_ADDRESS_GONE.build_finding(
         moved[0].name if len(moved) == 1 else None,
         len(moved),
         hosts=", ".join(node.name for node in moved),

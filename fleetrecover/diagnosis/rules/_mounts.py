@@ -22,8 +22,8 @@ HIDDEN_BY_MOUNT = FindingType(
 )
 
 
-def hidden_data_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def data_hidden_by_mount_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a mount over the files of a running etcd. A run would back up and recover the wrong ones."""
     if node.data is not None and node.data.hiding_mount:
         unmount = OnHost(survey.fleet, node.host, manual.unmount(node.data.hiding_mount))
-        yield HIDDEN_BY_MOUNT.on(node.name, path=node.data.hiding_mount, unmount=unmount)
+        yield HIDDEN_BY_MOUNT.build_finding(node.name, path=node.data.hiding_mount, unmount=unmount)

@@ -19,9 +19,9 @@ _SAME_NAME = FindingType(
 )
 
 
-def name_findings(known: Sequence[ClusterMember]) -> Iterator[Finding]:
+def duplicate_member_name_findings(known: Sequence[ClusterMember]) -> Iterator[Finding]:
     """Report members that share a name. --initial-cluster takes them for one member with two URLs."""
     for name, count in Counter(member.name for member in known if member.name).items():
         if count > 1:
             hosts = [member.host or hex_id(member.id) for member in known if member.name == name]
-            yield _SAME_NAME.on(None, hosts=", ".join(hosts), name=name)
+            yield _SAME_NAME.build_finding(None, hosts=", ".join(hosts), name=name)

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
 from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
-from fleetrecover.diagnosis._installers import rke_steps
-from fleetrecover.diagnosis.advice import is_rke, on_hosts, permission_advice_for
+from fleetrecover.diagnosis._installers import rke_rebuild_advice
+from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey
-from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual
-from fleetrecover.util.timestamps import iso, seconds
+from fleetrecover.util.timestamps import format_utc_timestamp, parse_iso_timestamp
 
 BAD_FILE = FindingType(
     "certificate-file",
@@ -26,25 +26,25 @@ BAD_FILE = FindingType(
     check="certificates",
 )
 
-NO_CERTIFICATES = BAD_FILE.variant(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
+NO_CERTIFICATES = BAD_FILE.with_wording(N_("{node} lacks the certificates that etcd needs: {paths}"), waits=True)
 
-_TO_BE_COPIED = BAD_FILE.variant(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}"))
+_TO_BE_COPIED = BAD_FILE.with_wording(NO_CERTIFICATES.message, N_("`{recover}` copies them from {donor}"))
 
 KEY_MISMATCH = FindingType("certificate-key", Severity.ERROR, BAD_FILE.message, BAD_FILE.advice, check="certificates")
 
 
-def file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
+def tls_file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
     """Return an error for each file without which etcd would not start, and say where to get a good one."""
-    found = tuple(_file_finding(survey, node, fault) for fault in files_missing(node))
+    found = tuple(_tls_file_finding(survey, node, fault) for fault in list_tls_file_faults(node))
     if not found or node.containers:
         return found
-    paths = ", ".join(fault.path for fault in files_missing(node))
-    return (NO_CERTIFICATES.on(node.name, paths=paths, advice=found[0].advice),)
+    paths = ", ".join(fault.path for fault in list_tls_file_faults(node))
+    return (NO_CERTIFICATES.build_finding(node.name, paths=paths, advice=found[0].advice),)
 
 
-def start_blocked_by_files(survey: Survey, hosts: tuple[str, ...]) -> Finding | None:
+def first_tls_file_finding(survey: Survey, hosts: tuple[str, ...]) -> Finding | None:
     """Return the finding for the first file that keeps etcd from starting on one of these hosts."""
-    found = [finding for host in hosts for finding in file_findings(survey, survey.node(host))]
+    found = [finding for host in hosts for finding in tls_file_findings(survey, survey.node(host))]
     return next(iter(found), None)
 
 
@@ -54,37 +54,37 @@ _FROM_RKE = _(
 )
 
 
-def _file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
-    # `files_missing` adds only mismatched keys to the certificates' own faults. A certificate and its key belong to one
+def _tls_file_finding(survey: Survey, node: NodeFacts, fault: FileFault) -> Finding:
+    # `list_tls_file_faults` adds only mismatched keys to the certificates' own faults. A certificate and its key belong to one
     # node, so a copy from another node would not help.
     if not any(fault in each.faults for each in node.certificates):
-        return KEY_MISMATCH.on(node.name, path=fault.path, problem=fault.what)
-    faults = files_missing(node)
+        return KEY_MISMATCH.build_finding(node.name, path=fault.path, problem=fault.what)
+    faults = list_tls_file_faults(node)
     donor = next((name for name in fault.donors if all(name in each.donors for each in faults)), None)
     advice: str | None = None
     # A run copies only missing files, so the bad ones have to go first. If all are missing, the donor's do not fit.
     bad = [each.path for each in faults if not each.absent]
     if donor is not None and bad:
         moves = " && ".join(manual.move_file(path, f"{path}.bad") for path in bad)
-        advice = suggest(
+        advice = render_advice(
             "move the bad files away with `{move}`. Then `{recover}` copies them from {host}",
             move=OnHost(survey.fleet, node.host, moves),
             host=donor,
         )
     elif is_rke(survey) and own_container(survey, node) is None:
         advice = _("only RKE can issue its certificate, and only once the cluster is available without it")
-        if len(survey.healthy) >= quorum(len(survey.nodes)):
+        if len(survey.healthy_nodes) >= quorum(len(survey.nodes)):
             advice = _(
                 "if {node} is new, delete the old node in Rancher and register this one. With RKE alone, put it in "
                 "cluster.yml in place of the old host and run `{rke_up}`. Either issues its certificate and adds the member",
                 node=node.name,
                 rke_up=manual.rke_up(),
             )
-        elif survey.healthy:
-            advice = rke_steps(survey, [each.name for each in survey.nodes if not each.healthy])
+        elif survey.healthy_nodes:
+            advice = rke_rebuild_advice(survey, [each.name for each in survey.nodes if not each.is_healthy])
     if node.stored_state_problem and not bad:
-        advice = joined(". ", [advice or _FROM_RKE, node.stored_state_problem])
-    return BAD_FILE.on(node.name, path=fault.path, problem=fault.what, advice=advice)
+        advice = join_text(". ", [advice or _FROM_RKE, node.stored_state_problem])
+    return BAD_FILE.build_finding(node.name, path=fault.path, problem=fault.what, advice=advice)
 
 
 RENEW = _(
@@ -99,7 +99,7 @@ def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> str:
     if is_rke(survey):
         return RENEW
     if path not in KUBEADM_FILES:
-        return suggest("renew it with the tool that issued it, then run `{recover}`")
+        return render_advice("renew it with the tool that issued it, then run `{recover}`")
     renewals, kubelets = [], []
     for each in survey.nodes:
         expired = {found.path: found for found in each.kubeadm_certificates}
@@ -108,10 +108,10 @@ def _renewal_advice(survey: Survey, node: NodeFacts, path: str) -> str:
             kubelets.append((each.host, manual.kubeadm_renew_kubelet(KUBELET_CONFIG, name, address)))
         if expired or (each.name == node.name and path != KUBELET_CONFIG):
             renewals.append((each.host, manual.kubeadm_renew_certificates()))
-    lines = [formatted("`{}`", line) for line in on_hosts(survey.fleet, [*renewals, *kubelets])]
-    return suggest(
+    lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, [*renewals, *kubelets])]
+    return render_advice(
         "run {commands}. Then `{recover}` restarts the components that still use the old certificates",
-        commands=joined(_(" and "), lines),
+        commands=join_text(_(" and "), lines),
     )
 
 
@@ -129,9 +129,9 @@ CERTIFICATE_EXPIRED = FindingType(
     headline=True,
 )
 
-_KUBEADM_EXPIRED = CERTIFICATE_EXPIRED.variant(N_("{node}: certificates in {directory} expired {time}: {files}"))
+_KUBEADM_EXPIRED = CERTIFICATE_EXPIRED.with_wording(N_("{node}: certificates in {directory} expired {time}: {files}"))
 
-NOT_YET_VALID = CERTIFICATE_EXPIRED.variant(
+NOT_YET_VALID = CERTIFICATE_EXPIRED.with_wording(
     N_("{node}: certificate {path} is not valid before {time}"),
     N_("{node}'s clock shows {now}: correct it (chrony, timedatectl), then run {again}"),
 )
@@ -145,39 +145,43 @@ CA_EXPIRED = FindingType(
 )
 
 
-def validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def certificate_validity_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield an error for each certificate of a node that is not valid now, by the node's clock."""
-    now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
+    now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
     of_kubeadm = {each.path for each in node.kubeadm_certificates}
     for found in node.certificates:
         where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.problem:
             continue
-        begins, ends = seconds(found.not_before) or 0.0, seconds(found.not_after) or 0.0
+        begins, ends = parse_iso_timestamp(found.not_before) or 0.0, parse_iso_timestamp(found.not_after) or 0.0
         # `expired` is from the time of the probe: the certificate may have become valid since.
         if found.expired and now < begins:
-            yield NOT_YET_VALID.on(node.name, path=found.path, time=found.not_before, now=iso(now))
+            yield NOT_YET_VALID.build_finding(
+                node.name, path=found.path, time=found.not_before, now=format_utc_timestamp(now)
+            )
         elif found.path in of_kubeadm:
-            yield _kubeadm_finding(survey, node)
+            yield _kubeadm_expiry_finding(survey, node)
         elif found.expired and now >= ends:
             advice = _renewal_advice(survey, node, found.path)
-            yield CERTIFICATE_EXPIRED.on(node.name, path=found.path, time=found.not_after, advice=advice)
+            yield CERTIFICATE_EXPIRED.build_finding(node.name, path=found.path, time=found.not_after, advice=advice)
         if found.ca_ended:
-            yield CA_EXPIRED.on(node.name, certificate=where, time=found.ca_ended)
+            yield CA_EXPIRED.build_finding(node.name, certificate=where, time=found.ca_ended)
 
 
-def _kubeadm_finding(survey: Survey, node: NodeFacts) -> Finding:
+def _kubeadm_expiry_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return one finding for all of a host's expired certificates, because kubeadm issues and renews them together."""
     first = min(node.kubeadm_certificates, key=lambda each: each.not_after)
     files = ", ".join(each.path.removeprefix(KUBEADM_DIRECTORY) for each in node.kubeadm_certificates)
     advice = _renewal_advice(survey, node, first.path)
-    return _KUBEADM_EXPIRED.on(node.name, directory=KUBEADM_DIRECTORY, time=first.not_after, files=files, advice=advice)
+    return _KUBEADM_EXPIRED.build_finding(
+        node.name, directory=KUBEADM_DIRECTORY, time=first.not_after, files=files, advice=advice
+    )
 
 
 def expired_quorum_finding(survey: Survey) -> Finding | None:
     """Return a certificate error if too few reachable hosts have valid certificates to form a quorum."""
-    there = [node for node in survey.nodes if node.accessible]
-    late = [finding for node in there for finding in validity_findings(survey, node)]
+    there = [node for node in survey.nodes if node.is_accessible]
+    late = [finding for node in there for finding in certificate_validity_findings(survey, node)]
     good = len(there) - len({finding.node for finding in late})
     return late[0] if late and good < quorum(len(there)) else None
 
@@ -223,33 +227,37 @@ OLD_CERTIFICATES = FindingType(
 
 def certificate_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield every finding about a node's certificates."""
-    now = (seconds(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
-    yield from file_findings(survey, node)
+    now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (node.clock_offset or 0.0)
+    yield from tls_file_findings(survey, node)
     if source := node.donor or node.stored_state:
-        yield _TO_BE_COPIED.on(node.name, paths=", ".join(node.supplied_files), donor=source)
-    yield from validity_findings(survey, node)
+        yield _TO_BE_COPIED.build_finding(node.name, paths=", ".join(node.supplied_files), donor=source)
+    yield from certificate_validity_findings(survey, node)
     if node.kubeadm_certificates:
-        yield _kubeadm_finding(survey, node)
+        yield _kubeadm_expiry_finding(survey, node)
     if node.runs_with_old_ca:
-        yield OLD_CERTIFICATES.on(node.name, names="etcd")
+        yield OLD_CERTIFICATES.build_finding(node.name, names="etcd")
     if node.outdated_dependents:
-        yield OLD_CERTIFICATES.on(node.name, names=", ".join(node.outdated_dependents))
+        yield OLD_CERTIFICATES.build_finding(node.name, names=", ".join(node.outdated_dependents))
     for found in node.certificates:
         where = _("{node}: certificate {path}", node=node.name, path=found.path)
         if found.hidden:
-            yield HIDDEN.on(node.name, certificate=where, problem=found.problem, advice=permission_advice_for(node))
+            yield HIDDEN.build_finding(
+                node.name, certificate=where, problem=found.problem, advice=node_permission_advice(node)
+            )
             continue
         if found.problem and any(fault.path == found.path for fault in found.faults):
-            continue  # `file_findings` has reported it
+            continue  # `tls_file_findings` has reported it
         renew = _renewal_advice(survey, node, found.path)
         if found.problem:
-            yield UNREADABLE.on(node.name, certificate=where, problem=found.problem, advice=renew)
+            yield UNREADABLE.build_finding(node.name, certificate=where, problem=found.problem, advice=renew)
             continue
-        if not found.expired and (ends := seconds(found.not_after)) is not None and ends - now < SOON:
-            yield EXPIRES_SOON.on(node.name, certificate=where, days=(ends - now) / 86400, time=iso(ends), advice=renew)
+        if not found.expired and (ends := parse_iso_timestamp(found.not_after)) is not None and ends - now < SOON:
+            yield EXPIRES_SOON.build_finding(
+                node.name, certificate=where, days=(ends - now) / 86400, time=format_utc_timestamp(ends), advice=renew
+            )
         if found.ca_matches is False:
-            yield WRONG_CA.on(node.name, certificate=where)
-        yield from _names(node, found, where)
+            yield WRONG_CA.build_finding(node.name, certificate=where)
+        yield from _wrong_names_findings(node, found, where)
 
 
 WRONG_NAMES = FindingType(
@@ -262,9 +270,9 @@ WRONG_NAMES = FindingType(
 )
 
 
-def _names(node: NodeFacts, found: Certificate, where: str) -> Iterator[Finding]:
+def _wrong_names_findings(node: NodeFacts, found: Certificate, where: str) -> Iterator[Finding]:
     wanted = addresses_of(node)
     if found.names and wanted and not wanted & set(found.names):
-        yield WRONG_NAMES.on(
+        yield WRONG_NAMES.build_finding(
             node.name, certificate=where, names=", ".join(found.names), addresses=", ".join(sorted(wanted))
         )

@@ -5,19 +5,24 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.members import live_seats, own_id, voting
+from fleetrecover.cluster.members import live_members, member_id_of, voting_members
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.returned import split_brain
-from fleetrecover.diagnosis.advice import recover_keeping_content
+from fleetrecover.cluster.returned import find_split_brain_sides
+from fleetrecover.diagnosis.advice import recover_command_for_content
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
-from fleetrecover.diagnosis.verification import find_outliers, hash_mismatch_advice, own_writes, quorum_hash
+from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
+from fleetrecover.diagnosis.verification import (
+    describe_unique_writes,
+    find_hash_outliers,
+    hash_mismatch_advice,
+    quorum_hash,
+)
 from fleetrecover.facts import DataCheck, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _
-from fleetrecover.language.message import Message, joined
+from fleetrecover.language.message import Message, join_text
 
 DATA_DAMAGED = FindingType("data-damaged", Severity.ERROR, "{node}'s {damage}", needs_repair=True)
-DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.variant(N_("{node}'s {damage} (etcd: {panic})"))
+DATA_DAMAGED_WITH_PANIC = DATA_DAMAGED.with_wording(N_("{node}'s {damage} (etcd: {panic})"))
 BASE_REJECTED = FindingType("base-rejected", Severity.INFO, N_("{node} cannot be rebuilt from {reason}"))
 DATA_UNCHECKED = FindingType(
     "data-unchecked",
@@ -39,14 +44,16 @@ ALARM_EXPLAINED = FindingType(
     N_("`{recover}` disarms it once no other member is left"),
     needs_repair=True,
 )
-ALARM_DECIDED = ALARM_EXPLAINED.variant(N_("the alarm CORRUPT is raised, and --survivor keeps the content of {hosts}"))
+ALARM_DECIDED = ALARM_EXPLAINED.with_wording(
+    N_("the alarm CORRUPT is raised, and --survivor keeps the content of {hosts}")
+)
 CONTENTS_DIFFER = FindingType(
     "contents-differ",
     Severity.ERROR,
     N_("the alarm CORRUPT is raised, and no quorum has the same content: {hashes}"),
     N_("choose the member whose content to keep, and run `{choose}`. The others are backed up and replaced"),
 )
-_OWN_WRITES = CONTENTS_DIFFER.variant(N_("the members' contents differ: {detail}"), "")
+_OWN_WRITES = CONTENTS_DIFFER.with_wording(N_("the members' contents differ: {detail}"), "")
 
 ACCEPT_DAMAGE = Rerun(("recover", "--accept-damage"))
 WITH_BASE = Rerun(("recover", "--base", "FILE"))
@@ -56,37 +63,39 @@ def damage_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding that names a member's damage, with etcd's own error and the way to save its data."""
     assert node.check is not None
     declared = DATA_DAMAGED_WITH_PANIC if node.check.panic else DATA_DAMAGED
-    return declared.on(node.name, damage=node.damage, panic=node.check.panic, advice=_advice(survey, node))
+    return declared.build_finding(
+        node.name, damage=node.damage, panic=node.check.panic, advice=_damaged_member_advice(survey, node)
+    )
 
 
-def _advice(survey: Survey, node: NodeFacts) -> str:
+def _damaged_member_advice(survey: Survey, node: NodeFacts) -> str:
     assert node.check is not None
-    if survey.healthy:
-        return suggest("`{recover}` replaces this member", recover=recover_keeping_content(survey))
+    if survey.healthy_nodes:
+        return render_advice("`{recover}` replaces this member", recover=recover_command_for_content(survey))
     if node.pair is not None:
-        return suggest("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
+        return render_advice("its data can be rebuilt from {base} and its WAL", base=node.pair.base.label)
     if node.check.last_resort:
-        return suggest(
+        return render_advice(
             "`{accept}` keeps what can be read: {loss}. A snapshot may save more: `{base}`",
             accept=ACCEPT_DAMAGE,
             loss=node.check.last_resort,
             base=WITH_BASE,
         )
-    if node.log is not None and not Replica.of(node).lost_wal_entries:
-        return suggest(
+    if node.log is not None and not Replica.from_node(node).has_lost_wal_entries:
+        return render_advice(
             "its WAL is intact, and a snapshot that it reaches back to saves every write: `{base}`", base=WITH_BASE
         )
     return ""
 
 
-def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
+def explain_no_survivor_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
     """Return the reason why no member can survive: a member's damage if there is any, with the advice of both findings."""
     damaged = [node for node in survey.nodes if node.damage and node.pair is None]
     if not damaged:
         return no_survivor
     found = damage_finding(survey, max(damaged, key=lambda node: bool(node.check and node.check.last_resort)))
     advice = (
-        suggest("{first}. Otherwise: {advice}", first=found.advice, advice=no_survivor.advice)
+        render_advice("{first}. Otherwise: {advice}", first=found.advice, advice=no_survivor.advice)
         if found.advice
         else no_survivor.advice
     )
@@ -95,42 +104,42 @@ def explained_by_damage(survey: Survey, no_survivor: Finding) -> Finding:
 
 def has_corrupt_alarm(survey: Survey) -> bool:
     """Return whether a healthy member reports the alarm CORRUPT."""
-    return any(alarm.startswith("CORRUPT") for node in survey.healthy for alarm in node.alarms or ())
+    return any(alarm.startswith("CORRUPT") for node in survey.healthy_nodes for alarm in node.alarms or ())
 
 
 def can_compare_contents(survey: Survey) -> bool:
     """Return whether the healthy members' hashes can show one of them to be damaged. In a split brain they differ anyway."""
     if has_corrupt_alarm(survey):
         return True
-    followed = {(status.cluster_id, status.leader_id) for status in survey.serving}
-    return len(survey.healthy) > 1 and len(followed) == 1 and not split_brain(survey)
+    followed = {(status.cluster_id, status.leader_id) for status in survey.healthy_statuses}
+    return len(survey.healthy_nodes) > 1 and len(followed) == 1 and not find_split_brain_sides(survey)
 
 
-def with_contents_compared(survey: Survey, hashes: Hashes | None, survivor: str | None) -> Survey:
+def apply_hash_comparison(survey: Survey, hashes: Hashes | None, survivor: str | None) -> Survey:
     """Add the hashes, and mark the members to replace. etcd raises no alarm by default, so none is required."""
     if hashes is None:
         return survey
     survey = replace(survey, hashes=hashes)
-    decided = hashes.equal is False and survivor in hashes.found
-    if own_writes(hashes) and not decided:
+    decided = hashes.are_equal is False and survivor in hashes.found
+    if describe_unique_writes(hashes) and not decided:
         return survey  # only the operator may give those writes up, with or without the alarm
-    if has_corrupt_alarm(survey) or decided or find_outliers(survey, hashes):
-        return with_outliers(survey, hashes, survivor)
+    if has_corrupt_alarm(survey) or decided or find_hash_outliers(survey, hashes):
+        return mark_hash_outliers(survey, hashes, survivor)
     return survey
 
 
-def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -> Survey:
+def mark_hash_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -> Survey:
     """Mark each member whose content differs from that of `survivor`, or else from that of a quorum of the voters."""
-    if len({own_id(node) for node in survey.healthy}) < len(survey.healthy):
+    if len({member_id_of(node) for node in survey.healthy_nodes}) < len(survey.healthy_nodes):
         return survey  # copies of one member are the sides of a split, and none is an outlier
-    voters = voting(live_seats(survey, survey.healthy))
+    voters = voting_members(live_members(survey, survey.healthy_nodes))
     majority = quorum_hash(survey, hashes)
     chosen = survivor if any(member.host == survivor for member in voters) and survivor in hashes.found else None
     agreed = hashes.found[chosen] if chosen else majority
     same = [name for name, found in hashes.found.items() if name == chosen or (found and found == agreed)]
     by_quorum = majority is not None and agreed == majority
 
-    def marked(node: NodeFacts) -> NodeFacts:
+    def mark_if_outlier(node: NodeFacts) -> NodeFacts:
         found = hashes.found.get(node.name)
         if not same or node.name in same or node.name not in hashes.found:
             return node
@@ -156,46 +165,57 @@ def with_outliers(survey: Survey, hashes: Hashes, survivor: str | None = None) -
         )
 
     shown = {} if by_quorum else {name: found[0] if found else None for name, found in hashes.found.items()}
-    return replace(survey, nodes=tuple(map(marked, survey.nodes)), same_content=frozenset(same), content_hashes=shown)
+    return replace(
+        survey, nodes=tuple(map(mark_if_outlier, survey.nodes)), same_content=frozenset(same), content_hashes=shown
+    )
 
 
-def undecided_content(survey: Survey) -> Finding | None:
+def undecided_content_finding(survey: Survey) -> Finding | None:
     """Return the finding that shows each member's hash and asks for `--survivor`, if the alarm CORRUPT calls for that."""
     compared = survey.hashes
-    if compared is not None and not survey.same_content and has_corrupt_alarm(survey) and own_writes(compared):
-        detail = joined("; ", own_writes(compared, named=True))
-        return _OWN_WRITES.on(None, detail=detail, advice=hash_mismatch_advice(survey, compared))
+    if (
+        compared is not None
+        and not survey.same_content
+        and has_corrupt_alarm(survey)
+        and describe_unique_writes(compared)
+    ):
+        detail = join_text("; ", describe_unique_writes(compared, with_key_names=True))
+        return _OWN_WRITES.build_finding(None, detail=detail, advice=hash_mismatch_advice(survey, compared))
     # With fewer than two hashes nothing is known to differ, unless the revisions do.
     known = [found for found in survey.content_hashes.values() if found is not None]
-    if survey.same_content or (len(set(known)) < 2 and len({status.revision for status in survey.serving}) < 2):
+    if survey.same_content or (
+        len(set(known)) < 2 and len({status.revision for status in survey.healthy_statuses}) < 2
+    ):
         return None
     hashes = [
         Message("{node} has hash {hash} at revision {revision}", node=node.name, hash=found, revision=status.revision)
         if (found := survey.content_hashes.get(node.name)) is not None
         else Message("{node} is at revision {revision}", node=node.name, revision=status.revision)
-        for node, status in zip(survey.healthy, survey.serving, strict=True)
+        for node, status in zip(survey.healthy_nodes, survey.healthy_statuses, strict=True)
     ]
-    choose = recover_from("NAME")
-    return CONTENTS_DIFFER.on(None, hashes=joined(", ", hashes), choose=choose) if known else None
+    choose = recover_command_with_survivor("NAME")
+    return CONTENTS_DIFFER.build_finding(None, hashes=join_text(", ", hashes), choose=choose) if known else None
 
 
-def damaged_members(survey: Survey) -> Iterator[Finding]:
+def damaged_member_findings(survey: Survey) -> Iterator[Finding]:
     """Yield what the full check of each member's files found."""
     if survey.same_content and has_corrupt_alarm(survey):
         declared = ALARM_DECIDED if survey.content_hashes else ALARM_EXPLAINED
-        yield declared.on(None, hosts=", ".join(sorted(survey.same_content)), recover=recover_keeping_content(survey))
+        yield declared.build_finding(
+            None, hosts=", ".join(sorted(survey.same_content)), recover=recover_command_for_content(survey)
+        )
     for node in survey.nodes:
         missing = node.log_problem is not None and node.log_problem.kind == "missing"
         # A separate WAL directory may only be out of sight.
         if missing and node.status is not None and node.db is not None and node.data is not None and not node.data.wal:
-            yield WAL_DELETED.on(node.name)
+            yield WAL_DELETED.build_finding(node.name)
         if node.check is None:
             continue
         if node.damage:
             yield damage_finding(survey, node)
-        yield from (BASE_REJECTED.on(node.name, reason=reason) for reason in node.check.rejected)
+        yield from (BASE_REJECTED.build_finding(node.name, reason=reason) for reason in node.check.rejected)
         if node.check.failure:
-            yield DATA_UNCHECKED.on(node.name, failure=node.check.failure)
+            yield DATA_UNCHECKED.build_finding(node.name, failure=node.check.failure)
 
 
-RULES: tuple[Rule, ...] = (damaged_members,)
+RULES: tuple[Rule, ...] = (damaged_member_findings,)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.distributions import embedded_version, lacks_binaries, server_of
+from fleetrecover.cluster.distributions import embedded_etcd_version, k3s_or_rke2_server_of, lacks_etcd_binaries
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.versions import image_version
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.errors import Refused
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _
-from fleetrecover.util.text import version_numbers, version_text
+from fleetrecover.util.text import format_version, parse_version_numbers
 
 NO_BINARIES = FindingType(
     "etcd-binaries",
@@ -25,8 +25,8 @@ NO_BINARIES = FindingType(
     degrades=False,
     forbids=("reset",),
 )
-UNUSABLE_BINARIES = NO_BINARIES.variant(N_("[etcd] binaries cannot be copied to {hosts}: {reason}"))
-OTHER_BINARIES = NO_BINARIES.variant(
+UNUSABLE_BINARIES = NO_BINARIES.with_wording(N_("[etcd] binaries cannot be copied to {hosts}: {reason}"))
+OTHER_BINARIES = NO_BINARIES.with_wording(
     N_("{node}: {path} is etcd {found}, but {program} embeds etcd {wanted}"),
     N_(
         "replace it and its tools with those of etcd {wanted}, or delete them and set binaries under [etcd] in hosts.toml"
@@ -34,35 +34,39 @@ OTHER_BINARIES = NO_BINARIES.variant(
 )
 
 
-def binaries_findings(survey: Survey) -> Iterator[Finding]:
+def etcd_binaries_findings(survey: Survey) -> Iterator[Finding]:
     """Report servers that have no usable programs and cannot get them. With quorum that is only a warning."""
-    wanted, severity = embedded_version(survey), Severity.WARNING if survey.healthy else Severity.ERROR
-    shown = version_text(wanted) if wanted else "3"
+    wanted, severity = embedded_etcd_version(survey), Severity.WARNING if survey.healthy_nodes else Severity.ERROR
+    shown = format_version(wanted) if wanted else "3"
     lacking: dict[str | None, list[str]] = {}
     for node in survey.nodes:
         own = own_container(survey, node)
         if own is None or own.server is None:
             continue
         if wanted and (found := image_version(own)) and found != wanted:
-            fields = {"path": own.image.rpartition(":")[0], "found": version_text(found), "program": own.server.program}
-            yield OTHER_BINARIES.on(node.name, severity=severity, advice=None, wanted=shown, **fields)
-        elif lacks_binaries(survey, node):
-            lacking.setdefault(_unusable(survey, node, wanted), []).append(node.name)
+            fields = {
+                "path": own.image.rpartition(":")[0],
+                "found": format_version(found),
+                "program": own.server.program,
+            }
+            yield OTHER_BINARIES.build_finding(node.name, severity=severity, advice=None, wanted=shown, **fields)
+        elif lacks_etcd_binaries(survey, node):
+            lacking.setdefault(_describe_why_binaries_unusable(survey, node, wanted), []).append(node.name)
     for reason, hosts in lacking.items():
         if reason != "":
             kind = NO_BINARIES if reason is None else UNUSABLE_BINARIES
-            yield kind.on(None, severity=severity, hosts=", ".join(hosts), reason=reason, wanted=shown)
+            yield kind.build_finding(None, severity=severity, hosts=", ".join(hosts), reason=reason, wanted=shown)
 
 
-def require_binaries(survey: Survey) -> None:
+def require_etcd_binaries(survey: Survey) -> None:
     """Raise Refused if a server has no usable programs and cannot get them."""
-    for finding in binaries_findings(survey):
-        raise Refused.unchanged(finding.message, hint=finding.advice)
+    for finding in etcd_binaries_findings(survey):
+        raise Refused.with_nothing_changed(finding.message, hint=finding.advice)
 
 
-def _unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str | None:
+def _describe_why_binaries_unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str | None:
     """Return why the workstation's programs do not suit the node; empty if they do, and None if there are none."""
-    local, server = survey.binaries, server_of(survey, node)
+    local, server = survey.binaries, k3s_or_rke2_server_of(survey, node)
     if local is None or server is None:
         return None
     if local.problem:
@@ -74,9 +78,9 @@ def _unusable(survey: Survey, node: NodeFacts, wanted: tuple[int, ...]) -> str |
             architecture=local.architecture,
             needed=server.architecture,
         )
-    if local.version and wanted and version_numbers(local.version, 2) != wanted:
-        return _("they are etcd {found}, not {wanted}", found=local.version, wanted=version_text(wanted))
+    if local.version and wanted and parse_version_numbers(local.version, 2) != wanted:
+        return _("they are etcd {found}, not {wanted}", found=local.version, wanted=format_version(wanted))
     return ""
 
 
-RULES: tuple[Rule, ...] = (binaries_findings,)
+RULES: tuple[Rule, ...] = (etcd_binaries_findings,)

@@ -9,21 +9,21 @@ from collections.abc import Callable, Iterator, Sequence
 from itertools import combinations
 
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import ClusterMember, quorum, voting
-from fleetrecover.cluster.obstacles import current_error, is_removed_cause
-from fleetrecover.cluster.placement import can_elect, closed_port, ports_between
+from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
+from fleetrecover.cluster.obstacles import is_error_cause_fixed, unresolved_exit_error
+from fleetrecover.cluster.placement import can_elect_leader, closed_ports_between, find_closed_peer_port
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.rules._addresses import moved_hosts_finding
+from fleetrecover.diagnosis.rules._addresses import lost_peer_address_finding
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
 from fleetrecover.facts import Certificate, NodeFacts, Survey
-from fleetrecover.language import N_, _, counted, joined, ngettext
+from fleetrecover.language import N_, _, join_text, ngettext, pluralize
 from fleetrecover.runtime import runtime_of
 
 EXITS = FindingType("etcd-exits", Severity.ERROR, N_("{node}: etcd exits on intact data: {error}"), waits=True)
 
-NOT_LAUNCHED = EXITS.variant(N_("{node}: {launcher} cannot start etcd: {error}"))
+NOT_LAUNCHED = EXITS.with_wording(N_("{node}: {launcher} cannot start etcd: {error}"))
 
-_AWAITS_SERVER = EXITS.variant(
+_AWAITS_SERVER = EXITS.with_wording(
     N_("{node}: {unit} waits for its join address, which cannot serve without quorum: {error}"),
     N_(
         "a server that has its data needs no such address. Remove `server:` from {config}, or `--server` from the unit, "
@@ -35,37 +35,39 @@ _AWAITS_SERVER = EXITS.variant(
 def failed_start_finding(survey: Survey, node: NodeFacts) -> Finding | None:
     """Return the error of the last attempt to start a node's etcd, unless its cause is known to be gone."""
     own = own_container(survey, node)
-    if node.launcher is not None and node.launcher.error and not is_removed_cause(node, node.launcher.error):
-        return NOT_LAUNCHED.on(node.name, launcher=node.launcher.unit, error=node.launcher.error)
-    if own is not None and own.error and not own.running and not is_removed_cause(node, own.error):
-        return NOT_LAUNCHED.on(node.name, launcher=runtime_of(survey.fleet, node.host).name, error=own.error[:400])
-    error = current_error(node)
+    if node.launcher is not None and node.launcher.error and not is_error_cause_fixed(node, node.launcher.error):
+        return NOT_LAUNCHED.build_finding(node.name, launcher=node.launcher.unit, error=node.launcher.error)
+    if own is not None and own.error and not own.is_running and not is_error_cause_fixed(node, own.error):
+        return NOT_LAUNCHED.build_finding(
+            node.name, launcher=runtime_of(survey.fleet, node.host).name, error=own.error[:400]
+        )
+    error = unresolved_exit_error(node)
     if own is not None and own.server is not None and "failed to get CA certs" in error:
-        return _AWAITS_SERVER.on(node.name, unit=own.name, error=error, config=own.server.config)
-    return EXITS.on(node.name, error=error) if error else None
+        return _AWAITS_SERVER.build_finding(node.name, unit=own.name, error=error, config=own.server.config)
+    return EXITS.build_finding(node.name, error=error) if error else None
 
 
-def why_not_started(survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]) -> str:
+def describe_why_no_leader(survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]) -> str:
     """Describe the members on the hosts `ready`, which have intact data and no known error."""
     nodes = [survey.node(name) for name in ready]
     if outdated := [node.name for node in nodes if node.runs_with_old_ca]:
         return _("etcd on {hosts} still runs with a CA that has been replaced", hosts=", ".join(outdated))
-    running = [node.name for node in nodes if node.up]
-    if can_elect(survey, known, running):
+    running = [node.name for node in nodes if node.running_containers]
+    if can_elect_leader(survey, known, running):
         return _("etcd runs with intact data on {hosts}, but has elected no leader", hosts=", ".join(running))
-    down = [node for node in nodes if not node.up]
+    down = [node for node in nodes if not node.running_containers]
     if lacking := [node.name for node in down if node.supplied_files]:
         return _("etcd lacks its certificates on {hosts}, although its data is intact", hosts=", ".join(lacking))
     if unattended := [node.name for node in down if node.launcher is not None and node.launcher.state == "stopped"]:
         return _("the kubelet is stopped on {hosts}", hosts=", ".join(unattended))
-    if looping := [node.name for node in down if _fails_silently(survey, node)]:
+    if looping := [node.name for node in down if _is_restarting_without_error(survey, node)]:
         return _("etcd does not stay up on {hosts}, although its data is intact", hosts=", ".join(looping))
     stopped = ngettext(
         "{count} of {voters} has intact data and can simply be started: {ready}",
         "{count} of {voters} have intact data and can simply be started: {ready}",
         len(down),
         count=len(down),
-        voters=counted(len(voting(known)), "voter"),
+        voters=pluralize(len(voting_members(known)), "voter"),
         ready=", ".join(node.name for node in down),
     )
     if running:
@@ -73,7 +75,7 @@ def why_not_started(survey: Survey, known: Sequence[ClusterMember], ready: Seque
     return stopped
 
 
-def _fails_silently(survey: Survey, node: NodeFacts) -> bool:
+def _is_restarting_without_error(survey: Survey, node: NodeFacts) -> bool:
     own = own_container(survey, node)
     return own is not None and own.state == "restarting" and not node.last_error
 
@@ -90,47 +92,51 @@ PEERS_BLOCKED = FindingType(
     headline=True,
 )
 
-_CUT_OFF = PEERS_BLOCKED.variant(
+_CUT_OFF = PEERS_BLOCKED.with_wording(
     N_("{node} is cut off from {peer}: no connection to {addresses}, which a firewall probably blocks"),
     N_("allow {addresses} in the firewalls and routes between the hosts, then run `{recover}`"),
 )
 
-DIFFERENT_CAS = WRONG_CA.variant(
+DIFFERENT_CAS = WRONG_CA.with_wording(
     N_("the members trust different CAs: {sides}"),
     N_("put the same CA in {path} on every host, with certificates that it has issued. Then run `{recover}`"),
 )
 
-_FOREIGN_ISSUER = DIFFERENT_CAS.variant(
+_FOREIGN_ISSUER = DIFFERENT_CAS.with_wording(
     N_("the peer certificate of {hosts} was issued by a different CA than the members trust")
 )
 
 
-def separation_finding(survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]) -> Finding | None:
+def peers_cannot_connect_finding(
+    survey: Survey, known: Sequence[ClusterMember], ready: Sequence[str]
+) -> Finding | None:
     """Return a finding if the members on the hosts `ready` are a quorum, but too few of them can talk to each other."""
-    nodes, needed = [survey.node(name) for name in ready], quorum(len(voting(known)))
+    nodes, needed = [survey.node(name) for name in ready], quorum(len(voting_members(known)))
     if len(nodes) < needed:
         return None
-    if _most_votes(survey, nodes, _are_cut_off) < needed:
-        if (moved := moved_hosts_finding(nodes)) is not None:
+    if _count_most_reachable_votes(survey, nodes, _are_cut_off) < needed:
+        if (moved := lost_peer_address_finding(nodes)) is not None:
             return moved
         addresses = set()
         for one, other in combinations(nodes, 2):
-            for port in filter(None, (closed_port(survey, one, other), closed_port(survey, other, one))):
+            for port in filter(
+                None, (find_closed_peer_port(survey, one, other), find_closed_peer_port(survey, other, one))
+            ):
                 addresses.add(f"{port.address}:{port.port}")
-        return PEERS_BLOCKED.on(None, addresses=", ".join(sorted(addresses)))
-    if _most_votes(survey, nodes, _distrust) < needed:
-        return _authority_finding(survey, nodes)
+        return PEERS_BLOCKED.build_finding(None, addresses=", ".join(sorted(addresses)))
+    if _count_most_reachable_votes(survey, nodes, _have_incompatible_cas) < needed:
+        return _ca_mismatch_finding(survey, nodes)
     return None
 
 
 def cut_off_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None) -> Iterator[Finding]:
     """Report a host that could not be in one cluster with `peer`, because their peer ports are closed to each other."""
-    if peer is not None and not node.healthy and (closed := ports_between(survey, node, peer)):
+    if peer is not None and not node.is_healthy and (closed := closed_ports_between(survey, node, peer)):
         addresses = ", ".join(f"{each.address}:{each.port}" for each in closed)
-        yield _CUT_OFF.on(node.name, peer=peer.name, addresses=addresses)
+        yield _CUT_OFF.build_finding(node.name, peer=peer.name, addresses=addresses)
 
 
-def _most_votes(
+def _count_most_reachable_votes(
     survey: Survey, nodes: Sequence[NodeFacts], are_apart: Callable[[Survey, NodeFacts, NodeFacts], bool]
 ) -> int:
     votes = {node.name: 1 for node in nodes}
@@ -143,10 +149,10 @@ def _most_votes(
 
 def _are_cut_off(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
     # A start does no harm, and whatever starts etcd may open its port too.
-    return bool(one.up and other.up and ports_between(survey, one, other))
+    return bool(one.running_containers and other.running_containers and closed_ports_between(survey, one, other))
 
 
-def _peer_certificate(survey: Survey, node: NodeFacts) -> Certificate | None:
+def _configured_peer_certificate(survey: Survey, node: NodeFacts) -> Certificate | None:
     """Return the node's peer certificate, if it and its CA could be read."""
     own = own_container(survey, node)
     if own is None or own.spec is None or own.config is None or not own.config.peer_cert_file:
@@ -157,8 +163,8 @@ def _peer_certificate(survey: Survey, node: NodeFacts) -> Certificate | None:
     return found if found is not None and found.authorities else None
 
 
-def _distrust(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
-    first, second = _peer_certificate(survey, one), _peer_certificate(survey, other)
+def _have_incompatible_cas(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
+    first, second = _configured_peer_certificate(survey, one), _configured_peer_certificate(survey, other)
     if first is None or second is None:
         return False
     if first.authorities == second.authorities:
@@ -166,11 +172,11 @@ def _distrust(survey: Survey, one: NodeFacts, other: NodeFacts) -> bool:
     return set(first.authorities).isdisjoint(second.authorities)
 
 
-def _authority_finding(survey: Survey, nodes: Sequence[NodeFacts]) -> Finding:
+def _ca_mismatch_finding(survey: Survey, nodes: Sequence[NodeFacts]) -> Finding:
     trusting: dict[tuple[str, ...], list[str]] = {}
     foreign, path = [], ""
     for node in nodes:
-        certificate = _peer_certificate(survey, node)
+        certificate = _configured_peer_certificate(survey, node)
         if certificate is None:
             continue
         path = certificate.ca
@@ -178,6 +184,6 @@ def _authority_finding(survey: Survey, nodes: Sequence[NodeFacts]) -> Finding:
         if certificate.ca_matches is False:
             foreign.append(node.name)
     if len(trusting) == 1:
-        return _FOREIGN_ISSUER.on(None, hosts=", ".join(foreign), path=path)
+        return _FOREIGN_ISSUER.build_finding(None, hosts=", ".join(foreign), path=path)
     sides = [_("{subject} on {hosts}", subject="+".join(keys), hosts=", ".join(on)) for keys, on in trusting.items()]
-    return DIFFERENT_CAS.on(None, sides=joined("; ", sides), path=path)
+    return DIFFERENT_CAS.build_finding(None, sides=join_text("; ", sides), path=path)

@@ -11,36 +11,36 @@ from fleetrecover.cluster.histories import (
     GIVEN_UP,
     History,
     best_history,
-    by_cluster,
-    can_give_up,
-    recoveries_that_lost,
+    can_discard_other_side,
+    find_recoveries_that_lost_writes,
+    histories_of_host_groups,
     serving_nodes,
 )
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.lineage import restore_records
-from fleetrecover.cluster.members import addresses_of, host_of_url, own_id
+from fleetrecover.cluster.lineage import list_restore_records
+from fleetrecover.cluster.members import addresses_of, host_of_url, member_id_of
 from fleetrecover.cluster.replica import (
     By,
     Replica,
     have_diverged,
 )
-from fleetrecover.cluster.run_data import read_from_backup
-from fleetrecover.cluster.runs import last_recovery
-from fleetrecover.cluster.wiped import was_chosen
-from fleetrecover.diagnosis.advice import on_hosts, set_aside, to_copy_out
+from fleetrecover.cluster.run_data import was_read_from_backup
+from fleetrecover.cluster.runs import last_recovery_run_dir
+from fleetrecover.cluster.wiped import is_cluster_result_of_run
+from fleetrecover.diagnosis.advice import format_copy_data_out_line, format_rename_data_command, format_ssh_lines
 from fleetrecover.diagnosis.data_advice import (
+    choose_side_advice,
     conflict_advice,
-    continue_from_advice,
-    keep_or_switch_advice,
-    move_away,
+    format_stop_and_move_command,
+    stay_or_switch_side_advice,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest
+from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _, formatted
-from fleetrecover.language.message import listed
-from fleetrecover.util.run_names import short_id
+from fleetrecover.language import N_, NN_, _, format_text
+from fleetrecover.language.message import format_bullet_list
+from fleetrecover.util.run_names import short_run_id
 
 EMPTY = "nothing-written"
 LESS = "less-than-before"
@@ -74,7 +74,7 @@ FULLER_DATA = FindingType(
     waits=True,
 )
 
-FULLER_VOLUME = FULLER_DATA.variant(
+FULLER_VOLUME = FULLER_DATA.with_wording(
     FULLER_DATA.message,
     N_(
         "etcd runs on {inside}, which is in no volume. First save its writes to DIR with `{copy}`, then point "
@@ -83,16 +83,16 @@ FULLER_VOLUME = FULLER_DATA.variant(
 )
 
 
-def _fuller_finding(survey: Survey, live: Sequence[NodeFacts], revision: int) -> Finding | None:
+def _newer_data_on_host_finding(survey: Survey, live: Sequence[NodeFacts], revision: int) -> Finding | None:
     found = [(node, data) for node in live for data in node.other_data if f".{GIVEN_UP}/" not in data.part]
     node, data = max(found, key=lambda pair: pair[1].revision or 0, default=(None, None))
-    if node is None or data is None or (data.revision or 0) <= revision or was_chosen(survey):
+    if node is None or data is None or (data.revision or 0) <= revision or is_cluster_result_of_run(survey):
         return None
     own = own_container(survey, node)
     inside = own.inside if own is not None else ""
     restore = Rerun(("snapshot", "restore", "--replace-living", f"{node.name}:{data.part}"))
-    copy = to_copy_out(survey, node, own) if own is not None and inside else ""
-    return (FULLER_VOLUME if inside else FULLER_DATA).on(
+    copy = format_copy_data_out_line(survey, node, own) if own is not None and inside else ""
+    return (FULLER_VOLUME if inside else FULLER_DATA).build_finding(
         node.name, revision=revision, path=data.part, before=data.revision, restore=restore, inside=inside, copy=copy
     )
 
@@ -102,24 +102,30 @@ def wiped_cluster_finding(survey: Survey, live: Sequence[NodeFacts]) -> Finding 
 
     The revision only falls when data is lost or an older snapshot is restored.
     """
-    revision = max(Replica.of(node).revision or 0 for node in live)
-    last, names = last_recovery(survey), ", ".join(node.name for node in live)
-    if (fuller := _fuller_finding(survey, live, revision)) is not None:
+    revision = max(Replica.from_node(node).revision or 0 for node in live)
+    last, names = last_recovery_run_dir(survey), ", ".join(node.name for node in live)
+    if (fuller := _newer_data_on_host_finding(survey, live, revision)) is not None:
         return fuller
     restore = _("`fleetrecover snapshot list` shows what can be restored")
-    if last is not None and last.proof is not None and revision < last.proof.served:
-        return REVISION_FELL.on(
-            None, len(live), names=names, revision=revision, run=last.run, before=last.proof.served, restore=restore
+    if last is not None and last.proof is not None and revision < last.proof.served_revision:
+        return REVISION_FELL.build_finding(
+            None,
+            len(live),
+            names=names,
+            revision=revision,
+            run=last.run,
+            before=last.proof.served_revision,
+            restore=restore,
         )
-    if all(Replica.of(node).is_empty for node in live):
-        return CLUSTER_EMPTY.on(None, names=names, restore=restore)
+    if all(Replica.from_node(node).is_empty for node in live):
+        return CLUSTER_EMPTY.build_finding(None, names=names, restore=restore)
     return None
 
 
 Sign = Callable[[NodeFacts], Hashable | None]
 
 
-def same_machine(survey: Survey) -> tuple[Finding, ...]:
+def duplicate_host_findings(survey: Survey) -> tuple[Finding, ...]:
     """Return a finding for each pair of inventory entries that are one machine, or hold the same member's data.
 
     Virtual machines cloned from one image share machine-id, host name and SSH host key, but never a boot ID. Containers
@@ -128,7 +134,7 @@ def same_machine(survey: Survey) -> tuple[Finding, ...]:
     pairs = combinations(survey.nodes, 2)
     findings: list[Finding] = []
     for one, other in pairs:
-        finding = _compared(survey, one, other)
+        finding = _duplicate_host_finding(survey, one, other)
         # Several pairs can show the same split.
         if finding is not None and not (finding.sides and any({*finding.sides} == {*each.sides} for each in findings)):
             findings.append(finding)
@@ -146,59 +152,73 @@ SAME_MACHINE = FindingType(
     check="login",
 )
 
-SAME_MEMBER = SAME_MACHINE.variant("{problem}")
+SAME_MEMBER = SAME_MACHINE.with_wording("{problem}")
 
 
-def _compared(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | None:
+def _duplicate_host_finding(survey: Survey, one: NodeFacts, other: NodeFacts) -> Finding | None:
     names = _("{one} and {other}", one=one.name, other=other.name)
-    if _equal(one, other, _boot):
-        return SAME_MACHINE.on(other.name, names=names)
-    if not _equal(one, other, _member) or any(a.healthy and _moved_away(b) for a, b in ((one, other), (other, one))):
+    if _have_same_identity(one, other, _machine_identity):
+        return SAME_MACHINE.build_finding(other.name, names=names)
+    if not _have_same_identity(one, other, _member_identity) or any(
+        a.is_healthy and _was_data_moved_away(b) for a, b in ((one, other), (other, one))
+    ):
         return None
     message = _(
         "{names} both hold the data of member {member_id}: they are one machine under two names, or one's disk is a "
         "copy of the other's",
         names=names,
-        member_id=hex_id(own_id(one) or 0),
+        member_id=hex_id(member_id_of(one) or 0),
     )
-    if _of_two_histories(one, other):
-        sides = _sides(survey, one, other)
+    if _have_forked_logs(one, other):
+        sides = _split_into_histories(survey, one, other)
         # Even an empty side has to be moved away, because both claim to be the same member.
-        able = [side for side in sides if not side.empty] or sides
-        advice = continue_from_advice(survey, sides, able)
-        return between(SAME_MEMBER.on(other.name, problem=describe_histories(sides, message), advice=advice), sides)
-    check = suggest(SAME_MACHINE.advice, names=names)
-    advice = suggest("{check}; if they are two machines, {move}", check=check, move=_copy_away(survey, one, other))
-    return SAME_MEMBER.on(other.name, problem=message, advice=advice)
+        able = [side for side in sides if not side.is_empty] or sides
+        advice = choose_side_advice(survey, sides, able)
+        return with_conflict_sides(
+            SAME_MEMBER.build_finding(other.name, problem=describe_histories(sides, message), advice=advice), sides
+        )
+    check = render_advice(SAME_MACHINE.advice, names=names)
+    advice = render_advice(
+        "{check}; if they are two machines, {move}", check=check, move=_move_copy_away_advice(survey, one, other)
+    )
+    return SAME_MEMBER.build_finding(other.name, problem=message, advice=advice)
 
 
-def between(conflict: Finding, sides: Sequence[History]) -> Finding:
+def with_conflict_sides(conflict: Finding, sides: Sequence[History]) -> Finding:
     """Return the finding with the sides between which `--survivor` decides."""
     return replace(conflict, sides=tuple(tuple(node.name for node in side.nodes) for side in sides))
 
 
-def _sides(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
+def _split_into_histories(survey: Survey, one: NodeFacts, other: NodeFacts) -> tuple[History, ...]:
     """Return the two nodes' histories, each with the other nodes that can only belong to it."""
     rest = [
         n
         for n in survey.nodes
-        if n.log is not None and n not in (one, other) and Replica.of(n).cluster_id == Replica.of(one).cluster_id
+        if n.log is not None
+        and n not in (one, other)
+        and Replica.from_node(n).cluster_id == Replica.from_node(one).cluster_id
     ]
     beside: dict[tuple[bool, bool], list[str]] = defaultdict(list)  # keyed by whether it has diverged from each
     for node in rest:
         beside[have_diverged(node, one), have_diverged(node, other)].append(node.name)
     alone = [(name,) for name in beside[True, True]]
-    return by_cluster(survey, ((one.name, *beside[False, True]), (other.name, *beside[True, False]), *alone))
+    return histories_of_host_groups(
+        survey, ((one.name, *beside[False, True]), (other.name, *beside[True, False]), *alone)
+    )
 
 
-def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
+def _move_copy_away_advice(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
     """Return the advice that names the real member, if that can be decided, and moves every copy of its data away."""
-    staying, why = _member_of(one, other)
+    staying, why = _choose_real_member(one, other)
     if staying is not None:
         copies = [
-            node for node in survey.nodes if node is not staying and (node in (one, other) or _copied(staying, node))
+            node
+            for node in survey.nodes
+            if node is not staying and (node in (one, other) or _has_copy_of_member(staying, node))
         ]
-        lines = on_hosts(survey.fleet, [(node.host, move_away(survey, node, "copy")) for node in copies])
+        lines = format_ssh_lines(
+            survey.fleet, [(node.host, format_stop_and_move_command(survey, node, "copy")) for node in copies]
+        )
         typed = ", ".join(f"`{line}`" for line in lines)
         return _(
             "{backups} {reason}. Move the copy away: {commands}, then run the same command again",
@@ -206,76 +226,80 @@ def _copy_away(survey: Survey, one: NodeFacts, other: NodeFacts) -> str:
             reason=why,
             commands=typed,
         )
-    ahead = _ahead(one, other)
+    ahead = _node_with_newer_wal(one, other)
     if ahead is not None:
-        sides = by_cluster(survey, ((one.name,), (other.name,)))
-        return continue_from_advice(survey, sides, sides, by_hand=True)
+        sides = histories_of_host_groups(survey, ((one.name,), (other.name,)))
+        return choose_side_advice(survey, sides, sides, move_manually=True)
     return _(
         "decide which host is the real member. On the other, stop etcd and move the copy away: `{backup}`",
-        backup=set_aside(other.data, "copy"),
+        backup=format_rename_data_command(other.data, "copy"),
     )
 
 
-def _member_of(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]:
+def _choose_real_member(one: NodeFacts, other: NodeFacts) -> tuple[NodeFacts | None, str]:
     """Return which of two nodes is the real member and why, or None if that cannot be decided.
 
     It is never the one with less data: the member's own disk may have been wiped and have bootstrapped a new cluster.
     """
-    ahead = _ahead(one, other)
+    ahead = _node_with_newer_wal(one, other)
     for staying, leaves in ((one, other), (other, one)):
-        at_home = _at_home(staying) and not _at_home(leaves)
-        if leaves is not ahead and not leaves.healthy and (staying.healthy or at_home):
-            return staying, _("is healthy") if staying.healthy else _("is at the member's peer URL")
-    if one.log is not None and other.log is not None and not (one.healthy or other.healthy):
+        at_home = _is_at_own_peer_url(staying) and not _is_at_own_peer_url(leaves)
+        if leaves is not ahead and not leaves.is_healthy and (staying.is_healthy or at_home):
+            return staying, _("is healthy") if staying.is_healthy else _("is at the member's peer URL")
+    if one.log is not None and other.log is not None and not (one.is_healthy or other.is_healthy):
         return other if ahead is other else one, _("has at least as much data as the other")
     return None, ""
 
 
-def _copied(staying: NodeFacts, node: NodeFacts) -> bool:
+def _has_copy_of_member(staying: NodeFacts, node: NodeFacts) -> bool:
     """Return whether `node` is another machine with a copy of the same history of this member."""
-    if not _equal(staying, node, _member) or _equal(staying, node, _boot) or _moved_away(node):
+    if (
+        not _have_same_identity(staying, node, _member_identity)
+        or _have_same_identity(staying, node, _machine_identity)
+        or _was_data_moved_away(node)
+    ):
         return False
-    return not _of_two_histories(staying, node) and _member_of(staying, node)[0] is staying
+    return not _have_forked_logs(staying, node) and _choose_real_member(staying, node)[0] is staying
 
 
-def _of_two_histories(one: NodeFacts, other: NodeFacts) -> bool:
+def _have_forked_logs(one: NodeFacts, other: NodeFacts) -> bool:
     return one.log is not None and other.log is not None and have_diverged(one, other, By.LOG_FORK)
 
 
-def _ahead(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
+def _node_with_newer_wal(one: NodeFacts, other: NodeFacts) -> NodeFacts | None:
     """Return the node whose WAL is ahead, or None if they are equal or one cannot be read."""
     if one.log is None or other.log is None or one.log.last == other.log.last:
         return None
-    empty = Replica.of(one).is_empty, Replica.of(other).is_empty
+    empty = Replica.from_node(one).is_empty, Replica.from_node(other).is_empty
     if empty[0] != empty[1]:
         return other if empty[0] else one
     return one if one.log.last > other.log.last else other
 
 
-def _moved_away(node: NodeFacts) -> bool:
+def _was_data_moved_away(node: NodeFacts) -> bool:
     """Return whether a run has already moved the node's data away, so that nothing can start on it."""
     return node.data is not None and not node.data.has_member and node.status is None
 
 
-def _at_home(node: NodeFacts) -> bool:
+def _is_at_own_peer_url(node: NodeFacts) -> bool:
     """Return whether the member's peer URL, according to its own WAL, points to this node."""
-    member = node.log.configuration_at_end.member(node.log.node_id) if node.log is not None else None
+    member = node.log.configuration_at_end.member_by_id(node.log.node_id) if node.log is not None else None
     named = {host_of_url(url) for url in member.peer_urls} if member is not None else set()
     return bool(named & addresses_of(node))
 
 
-def _equal(one: NodeFacts, other: NodeFacts, sign: Sign) -> bool:
-    mine = sign(one)
-    return mine is not None and mine == sign(other)
+def _have_same_identity(one: NodeFacts, other: NodeFacts, identity_of: Sign) -> bool:
+    mine = identity_of(one)
+    return mine is not None and mine == identity_of(other)
 
 
-def _boot(node: NodeFacts) -> Hashable | None:
+def _machine_identity(node: NodeFacts) -> Hashable | None:
     return (node.machine, node.boot, node.hostname) if node.machine and node.boot else None
 
 
-def _member(node: NodeFacts) -> Hashable | None:
-    own = own_id(node)
-    return (Replica.of(node).cluster_id, own) if own else None
+def _member_identity(node: NodeFacts) -> Hashable | None:
+    own = member_id_of(node)
+    return (Replica.from_node(node).cluster_id, own) if own else None
 
 
 CLUSTER_BEHIND_DISK = FindingType(
@@ -288,7 +312,7 @@ CLUSTER_BEHIND_DISK = FindingType(
 )
 
 
-_WRITES_RETURNED = CLUSTER_BEHIND_DISK.variant(
+_WRITES_RETURNED = CLUSTER_BEHIND_DISK.with_wording(
     NN_(
         "{names} has writes that run {run} could not recover",
         "{names} have writes that run {run} could not recover",
@@ -297,45 +321,52 @@ _WRITES_RETURNED = CLUSTER_BEHIND_DISK.variant(
 )
 
 
-def ahead_of_cluster_finding(survey: Survey, better: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
+def ahead_of_cluster_finding(survey: Survey, nodes_ahead: Sequence[NodeFacts], survivor: str | None = None) -> Finding:
     """Return the finding for stopped nodes that have committed data which the available cluster lacks.
 
     `survivor` is the value of `--survivor`. If it is on an empty side, which is never kept, the advice says so.
     """
     live = History(serving_nodes(survey))
-    other = History(tuple(better))
-    forks = recoveries_that_lost(survey, better)
-    if forks and can_give_up(survey, live, other):
-        runs = ", ".join(sorted({short_id(fork.run) for fork in forks.values()}))
-        keep = recover_from(live.nodes[0].name)
-        return between(
-            _WRITES_RETURNED.on(better[0].name, len(better), names=other.names, run=runs, recover=keep), (live, other)
+    other = History(tuple(nodes_ahead))
+    forks = find_recoveries_that_lost_writes(survey, nodes_ahead)
+    if forks and can_discard_other_side(survey, live, other):
+        runs = ", ".join(sorted({short_run_id(fork.run) for fork in forks.values()}))
+        recover_command = recover_command_with_survivor(live.nodes[0].name)
+        return with_conflict_sides(
+            _WRITES_RETURNED.build_finding(
+                nodes_ahead[0].name, len(nodes_ahead), names=other.host_names, run=runs, recover=recover_command
+            ),
+            (live, other),
         )
     where = (
-        _("a run's backup of {names}", names=other.names)
-        if any(map(read_from_backup, better))
-        else _("{names}'s data", names=other.names)
+        _("a run's backup of {names}", names=other.host_names)
+        if any(map(was_read_from_backup, nodes_ahead))
+        else _("{names}'s data", names=other.host_names)
     )
     advice = conflict_advice(survey, (live, other))
-    if live.empty and any(node.name == survivor for node in live.nodes):
+    if live.is_empty and any(node.name == survivor for node in live.nodes):
         advice = _("{survivor} is empty; {advice}", survivor=survivor, advice=advice)
     sides = _describe_sides((live, other))
-    found = CLUSTER_BEHIND_DISK.on(better[0].name, names=live.names, disk=where, sides=sides, advice=advice)
-    return between(found, (live, other))
+    found = CLUSTER_BEHIND_DISK.build_finding(
+        nodes_ahead[0].name, names=live.host_names, disk=where, sides=sides, advice=advice
+    )
+    return with_conflict_sides(found, (live, other))
 
 
 DIVERGED = FindingType("contradiction", Severity.ERROR, "{problem}")
 
 
-def two_histories(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
+def diverged_histories_finding(survey: Survey, sides: Sequence[History], reason: str = "") -> Finding:
     """Return the finding for diverged histories, between which only the operator may choose."""
-    found = DIVERGED.on(None, problem=describe_histories(sides, reason), advice=conflict_advice(survey, sides))
-    return between(found, sides)
+    found = DIVERGED.build_finding(
+        None, problem=describe_histories(sides, reason), advice=conflict_advice(survey, sides)
+    )
+    return with_conflict_sides(found, sides)
 
 
 def describe_histories(sides: Sequence[History], reason: str = "") -> str:
     """Describe diverged histories: what each side has, and which is ahead."""
-    why = formatted(" ({})", reason) if reason else ""
+    why = format_text(" ({})", reason) if reason else ""
     return _(
         "split brain: the data has diverged into {count} histories. {sides}{reason}",
         count=len(sides),
@@ -349,25 +380,27 @@ SEVERAL_CLUSTERS = FindingType(
 )
 
 
-def two_clusters(survey: Survey, sides: Sequence[History]) -> Finding:
+def several_clusters_finding(survey: Survey, sides: Sequence[History]) -> Finding:
     """Return the finding for nodes of different clusters.
 
     After a restore neither side counts as ahead: the restored cluster does not continue the old one, and its revision
     may have been bumped.
     """
-    restored = {each.cluster for each in restore_records(survey)}
-    level = any(side.cluster in restored for side in sides) and not any(side.empty for side in sides)
-    serving = [side for side in sides if side.serves]
-    if len(serving) == 1 and not any(side.empty for side in sides):
-        advice = keep_or_switch_advice(survey, serving[0], sides)
+    restored = {each.cluster for each in list_restore_records(survey)}
+    level = any(side.cluster_id in restored for side in sides) and not any(side.is_empty for side in sides)
+    serving = [side for side in sides if side.has_quorum]
+    if len(serving) == 1 and not any(side.is_empty for side in sides):
+        advice = stay_or_switch_side_advice(survey, serving[0], sides)
     else:
-        advice = conflict_advice(survey, sorted(sides, key=lambda side: side.cluster not in restored), level=level)
+        advice = conflict_advice(survey, sorted(sides, key=lambda side: side.cluster_id not in restored), level=level)
     advice += _("; remove any node that belongs to neither from the inventory")
     described = _describe_sides(sides, cluster=True, level=level)
-    return between(SEVERAL_CLUSTERS.on(None, count=len(sides), sides=described, advice=advice), sides)
+    return with_conflict_sides(
+        SEVERAL_CLUSTERS.build_finding(None, count=len(sides), sides=described, advice=advice), sides
+    )
 
 
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_history(sides)
-    ahead = _("ahead: {names}", names=best.names) if best is not None else _("no side is ahead")
-    return listed([side.told(cluster=cluster, positions=False) for side in sides], ahead)
+    ahead = _("ahead: {names}", names=best.host_names) if best is not None else _("no side is ahead")
+    return format_bullet_list([side.describe(cluster=cluster, positions=False) for side in sides], ahead)

@@ -4,31 +4,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster._kubeadm import awaits_join
+from fleetrecover.cluster._kubeadm import needs_kubeadm_join
 from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
-from fleetrecover.cluster.certificates import files_missing
+from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_full, is_read_only
+from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis._installers import kubeadm_findings, rke_findings
+from fleetrecover.diagnosis._installers import kubeadm_join_findings, rke_rebuild_findings
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.rules._addresses import ADDRESS_GONE as ADDRESS_GONE, moved_hosts_finding
-from fleetrecover.diagnosis.rules.certificates import certificate_findings, file_findings
+from fleetrecover.diagnosis.rules._addresses import ADDRESS_GONE as ADDRESS_GONE, lost_peer_address_finding
+from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
 from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
+    broken_launcher_findings,
     crash_findings,
-    launcher_findings,
     restart_policy_findings,
     stray_container_findings,
 )
 from fleetrecover.diagnosis.rules.prerequisites import (
-    installation_findings,
+    incomplete_installation_findings,
+    missing_tool_findings,
     other_ca_findings,
-    tool_findings,
-    trust_findings,
+    peer_trust_findings,
 )
-from fleetrecover.diagnosis.rules.runs import backup_findings
+from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import NodeFacts, Survey
@@ -44,10 +44,14 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
     for node in survey.nodes:
         if node.reachable:
             # A reinstalled host lacks much, and `kubeadm join` brings all of it.
-            for rule in (_clock, kubeadm_findings, reset_host_findings) if awaits_join(survey, node) else NODE_RULES:
+            for rule in (
+                (_clock_skew_findings, kubeadm_join_findings, reset_host_findings)
+                if needs_kubeadm_join(survey, node)
+                else NODE_RULES
+            ):
                 yield from rule(survey, node)
-    yield from filter(None, [moved_hosts_finding(survey.nodes)])
-    yield from backup_findings(survey)
+    yield from filter(None, [lost_peer_address_finding(survey.nodes)])
+    yield from remaining_backup_findings(survey)
 
 
 CLOCK_SKEW = FindingType(
@@ -59,7 +63,7 @@ CLOCK_SKEW = FindingType(
     degrades=False,
 )
 
-CLOCK_BEHIND = CLOCK_SKEW.variant(N_("{node}'s clock is {seconds:,.1f} s behind this machine's"))
+CLOCK_BEHIND = CLOCK_SKEW.with_wording(N_("{node}'s clock is {seconds:,.1f} s behind this machine's"))
 
 _LARGE_OFFSET = _(
     "correct it (chrony, timedatectl): certificates and leases depend on it, and an offset this large makes new "
@@ -67,11 +71,11 @@ _LARGE_OFFSET = _(
 )
 
 
-def _clock(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _clock_skew_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     offset = node.clock_offset
     if offset is not None and abs(offset) >= CLOCK_WARNING:
         advice = _LARGE_OFFSET if abs(offset) >= CLOCK_ERROR else None
-        yield (CLOCK_SKEW if offset > 0 else CLOCK_BEHIND).on(node.name, seconds=abs(offset), advice=advice)
+        yield (CLOCK_SKEW if offset > 0 else CLOCK_BEHIND).build_finding(node.name, seconds=abs(offset), advice=advice)
 
 
 STORED_ALARM = FindingType(
@@ -83,12 +87,12 @@ STORED_ALARM = FindingType(
 )
 
 
-def _alarms(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _stored_alarm_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report the alarms in the database of a member that could not be queried."""
     if node.alarms is None and node.db is not None:
         for alarm in node.db.alarms:
             advice = alarm_advice(survey, node, [NOSPACE]) if alarm.kind == NOSPACE else None
-            yield STORED_ALARM.on(node.name, kind=alarm.kind, member=f"{alarm.member_id:x}", advice=advice)
+            yield STORED_ALARM.build_finding(node.name, kind=alarm.kind, member=f"{alarm.member_id:x}", advice=advice)
 
 
 DISK_FULL = FindingType(
@@ -101,11 +105,11 @@ DISK_FULL = FindingType(
     headline=True,
 )
 
-WAL_DISK_FULL = DISK_FULL.variant(
+WAL_DISK_FULL = DISK_FULL.with_wording(
     N_("{node}: only {free:,.0f} MB are free on the filesystem of {path}: etcd cannot write its WAL there")
 )
 
-NO_SPACE_FOR_COPY = DISK_FULL.variant(
+NO_SPACE_FOR_COPY = DISK_FULL.with_wording(
     N_("{node}: {free:,.0f} MB are free, but a recovery from this node needs {needed:,.0f} MB to copy its data"),
     N_(
         "free {missing:,.0f} MB on the filesystem of {path}, or use another filesystem of that node: `recover "
@@ -115,20 +119,22 @@ NO_SPACE_FOR_COPY = DISK_FULL.variant(
 )
 
 
-def _space(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _disk_space_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     data = node.data
-    if data is None or data.absent is not None or not (data.exists or is_full(node)):
+    if data is None or data.absent is not None or not (data.exists or is_blocked_by_full_disk(node)):
         return
     need = data.size + SPACE_MARGIN
     missing = (need - data.free) / 1e6
     if data.free < SPACE_MARGIN:
         left = _("only {free:,.0f} MB are free", free=data.free / 1e6) if data.free >= 1e6 else _("no space is left")
-        yield DISK_FULL.on(node.name, left=left, path=data.real, missing=missing)
+        yield DISK_FULL.build_finding(node.name, left=left, path=data.real, missing=missing)
     elif data.wal and not data.wal_shared and data.wal_free < SPACE_MARGIN:
         missing = (SPACE_MARGIN + data.wal_size - data.wal_free) / 1e6
-        yield WAL_DISK_FULL.on(node.name, free=data.wal_free / 1e6, path=data.wal, missing=missing)
+        yield WAL_DISK_FULL.build_finding(node.name, free=data.wal_free / 1e6, path=data.wal, missing=missing)
     elif data.has_member and data.free < need:
-        yield NO_SPACE_FOR_COPY.on(node.name, free=data.free / 1e6, needed=need / 1e6, path=data.real, missing=missing)
+        yield NO_SPACE_FOR_COPY.build_finding(
+            node.name, free=data.free / 1e6, needed=need / 1e6, path=data.real, missing=missing
+        )
 
 
 READ_ONLY = FindingType(
@@ -162,46 +168,46 @@ _HOST_RESET = FindingType(
 
 def reset_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a host as `kubeadm reset` and its like leave it. Nothing on it says whether it is meant to come back."""
-    is_empty = node.data is not None and not node.has_member and node.data.absent is None
-    if survey.healthy and is_empty and files_missing(node):
-        yield _HOST_RESET.on(node.name, diagnose=Rerun(("diagnose",)))
+    is_empty = node.data is not None and not node.has_member_data and node.data.absent is None
+    if survey.healthy_nodes and is_empty and list_tls_file_faults(node):
+        yield _HOST_RESET.build_finding(node.name, diagnose=Rerun(("diagnose",)))
 
 
-def _unusable(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _unusable_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     if node.missing_user:
         add = OnHost(survey.fleet, node.host, f"useradd --system --user-group {quote(node.missing_user)}")
-        yield _USER_MISSING.on(node.name, user=node.missing_user, add=add)
-    if node.data is not None and is_read_only(node):
-        yield READ_ONLY.on(node.name, path=node.data.real)
+        yield _USER_MISSING.build_finding(node.name, user=node.missing_user, add=add)
+    if node.data is not None and is_data_dir_read_only(node):
+        yield READ_ONLY.build_finding(node.name, path=node.data.real)
     if node.lost_addresses:
-        yield ADDRESS_GONE.on(node.name, addresses=", ".join(node.lost_addresses))
-    if node.accessible:  # otherwise `node_findings` has reported it
-        yield from launcher_findings(survey, node)
+        yield ADDRESS_GONE.build_finding(node.name, addresses=", ".join(node.lost_addresses))
+    if node.is_accessible:  # otherwise `connection_and_runtime_findings` has reported it
+        yield from broken_launcher_findings(survey, node)
 
 
-def obstacle(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Finding | None:
+def first_host_obstacle_finding(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Finding | None:
     """Return the first finding that keeps a host from being a member, whatever its data. `peer` is another member."""
-    return next(iter(obstacles(survey, node, peer)), None)
+    return next(iter(host_obstacle_findings(survey, node, peer)), None)
 
 
-def obstacles(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> list[Finding]:
+def host_obstacle_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> list[Finding]:
     """Return all such findings."""
     return [
         *filter(None, [absent_disk_finding(survey, node)]),
-        *kubeadm_findings(survey, node),
-        *_unusable(survey, node),
-        *(_space(survey, node) if is_full(node) else ()),
-        *file_findings(survey, node),
-        *installation_findings(survey, node),
-        *trust_findings(survey, node, peer),
-        *tool_findings(survey, node),
+        *kubeadm_join_findings(survey, node),
+        *_unusable_host_findings(survey, node),
+        *(_disk_space_findings(survey, node) if is_blocked_by_full_disk(node) else ()),
+        *tls_file_findings(survey, node),
+        *incomplete_installation_findings(survey, node),
+        *peer_trust_findings(survey, node, peer),
+        *missing_tool_findings(survey, node),
         *cut_off_findings(survey, node, peer),
     ]
 
 
-def survivor_obstacle(survey: Survey, node: NodeFacts) -> Finding | None:
+def survivor_obstacle_finding(survey: Survey, node: NodeFacts) -> Finding | None:
     """Return the first finding that keeps a cluster from being rebuilt from this host's data."""
-    return next(tool_findings(survey, node, survivor=True), None) or obstacle(survey, node)
+    return next(missing_tool_findings(survey, node, survivor=True), None) or first_host_obstacle_finding(survey, node)
 
 
 NEAR_QUOTA = FindingType(
@@ -214,13 +220,13 @@ NEAR_QUOTA = FindingType(
 )
 
 
-def _quota(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _near_quota_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     own = own_container(survey, node)
     if own is None or own.config is None or node.db is None:
         return
     quota = own.config.quota_backend_bytes or DEFAULT_QUOTA  # a negative value switches the quota off
     if 0 < quota * QUOTA_WARNING <= node.db.size:
-        yield NEAR_QUOTA.on(node.name, percent=100 * node.db.size // quota, quota=quota / 1e6)
+        yield NEAR_QUOTA.build_finding(node.name, percent=100 * node.db.size // quota, quota=quota / 1e6)
 
 
 PEER_PORT_SILENT = FindingType(
@@ -232,41 +238,41 @@ PEER_PORT_SILENT = FindingType(
     degrades=False,
 )
 
-PEER_PORT_REFUSED = PEER_PORT_SILENT.variant(
+PEER_PORT_REFUSED = PEER_PORT_SILENT.with_wording(
     N_("{host} refuses connections from {node} at {address}:{port}, although etcd runs there"),
     N_("check --listen-peer-urls there, and the firewalls between them"),
 )
 
 
-def _ports(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _peer_port_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     for port in node.ports:
         try:
             other = survey.node(port.name)
         except KeyError:
             continue
         # A published port is forwarded only while its container runs, and a firewall may drop the rest.
-        is_closed = not other.up and any(each.network != "host" for each in other.containers)
+        is_closed = not other.running_containers and any(each.network != "host" for each in other.containers)
         if port.answer == "silent" and other.reachable and not is_closed:
-            yield PEER_PORT_SILENT.on(node.name, host=port.name, address=port.address, port=port.port)
-        elif port.answer == "refused" and other.up and other.status is not None:
-            yield PEER_PORT_REFUSED.on(node.name, host=port.name, address=port.address, port=port.port)
+            yield PEER_PORT_SILENT.build_finding(node.name, host=port.name, address=port.address, port=port.port)
+        elif port.answer == "refused" and other.running_containers and other.status is not None:
+            yield PEER_PORT_REFUSED.build_finding(node.name, host=port.name, address=port.address, port=port.port)
 
 
 NODE_RULES = (
-    _clock,
+    _clock_skew_findings,
     certificate_findings,
     other_ca_findings,
-    installation_findings,
-    _alarms,
-    _unusable,
+    incomplete_installation_findings,
+    _stored_alarm_findings,
+    _unusable_host_findings,
     reset_host_findings,
-    _space,
-    _quota,
-    _ports,
+    _disk_space_findings,
+    _near_quota_findings,
+    _peer_port_findings,
     stray_container_findings,
     restart_policy_findings,
     crash_findings,
 )
 """The rules for one reachable node, in the order of their findings."""
 
-RULES: tuple[Rule, ...] = (host_findings, rke_findings)
+RULES: tuple[Rule, ...] = (host_findings, rke_rebuild_findings)

@@ -11,42 +11,42 @@ import re
 from collections.abc import Iterator
 
 from fleetrecover.cluster.instances import (
-    ambiguous_instances,
-    called,
-    leftovers,
-    named_container,
-    noun_for,
+    configured_instance_name,
+    container_with_proper_name,
+    describe_instance,
+    find_ambiguous_instances,
+    find_leftover_containers,
+    find_renamed_instance,
+    instance_noun_for,
     own_container,
-    own_name,
-    own_of,
-    renamed,
-    wanted_name,
+    own_container_in_fleet,
+    own_instance_name,
 )
-from fleetrecover.cluster.obstacles import current_error
+from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import runs_of
-from fleetrecover.cluster.supervisors import recreated_by_unit
+from fleetrecover.cluster.runs import list_runs
+from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.shell import join, quote
-from fleetrecover.diagnosis.advice import engine_advice, no_container, to_copy_out
-from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, type_of
-from fleetrecover.diagnosis.rules._mounts import hidden_data_findings
-from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, stand_in_findings
-from fleetrecover.diagnosis.rules.supervisors import manager_findings
-from fleetrecover.diagnosis.suggestions import OnHost, suggest
-from fleetrecover.errors import without_host
+from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
+from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
+from fleetrecover.diagnosis.rules._mounts import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, temporary_rancher_etcd_findings
+from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, PodSetup, Problem, SupervisorKind, Survey
-from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import (
     ENGINE_UNITS,
     KINDS,
     UNSUPPORTED_ENGINE,
-    hand_of,
+    find_container_managers,
     is_rancher,
-    kind_of,
-    managers_of,
     manual,
-    named_by_unit,
+    manual_commands_of,
+    runtime_name_of,
     runtime_of,
+    uses_systemd_unit,
 )
 
 CONNECTION_ERRORS = (
@@ -62,17 +62,17 @@ CONNECTION_ERRORS = (
 """One type for each `RemoteError.kind`. The text comes from the error."""
 
 
-def node_findings(survey: Survey, wish: RecoverOptions) -> list[Finding]:
+def connection_and_runtime_findings(survey: Survey, options: RecoverOptions) -> list[Finding]:
     """Report why a node cannot be reached, or else what is wrong with its runtime and its containers."""
     found: list[Finding] = []
     for node in survey.nodes:
         if node.reachable:
-            found += _reachable_findings(survey, node)
+            found += _reachable_node_findings(survey, node)
             continue
         problem = node.problem or Problem("unreachable", _("{node} cannot be reached", node=node.name))
-        severity = Severity.INFO if node.name in wish.dead else Severity.ERROR
-        failure = type_of(problem.kind).variant("{problem}", severity=severity)
-        found.append(failure.on(node.name, problem=problem.message, advice=problem.hint or ""))
+        severity = Severity.INFO if node.name in options.dead else Severity.ERROR
+        failure = finding_type_of(problem.kind).with_wording("{problem}", severity=severity)
+        found.append(failure.build_finding(node.name, problem=problem.message, advice=problem.hint or ""))
     return found
 
 
@@ -85,35 +85,39 @@ RUNTIME_DOWN = FindingType(
     headline=True,
 )
 
-_LAUNCHER_FAILS = RUNTIME_DOWN.variant(
+_LAUNCHER_FAILS = RUNTIME_DOWN.with_wording(
     N_("{node}: {unit} does not start: {error}"), N_("fix that error, then run `{start}` and `{recover}`")
 )
 
-_LAUNCHER_MASKED = RUNTIME_DOWN.variant(N_("{node}: the unit {unit} is masked"), N_("run `{start}` and `{recover}`"))
+_LAUNCHER_MASKED = RUNTIME_DOWN.with_wording(
+    N_("{node}: the unit {unit} is masked"), N_("run `{start}` and `{recover}`")
+)
 
 
-def launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def broken_launcher_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a kubelet or container engine that cannot be started, with its own error."""
     launcher = node.launcher
     if launcher is None or not launcher.is_broken:
         return
     masked = launcher.state == "masked"
-    runs_pods = kind_of(survey.fleet, node.host) == "static-pod" and launcher.unit in ENGINE_UNITS["static-pod"]
+    runs_pods = runtime_name_of(survey.fleet, node.host) == "static-pod" and launcher.unit in ENGINE_UNITS["static-pod"]
     start = OnHost(survey.fleet, node.host, manual.start_unit(launcher.unit, masked=masked, with_kubelet=runs_pods))
     status = OnHost(survey.fleet, node.host, f"systemctl status {quote(launcher.unit)}")
     error = launcher.error or _("see `{command}`", command=status)
-    yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).on(node.name, unit=launcher.unit, error=error, start=start)
+    yield (_LAUNCHER_MASKED if masked else _LAUNCHER_FAILS).build_finding(
+        node.name, unit=launcher.unit, error=error, start=start
+    )
 
 
-def runtime_finding(survey: Survey, node: NodeFacts) -> Finding:
+def runtime_down_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for a reachable node whose container runtime does not respond."""
-    for failure in launcher_findings(survey, node):
+    for failure in broken_launcher_findings(survey, node):
         return failure
-    problem = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
+    problem = strip_host_prefix(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
     cli = runtime_of(survey.fleet, node.host).cli
-    if kind_of(survey.fleet, node.host) == "static-pod" and node.launcher is not None:
+    if runtime_name_of(survey.fleet, node.host) == "static-pod" and node.launcher is not None:
         cli = node.launcher.unit  # the kubelet's engine, for which `ctr` may not be the client
-    return RUNTIME_DOWN.on(node.name, cli=cli, problem=problem, advice=engine_advice(survey, node))
+    return RUNTIME_DOWN.build_finding(node.name, cli=cli, problem=problem, advice=runtime_down_advice(survey, node))
 
 
 NO_INSTANCE = FindingType(
@@ -135,26 +139,32 @@ UNTRACKED_INSTANCE = FindingType(
 )
 
 
-def _reachable_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
+def _reachable_node_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     found: list[Finding] = []
-    name = own_name(survey, node)
+    name = own_instance_name(survey, node)
     if node.cli_version is None:
-        found.append(runtime_finding(survey, node))
-    elif own_container(survey, node) is None and not node.up and not node.unidentified:  # `up` may be an open run's
-        advice = no_container(survey, node, needed=node.log is not None)
-        found.append(NO_INSTANCE.on(node.name, noun=noun_for(survey, node), advice=advice))
+        found.append(runtime_down_finding(survey, node))
+    elif (
+        own_container(survey, node) is None and not node.running_containers and not node.unidentified
+    ):  # `up` may be an open run's
+        advice = missing_instance_advice(survey, node, needed=node.log is not None)
+        found.append(NO_INSTANCE.build_finding(node.name, noun=instance_noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
-        found.append(WAL_CORRUPT.on(node.name, problem=node.log_problem.message))
+        found.append(WAL_CORRUPT.build_finding(node.name, problem=node.log_problem.message))
     found += [
-        UNTRACKED_INSTANCE.on(node.name, instance=called(survey, node, each)) for each in node.containers if each.unseen
+        UNTRACKED_INSTANCE.build_finding(node.name, instance=describe_instance(survey, node, each))
+        for each in node.containers
+        if each.unseen
     ]
-    return found + [_container_finding(survey, node, each) for each in node.containers if _dangerous(each, name)]
+    return found + [
+        _unsafe_container_finding(survey, node, each) for each in node.containers if _is_forced_or_misnamed(each, name)
+    ]
 
 
-def _dangerous(container: Container, name: str) -> bool:
+def _is_forced_or_misnamed(container: Container, name: str) -> bool:
     """Return whether a container that is not ours could start with --force-new-cluster, or under another name."""
-    forced = container.forced and container.role is None and not container.lies_aside
-    return forced or (container.name != name and container.role is None and container.armed)
+    forced = container.forced and container.role is None and not container.is_inactive_backup
+    return forced or (container.name != name and container.role is None and container.runs_or_autostarts)
 
 
 FORCE_FLAG = FindingType(
@@ -167,22 +177,32 @@ FORCE_FLAG = FindingType(
 )
 
 
-def _to_remove(survey: Survey, node: NodeFacts, name: str, *, armed: bool = False) -> str:
-    line = OnHost(survey.fleet, node.host, manual.remove(hand_of(survey.fleet, node), name, armed=armed))
-    if kind_of(survey.fleet, node.host) == "systemd":
+def _remove_instance_advice(survey: Survey, node: NodeFacts, name: str, *, armed: bool = False) -> str:
+    line = OnHost(
+        survey.fleet,
+        node.host,
+        manual.remove_instance_command(manual_commands_of(survey.fleet, node), name, has_autostart=armed),
+    )
+    if runtime_name_of(survey.fleet, node.host) == "systemd":
         return _("run `{command}` and delete the unit's file", command=line)
     return f"`{line}`"
 
 
-def _force_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
+def _force_new_cluster_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
     name, advice = container.name, None
     # We never remove a foreign container beside a healthy member: only the operator knows what it is for.
-    if node.healthy and name != own_name(survey, node) and container is not renamed(survey, node):
-        is_moved_out = kind_of(survey.fleet, node.host) == "static-pod" and not container.armed
-        remove = _to_remove(survey, node, name, armed=not is_moved_out)
-        advice = suggest("check that nothing needs it, then {remove}", remove=remove)
+    if (
+        node.is_healthy
+        and name != own_instance_name(survey, node)
+        and container is not find_renamed_instance(survey, node)
+    ):
+        is_moved_out = runtime_name_of(survey.fleet, node.host) == "static-pod" and not container.runs_or_autostarts
+        remove = _remove_instance_advice(survey, node, name, armed=not is_moved_out)
+        advice = render_advice("check that nothing needs it, then {remove}", remove=remove)
     severity = Severity.ERROR if container.restart_policy not in ("no", "") else Severity.WARNING
-    return FORCE_FLAG.on(node.name, severity=severity, instance=called(survey, node, container), advice=advice)
+    return FORCE_FLAG.build_finding(
+        node.name, severity=severity, instance=describe_instance(survey, node, container), advice=advice
+    )
 
 
 RENAMED_INSTANCE = FindingType(
@@ -196,18 +216,24 @@ RENAMED_INSTANCE = FindingType(
 )
 
 
-def _container_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
-    name, advice = own_name(survey, node), None
+def _unsafe_container_finding(survey: Survey, node: NodeFacts, container: Container) -> Finding:
+    name, advice = own_instance_name(survey, node), None
     if container.forced:
-        return _force_finding(survey, node, container)
+        return _force_new_cluster_finding(survey, node, container)
     if container is not own_container(survey, node):
-        return _second_finding(survey, node, container, name)
-    if node.healthy and container is not renamed(survey, node) and kind_of(survey.fleet, node.host) != "systemd":
-        hand = runtime_of(survey.fleet, node.host).hand
-        rename = OnHost(survey.fleet, node.host, manual.rename(hand, (container.name, name)))
-        advice = suggest("`{command}` (this does not interrupt etcd)", command=rename)
-    return RENAMED_INSTANCE.on(
-        node.name, noun=noun_for(survey, node), container=container.name, name=name, advice=advice
+        return _second_instance_finding(survey, node, container, name)
+    if (
+        node.is_healthy
+        and container is not find_renamed_instance(survey, node)
+        and runtime_name_of(survey.fleet, node.host) != "systemd"
+    ):
+        manual_commands = runtime_of(survey.fleet, node.host).hand
+        rename = OnHost(
+            survey.fleet, node.host, manual.rename_instances_command(manual_commands, (container.name, name))
+        )
+        advice = render_advice("`{command}` (this does not interrupt etcd)", command=rename)
+    return RENAMED_INSTANCE.build_finding(
+        node.name, noun=instance_noun_for(survey, node), container=container.name, name=name, advice=advice
     )
 
 
@@ -222,45 +248,48 @@ SECOND_INSTANCE = FindingType(
     check="autostart",
 )
 
-SECOND_INSTANCE_RUNS = SECOND_INSTANCE.variant(
+SECOND_INSTANCE_RUNS = SECOND_INSTANCE.with_wording(
     N_("{node}: {instance} and {name} are both running on one data directory")
 )
 
-SECOND_INSTANCE_SERVES = SECOND_INSTANCE.variant(
+SECOND_INSTANCE_SERVES = SECOND_INSTANCE.with_wording(
     N_("{node}: etcd runs in {instance}, while {name}, which uses the same data directory, is stopped"),
     N_("`{command}` (this does not interrupt etcd)"),
 )
 
-_SECOND_MANIFEST_SERVES = SECOND_INSTANCE.variant(SECOND_INSTANCE_SERVES.message)
+_SECOND_MANIFEST_SERVES = SECOND_INSTANCE.with_wording(SECOND_INSTANCE_SERVES.message)
 
-_SECOND_UNIT_SERVES = SECOND_INSTANCE.variant(
+_SECOND_UNIT_SERVES = SECOND_INSTANCE.with_wording(
     SECOND_INSTANCE_SERVES.message,
     N_('run `{command}`, and set unit = "{other}" in the [[hosts]] table of {node} in hosts.toml'),
 )
 
 
-def _second_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
+def _second_instance_finding(survey: Survey, node: NodeFacts, container: Container, name: str) -> Finding:
     """Return the finding for a second etcd container that runs, or would start, beside the node's own."""
-    hand, other = runtime_of(survey.fleet, node.host).hand, container.name
-    runtime = kind_of(survey.fleet, node.host)
-    standing = named_container(survey, node)
-    shared = standing is not None and standing.data_path == container.data_path and container.running
+    manual_commands, other = runtime_of(survey.fleet, node.host).hand, container.name
+    runtime = runtime_name_of(survey.fleet, node.host)
+    standing = container_with_proper_name(survey, node)
+    shared = standing is not None and standing.data_path == container.data_path and container.is_running
     if runtime == "static-pod" and standing is not None and standing.restart_policy == "no":
         # Its own manifest was moved out, so without the second one the host would have no etcd.
-        kind, fix = _SECOND_MANIFEST_SERVES, manual.rename(hand, (other, name))
-    elif standing is not None and shared and node.healthy and standing.state != "running":
+        kind, fix = _SECOND_MANIFEST_SERVES, manual.rename_instances_command(manual_commands, (other, name))
+    elif standing is not None and shared and node.is_healthy and standing.state != "running":
         # The second instance is the healthy member, and stopping it could cost the quorum.
         if runtime == "systemd":  # a unit cannot be renamed
-            kind, fix = _SECOND_UNIT_SERVES, manual.set_autostart(hand, name, on=False)
+            kind, fix = _SECOND_UNIT_SERVES, manual.set_autostart(manual_commands, name, on=False)
         else:
-            kind, fix = SECOND_INSTANCE_SERVES, manual.rename(hand, (name, f"{name}-unused"), (other, name))
+            kind, fix = (
+                SECOND_INSTANCE_SERVES,
+                manual.rename_instances_command(manual_commands, (name, f"{name}-unused"), (other, name)),
+            )
     elif shared:
-        kind, fix = SECOND_INSTANCE_RUNS, manual.stop(hand, other, for_good=True)
+        kind, fix = SECOND_INSTANCE_RUNS, manual.stop_instance_command(manual_commands, other, disable_autostart=True)
     else:
-        kind, fix = SECOND_INSTANCE, manual.set_autostart(hand, other, on=False)
-    return kind.on(
+        kind, fix = SECOND_INSTANCE, manual.set_autostart(manual_commands, other, on=False)
+    return kind.build_finding(
         node.name,
-        instance=called(survey, node, container),
+        instance=describe_instance(survey, node, container),
         policy=container.restart_policy,
         name=name,
         other=other,
@@ -279,12 +308,14 @@ LEFTOVER_OF_RUN = FindingType(
 )
 
 
-def leftover_findings(survey: Survey, run: str | None) -> list[Finding]:
+def leftover_container_findings(survey: Survey, run: str | None) -> list[Finding]:
     """Report temporary containers of any run other than `run`, which is the open one."""
     return [
-        LEFTOVER_OF_RUN.on(node.name, instance=called(survey, node, left), owner=left.made_by)
+        LEFTOVER_OF_RUN.build_finding(
+            node.name, instance=describe_instance(survey, node, left), owner=left.created_by_run
+        )
         for node in survey.nodes
-        for left in leftovers(node, run)
+        for left in find_leftover_containers(node, run)
     ]
 
 
@@ -296,18 +327,18 @@ OTHER_RUNTIME = "other-runtime"
 
 def unmanageable_findings(survey: Survey) -> list[Finding]:
     """Report everything that keeps us from stopping, starting or moving a node's etcd."""
-    found = manager_findings(survey)
+    found = supervisor_findings(survey)
     for node in survey.nodes:
         if node.reachable:
-            found += _managers_unknown(survey, node)
+            found += _unknown_supervisor_findings(survey, node)
             found += [
-                *other_runtime(survey, node),
-                *forbidden(survey, node),
-                *in_container(survey, node),
-                *hidden_data_findings(survey, node),
-                *wrapped(survey, node),
+                *wrong_runtime_findings(survey, node),
+                *data_permission_findings(survey, node),
+                *data_inside_container_findings(survey, node),
+                *data_hidden_by_mount_findings(survey, node),
+                *wrapper_script_findings(survey, node),
             ]
-            found += [*ambiguous_instance_findings(survey, node), *_wal_apart(survey, node)]
+            found += [*ambiguous_instance_findings(survey, node), *_separate_wal_findings(survey, node)]
     return found
 
 
@@ -319,7 +350,7 @@ WRONG_RUNTIME = FindingType(
     check="engine",
 )
 
-UNSUPPORTED_RUNTIME = WRONG_RUNTIME.variant(
+UNSUPPORTED_RUNTIME = WRONG_RUNTIME.with_wording(
     N_(
         '{node}: runtime = "{runtime}" in hosts.toml is not supported. This version can stop and start etcd only '
         "with {supported}"
@@ -331,16 +362,20 @@ UNSUPPORTED_RUNTIME = WRONG_RUNTIME.variant(
 )
 
 
-def other_runtime(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def wrong_runtime_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a runtime in the inventory that does not run the node's etcd, or that we do not support."""
-    runtime = kind_of(survey.fleet, node.host)
+    runtime = runtime_name_of(survey.fleet, node.host)
     running = next((each.name for each in node.starters if each.kind is SupervisorKind.ENGINE), None)
     same = (runtime, posixpath.basename(runtime_of(survey.fleet, node.host).cli))  # podman and docker are one kind
     # The running etcd may be one of our own containers, which podman runs on a CRI-O host.
-    if running not in (None, *same) and all(each.role is not None and not each.running for each in node.containers):
-        yield WRONG_RUNTIME.on(node.name, severity=_severity(node), running=running, runtime=runtime)
+    if running not in (None, *same) and all(each.role is not None and not each.is_running for each in node.containers):
+        yield WRONG_RUNTIME.build_finding(
+            node.name, severity=_severity_by_health(node), running=running, runtime=runtime
+        )
     if runtime not in KINDS:
-        yield UNSUPPORTED_RUNTIME.on(node.name, severity=_severity(node), runtime=runtime, supported=", ".join(KINDS))
+        yield UNSUPPORTED_RUNTIME.build_finding(
+            node.name, severity=_severity_by_health(node), runtime=runtime, supported=", ".join(KINDS)
+        )
 
 
 UNSUPPORTED_SETUP = FindingType(
@@ -353,35 +388,35 @@ UNSUPPORTED_SETUP = FindingType(
     headline=True,
 )
 
-_STATEFUL_SET = UNSUPPORTED_SETUP.variant(
+_STATEFUL_SET = UNSUPPORTED_SETUP.with_wording(
     N_("{node} runs etcd as a StatefulSet inside Kubernetes, which fleetrecover does not support"), ""
 )
 
 
-def unsupported_findings(survey: Survey) -> Iterator[Finding]:
+def unsupported_setup_findings(survey: Survey) -> Iterator[Finding]:
     """Report the first host whose etcd is run by Kubernetes in a way that cannot be recovered with this inventory."""
     # Beside a control plane, or any trace of a member, a StatefulSet is only one of the cluster's workloads.
-    has_member = any(node.containers or node.has_member or node.api_server for node in survey.nodes)
+    has_member = any(node.containers or node.has_member_data or node.api_server for node in survey.nodes)
     for node in survey.nodes:
-        if kind_of(survey.fleet, node.host) != "static-pod" and _has_static_pod(survey, node):
-            yield UNSUPPORTED_SETUP.on(node.name)
+        if runtime_name_of(survey.fleet, node.host) != "static-pod" and _has_static_pod(survey, node):
+            yield UNSUPPORTED_SETUP.build_finding(node.name)
             return
-        if node.pod_setup is PodSetup.STATEFUL_SET and not has_member and not runs_of(survey):
-            yield _STATEFUL_SET.on(node.name)
+        if node.pod_setup is PodSetup.STATEFUL_SET and not has_member and not list_runs(survey):
+            yield _STATEFUL_SET.build_finding(node.name)
             return
 
 
 def _has_static_pod(survey: Survey, node: NodeFacts) -> bool:
     own = own_container(survey, node)
     if own is not None:
-        return _of_kubelet(own)
+        return _is_managed_by_kubelet(own)
     if any(each.kind is SupervisorKind.ENGINE and each.name == "static-pod" for each in node.starters):
-        return False  # `other_runtime` reports a pod that runs
+        return False  # `wrong_runtime_findings` reports a pod that runs
     return node.pod_setup in (PodSetup.STATIC_POD, PodSetup.UNSUPPORTED_ENGINE)
 
 
-def _of_kubelet(container: Container) -> bool:
-    return any(manager.code == "kubelet" for manager in managers_of(container, ()))
+def _is_managed_by_kubelet(container: Container) -> bool:
+    return any(manager.code == "kubelet" for manager in find_container_managers(container, ()))
 
 
 SUPERVISORS_UNKNOWN = FindingType(
@@ -393,20 +428,20 @@ SUPERVISORS_UNKNOWN = FindingType(
 )
 
 
-def _managers_unknown(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _unknown_supervisor_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report that the probe for supervisors failed, which must not be taken to mean that there are none."""
     if node.starters_problem is not None:
-        yield SUPERVISORS_UNKNOWN.on(
+        yield SUPERVISORS_UNKNOWN.build_finding(
             node.name,
-            severity=Severity.INFO if node.healthy else Severity.WARNING,
+            severity=Severity.INFO if node.is_healthy else Severity.WARNING,
             problem=node.starters_problem.message,
             units=OnHost(survey.fleet, node.host, "systemctl list-units '*etcd*'"),
             cron=OnHost(survey.fleet, node.host, "grep -r etcd /etc/cron*"),
         )
 
 
-def _severity(node: NodeFacts) -> Severity:
-    return Severity.INFO if node.healthy else Severity.ERROR
+def _severity_by_health(node: NodeFacts) -> Severity:
+    return Severity.INFO if node.is_healthy else Severity.ERROR
 
 
 DATA_UNREADABLE = FindingType(FORBIDDEN, Severity.ERROR, "{node}: {problem}", check="login")
@@ -420,12 +455,12 @@ DATA_UNWRITABLE = FindingType(
 """Raised by `planning.guards` and `checks.login`: it matters only to a command that would write."""
 
 
-def forbidden(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def data_permission_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report that the login user may not read a node's data."""
     problem = node.log_problem
     if problem is not None and problem.kind == FORBIDDEN:
-        yield DATA_UNREADABLE.on(
-            node.name, severity=_severity(node), problem=problem.message, advice=problem.hint or ""
+        yield DATA_UNREADABLE.build_finding(
+            node.name, severity=_severity_by_health(node), problem=problem.message, advice=problem.hint or ""
         )
 
 
@@ -441,7 +476,7 @@ DATA_IN_CONTAINER = FindingType(
 )
 
 
-_DATA_NOT_FOUND = DATA_IN_CONTAINER.variant(
+_DATA_NOT_FOUND = DATA_IN_CONTAINER.with_wording(
     N_("{node}: no etcd process was found in {instance}, and only its start script knows the data directory"),
     N_("start it, or set ETCD_DATA_DIR in its environment to the directory that the script uses"),
 )
@@ -453,21 +488,21 @@ def _hides_data_directory(container: Container) -> bool:
     return config is not None and config.scripted and "data-dir" not in config.given and container.state != "running"
 
 
-def in_container(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def data_inside_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a data directory that is not a mount, so that removing the container would delete it."""
     container = own_container(survey, node)
     if container is None or not container.inside:
         return
-    instance = called(survey, node, container)
+    instance = describe_instance(survey, node, container)
     if _hides_data_directory(container):
-        yield _DATA_NOT_FOUND.on(node.name, severity=_severity(node), instance=instance)
+        yield _DATA_NOT_FOUND.build_finding(node.name, severity=_severity_by_health(node), instance=instance)
         return
-    yield DATA_IN_CONTAINER.on(
+    yield DATA_IN_CONTAINER.build_finding(
         node.name,
-        severity=_severity(node),
+        severity=_severity_by_health(node),
         instance=instance,
         where=container.inside,
-        copy=to_copy_out(survey, node, container),
+        copy=format_copy_data_out_line(survey, node, container),
     )
 
 
@@ -483,34 +518,40 @@ WRAPPER_SCRIPT = FindingType(
 )
 
 
-_INSIDE_RANCHER = WRAPPER_SCRIPT.variant(
+_INSIDE_RANCHER = WRAPPER_SCRIPT.with_wording(
     N_("{node}: etcd runs inside Rancher's {instance}, which fleetrecover never stops or starts"), ""
 )
 
 
-def wrapped(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def wrapper_script_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report an etcd that is started by a script, whose effect on the data we cannot know."""
     container = own_container(survey, node)
     if container is None or container.config is None or not container.config.scripted:
         return
     if is_rancher(container.spec):
-        instance, steps = called(survey, node, container), rancher_advice(survey, node, container)
-        yield _INSIDE_RANCHER.on(node.name, severity=_severity(node), instance=instance, advice=steps)
+        instance, steps = describe_instance(survey, node, container), rancher_advice(survey, node, container)
+        yield _INSIDE_RANCHER.build_finding(
+            node.name, severity=_severity_by_health(node), instance=instance, advice=steps
+        )
         return
     config, advice = container.config, None
     # etcd refuses a flag whose variable is set too, so only the settings that the container's environment lacks are given.
     flags = [f"--{name}={config.given[name]}" for name in config.flags if _NEEDED_FLAG.fullmatch(name)]
     if container.inside:
-        advice = ""  # a new container would start without the data; `in_container` has the advice
-    elif not container.running and node.log is not None and not node.damage and not current_error(node):
-        start = OnHost(survey.fleet, node.host, manual.start(runtime_of(survey.fleet, node.host).hand, container.name))
-        advice = suggest("if the script is safe to run on the existing data: `{start}`", start=start)
-    yield WRAPPER_SCRIPT.on(
+        advice = ""  # a new container would start without the data; `data_inside_container_findings` has the advice
+    elif not container.is_running and node.log is not None and not node.damage and not unresolved_exit_error(node):
+        start = OnHost(
+            survey.fleet,
+            node.host,
+            manual.start_instance_command(runtime_of(survey.fleet, node.host).hand, container.name),
+        )
+        advice = render_advice("if the script is safe to run on the existing data: `{start}`", start=start)
+    yield WRAPPER_SCRIPT.build_finding(
         node.name,
-        severity=_severity(node),
+        severity=_severity_by_health(node),
         script=repr(config.opaque),
-        instance=called(survey, node, container),
-        noun=noun_for(survey, node),
+        instance=describe_instance(survey, node, container),
+        noun=instance_noun_for(survey, node),
         command=join(["etcd", *flags]),
         advice=advice,
     )
@@ -530,7 +571,7 @@ AMBIGUOUS_INSTANCE = FindingType(
 )
 
 
-_UNIDENTIFIED_INSTANCE = AMBIGUOUS_INSTANCE.variant(
+_UNIDENTIFIED_INSTANCE = AMBIGUOUS_INSTANCE.with_wording(
     N_("{node} has no {noun} {wanted}, and nothing shows whether this etcd is the cluster's: {candidates}"),
     N_('if it is, set {key} = "NAME" in the [[hosts]] table of {node} in hosts.toml. Otherwise {otherwise}'),
 )
@@ -538,22 +579,22 @@ _UNIDENTIFIED_INSTANCE = AMBIGUOUS_INSTANCE.variant(
 
 def ambiguous_instance_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report the instances that could be the node's etcd, if none is shown to be."""
-    candidates = ambiguous_instances(survey.fleet, node)
+    candidates = find_ambiguous_instances(survey.fleet, node)
     if not candidates:
         return
-    wanted = wanted_name(survey.fleet, node)
-    key = "unit" if named_by_unit(survey.fleet, node.host) else "container"
+    wanted = configured_instance_name(survey.fleet, node)
+    key = "unit" if uses_systemd_unit(survey.fleet, node.host) else "container"
     if node.data is None:  # a candidate has the directory that the member would get
         otherwise = _("create {wanted} again, so that its data directory is known", wanted=wanted)
     else:
         otherwise = _('set {key} = "{wanted}" there', key=key, wanted=wanted)
-    yield (AMBIGUOUS_INSTANCE if len(candidates) > 1 else _UNIDENTIFIED_INSTANCE).on(
+    yield (AMBIGUOUS_INSTANCE if len(candidates) > 1 else _UNIDENTIFIED_INSTANCE).build_finding(
         node.name,
-        severity=_severity(node),
-        noun=noun_for(survey, node),
+        severity=_severity_by_health(node),
+        noun=instance_noun_for(survey, node),
         wanted=wanted,
-        candidates=joined(
-            ", ", (formatted("{} ({})", each.name, each.data_path or _("data not known")) for each in candidates)
+        candidates=join_text(
+            ", ", (format_text("{} ({})", each.name, each.data_path or _("data not known")) for each in candidates)
         ),
         key=key,
         otherwise=otherwise,
@@ -568,10 +609,10 @@ SEPARATE_WAL = FindingType(
 )
 
 
-def _wal_apart(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _separate_wal_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     container = own_container(survey, node)
     if container is not None and container.wal_path:
-        yield SEPARATE_WAL.on(node.name, path=container.wal_path)
+        yield SEPARATE_WAL.build_finding(node.name, path=container.wal_path)
 
 
 REMOVED_ON_STOP = FindingType(
@@ -588,24 +629,32 @@ REMOVED_ON_STOP = FindingType(
 )
 
 
-def auto_remove(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def auto_remove_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report each etcd container that a stop would destroy and that no unit recreates."""
     for container in node.containers:
-        if container.role is None and container.vanishes and not recreated_by_unit(node, container):
+        if (
+            container.role is None
+            and container.is_removed_on_stop
+            and not is_recreated_by_blockable_unit(node, container)
+        ):
             stop = OnHost(
-                survey.fleet, node.host, manual.stop(runtime_of(survey.fleet, node.host).hand, container.name)
+                survey.fleet,
+                node.host,
+                manual.stop_instance_command(runtime_of(survey.fleet, node.host).hand, container.name),
             )
             # Only a reset would stop a healthy member, and there is no reset while a member is healthy.
-            yield REMOVED_ON_STOP.on(node.name, severity=_severity(node), name=container.name, stop=stop)
+            yield REMOVED_ON_STOP.build_finding(
+                node.name, severity=_severity_by_health(node), name=container.name, stop=stop
+            )
 
 
-LEFTOVER_INSTANCE = LEFTOVER_OF_RUN.variant(
+LEFTOVER_INSTANCE = LEFTOVER_OF_RUN.with_wording(
     N_("{node}: {instance} ({state}) is left over from an earlier attempt"),
     N_("keep it until the cluster is healthy, then {remove}"),
     severity=Severity.INFO,
 )
 
-LEFTOVER_HELPER = LEFTOVER_INSTANCE.variant(
+LEFTOVER_HELPER = LEFTOVER_INSTANCE.with_wording(
     N_("{node}: container {helper} ({state}) is left over from a snapshot or a restore"),
     N_("{remove} when nothing uses it"),
 )
@@ -620,20 +669,25 @@ LEFTOVER_TRIAL = FindingType(
 
 def stray_container_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report harmless leftovers: stopped etcd containers, helper containers and the directories of trials."""
-    name = own_name(survey, node)
+    name = own_instance_name(survey, node)
     for container in node.containers:
-        stray = container.role is None and container.name != name and container.kept_name is None
-        if stray and not container.armed and not container.forced:
-            instance = called(survey, node, container)
-            yield LEFTOVER_INSTANCE.on(
-                node.name, instance=instance, state=container.state, remove=_to_remove(survey, node, container.name)
+        stray = container.role is None and container.name != name and container.name_before_backup is None
+        if stray and not container.runs_or_autostarts and not container.forced:
+            instance = describe_instance(survey, node, container)
+            yield LEFTOVER_INSTANCE.build_finding(
+                node.name,
+                instance=instance,
+                state=container.state,
+                remove=_remove_instance_advice(survey, node, container.name),
             )
     for helper, state in node.helpers:
         if helper != "etcd-rolling-snapshots":  # RKE keeps this one on purpose
-            yield LEFTOVER_HELPER.on(node.name, helper=helper, state=state, remove=_to_remove(survey, node, helper))
-    for run in runs_of(survey):
-        if run.is_trial and (keep := run.dir_on(node.name)) is not None:
-            yield LEFTOVER_TRIAL.on(node.name, path=keep.path, size=keep.bytes / 1e6)
+            yield LEFTOVER_HELPER.build_finding(
+                node.name, helper=helper, state=state, remove=_remove_instance_advice(survey, node, helper)
+            )
+    for run in list_runs(survey):
+        if run.is_trial and (run_dir := run.run_dir_on_host(node.name)) is not None:
+            yield LEFTOVER_TRIAL.build_finding(node.name, path=run_dir.path, size=run_dir.bytes / 1e6)
 
 
 NO_RESTART_POLICY = FindingType(
@@ -648,16 +702,16 @@ NO_RESTART_POLICY = FindingType(
 
 def restart_policy_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a running etcd that would not come back after a reboot."""
-    own = named_container(survey, node)
-    if own is None or own.role is not None or not own.running or own.restart_policy not in ("no", ""):
+    own = container_with_proper_name(survey, node)
+    if own is None or own.role is not None or not own.is_running or own.restart_policy not in ("no", ""):
         return
-    if _of_kubelet(own):
+    if _is_managed_by_kubelet(own):
         return  # with a policy, Docker and the kubelet would both restart it
     # An open run has removed the policy on purpose, and a unit (as with a quadlet) needs none.
-    if not any(True for _ in node.open_keeps()) and not recreated_by_unit(node, own):
-        hand = runtime_of(survey.fleet, node.host).hand
-        command = OnHost(survey.fleet, node.host, manual.set_autostart(hand, own.name, on=True))
-        yield NO_RESTART_POLICY.on(node.name, instance=called(survey, node, own), command=command)
+    if not any(True for _ in node.open_run_dirs()) and not is_recreated_by_blockable_unit(node, own):
+        manual_commands = runtime_of(survey.fleet, node.host).hand
+        command = OnHost(survey.fleet, node.host, manual.set_autostart(manual_commands, own.name, on=True))
+        yield NO_RESTART_POLICY.build_finding(node.name, instance=describe_instance(survey, node, own), command=command)
 
 
 CRASH_LOOP = FindingType(
@@ -669,7 +723,7 @@ CRASH_LOOP = FindingType(
 )
 
 
-CRASH_LOOP_WITH_ERROR = CRASH_LOOP.variant(N_("{node}: {instance} exits{exit_code}: {error}"), "")
+CRASH_LOOP_WITH_ERROR = CRASH_LOOP.with_wording(N_("{node}: {instance} exits{exit_code}: {error}"), "")
 
 
 def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
@@ -677,15 +731,15 @@ def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     if node.launcher is not None and node.launcher.is_broken:
         return  # etcd's log is from before the kubelet failed
     own, error = (
-        own_of(survey.fleet, node),
-        "" if node.damage else current_error(node),
+        own_container_in_fleet(survey.fleet, node),
+        "" if node.damage else unresolved_exit_error(node),
     )  # the damage's finding quotes it
     if own is not None and (own.state == "restarting" or error):
         code = _(" (exit code {exit_code})", exit_code=own.exit_code) if own.exit_code else ""
-        logs = OnHost(survey.fleet, node.host, hand_of(survey.fleet, node).logs(own.name))
-        yield (CRASH_LOOP_WITH_ERROR if error else CRASH_LOOP).on(
-            node.name, instance=called(survey, node, own), exit_code=code, error=error, logs=logs
+        logs = OnHost(survey.fleet, node.host, manual_commands_of(survey.fleet, node).logs(own.name))
+        yield (CRASH_LOOP_WITH_ERROR if error else CRASH_LOOP).build_finding(
+            node.name, instance=describe_instance(survey, node, own), exit_code=code, error=error, logs=logs
         )
 
 
-RULES: tuple[Rule, ...] = (unsupported_findings, unmanageable_findings, stand_in_findings)
+RULES: tuple[Rule, ...] = (unsupported_setup_findings, unmanageable_findings, temporary_rancher_etcd_findings)

@@ -4,15 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 
-from fleetrecover.cluster.authentication import has_denied_access, missing_rights
+from fleetrecover.cluster.authentication import describe_missing_root_role, has_etcd_denied_access
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.leaders import followers, leading
-from fleetrecover.cluster.members import ClusterMember, is_following_learner
+from fleetrecover.cluster.leaders import reported_leader_ids, unhealthy_nodes_with_leader
+from fleetrecover.cluster.members import ClusterMember, is_learner_with_leader
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.placement import MisplacedMember, are_temporary_urls, displaced, misplaced
-from fleetrecover.cluster.returned import old_quorum, returned_members
-from fleetrecover.cluster.symptoms import has_lasting_cause
-from fleetrecover.diagnosis.advice import alarm_advice, to_give_url, to_stop
+from fleetrecover.cluster.placement import (
+    MisplacedMember,
+    are_temporary_urls,
+    find_displaced_members,
+    find_misplaced_members,
+)
+from fleetrecover.cluster.returned import find_returned_members, hosts_able_to_form_old_quorum
+from fleetrecover.cluster.symptoms import has_fault_outlasting_recovery
+from fleetrecover.diagnosis.advice import alarm_advice, format_stop_etcd_line, peer_url_update_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.hosts import STORED_ALARM
 from fleetrecover.diagnosis.rules.reachability import (
@@ -44,27 +49,29 @@ AUTH_ENABLED = FindingType(
 )
 
 
-def authentication(survey: Survey) -> Iterator[Finding]:
+def authentication_findings(survey: Survey) -> Iterator[Finding]:
     """Report that etcd's authentication is enabled and that we cannot act as a user with the root role."""
     # While some members are healthy only their databases count: an older disk may predate `auth disable`.
-    asked = survey.healthy or survey.nodes
+    asked = survey.healthy_nodes or survey.nodes
     known = {node.name: node.db for node in asked if node.db is not None and node.db.auth_enabled}
     if not known:
         return
     admins = {name for db in known.values() for name in db.admins}
     users = {node.name: node.etcd_user for node in survey.nodes if own_container(survey, node) is not None}
-    if problem := missing_rights(survey.fleet, admins, users):
-        severity = Severity.INFO if all(node.healthy for node in survey.nodes) else Severity.ERROR
-        yield AUTH_ENABLED.on(next(iter(known)), severity=severity, hosts=", ".join(known), problem=problem)
+    if problem := describe_missing_root_role(survey.fleet, admins, users):
+        severity = Severity.INFO if all(node.is_healthy for node in survey.nodes) else Severity.ERROR
+        yield AUTH_ENABLED.build_finding(next(iter(known)), severity=severity, hosts=", ".join(known), problem=problem)
 
 
-_ACCESS_DENIED = AUTH_ENABLED.variant(N_("etcd runs on {hosts}, but denied access because its authentication is on"))
+_ACCESS_DENIED = AUTH_ENABLED.with_wording(
+    N_("etcd runs on {hosts}, but denied access because its authentication is on")
+)
 
 
-def denial_finding(survey: Survey) -> Finding | None:
+def access_denied_finding(survey: Survey) -> Finding | None:
     """Return a finding if etcd has denied a read. That member is alive and may be serving, so no advice may stop it."""
-    hosts = [node.name for node in survey.nodes if has_denied_access(node)]
-    return _ACCESS_DENIED.on(hosts[0], hosts=", ".join(hosts)) if hosts else None
+    hosts = [node.name for node in survey.nodes if has_etcd_denied_access(node)]
+    return _ACCESS_DENIED.build_finding(hosts[0], hosts=", ".join(hosts)) if hosts else None
 
 
 def needs_etcd_user(findings: Iterable[Finding]) -> bool:
@@ -78,7 +85,7 @@ SPLIT_BRAIN = FindingType(
     N_("SPLIT BRAIN: healthy members report different member lists ({sides}), and both sides accept client requests"),
 )
 
-OTHER_QUORUM = SPLIT_BRAIN.variant(
+OTHER_QUORUM = SPLIT_BRAIN.with_wording(
     N_(
         "{node} is not a member of the available cluster and reports member {leader} as its leader: a second quorum "
         "may be running"
@@ -90,15 +97,17 @@ OTHER_QUORUM = SPLIT_BRAIN.variant(
 )
 
 
-def other_quorum(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
+def second_quorum_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """Return a finding if a node outside the available cluster reports another leader, so that a second quorum may exist."""
     members = {member.id for member in known}
-    leaders = leading(survey)
+    leaders = reported_leader_ids(survey)
     for node in survey.nodes:
         status = node.status
         if status is None or status.member_id in members or status.leader_id in {0, *leaders} or not known:
             continue
-        return OTHER_QUORUM.on(node.name, leader=hex_id(status.leader_id), stop=to_stop(survey, node))
+        return OTHER_QUORUM.build_finding(
+            node.name, leader=hex_id(status.leader_id), stop=format_stop_etcd_line(survey, node)
+        )
     return None
 
 
@@ -117,9 +126,9 @@ LEADER_WITHOUT_READS = FindingType(
 )
 
 
-def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
+def leader_without_reads_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | None:
     """Return a finding if a member reports a leader although no linearizable read succeeded."""
-    nodes = followers(survey)
+    nodes = unhealthy_nodes_with_leader(survey)
     if not nodes:
         return None
     first = nodes[0]
@@ -127,13 +136,13 @@ def leader_finding(survey: Survey, known: Sequence[ClusterMember]) -> Finding | 
     leader = first.status.leader_id
     member = next((member for member in known if member.id == leader), None)
     problem = next((node.status.problem for node in nodes if node.status and node.status.problem), None)
-    return LEADER_WITHOUT_READS.on(
+    return LEADER_WITHOUT_READS.build_finding(
         first.name,
         len(nodes),
         followers=", ".join(node.name for node in nodes),
         name=member.label if member is not None else _("member {member}", member=hex_id(leader)),
         problem=problem or _("no answer in time"),
-        stop=to_stop(survey, first),
+        stop=format_stop_etcd_line(survey, first),
     )
 
 
@@ -149,40 +158,40 @@ WRONG_HOST = FindingType(
     fixed_in_passing=True,
 )
 
-URL_SWAP_INTERRUPTED = WRONG_HOST.variant(
+URL_SWAP_INTERRUPTED = WRONG_HOST.with_wording(
     N_("{node}: an interrupted swap of peer URLs left it with the temporary URL {urls}")
 )
 
-_URL_OUTDATED = WRONG_HOST.variant(
+_URL_OUTDATED = WRONG_HOST.with_wording(
     N_("{node} advertises {wanted}, but the member list has {urls}, where the other members cannot reach it")
 )
 
 
-def misplaced_finding(survey: Survey, one: MisplacedMember) -> Finding:
+def misplaced_member_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """Return the finding for a member that runs on another host than its peer URL names."""
-    node, member = survey.node(one.host), one.seat
-    by = next(iter(survey.healthy), node)  # the host itself may have no etcd that runs
+    node, member = survey.node(one.host), one.member
+    by = next(iter(survey.healthy_nodes), node)  # the host itself may have no etcd that runs
     declared = WRONG_HOST
     if are_temporary_urls(member.peer_urls):
         declared = URL_SWAP_INTERRUPTED
     elif one.wanted and not any(other.name in one.named for other in survey.nodes if other is not node):
         declared = _URL_OUTDATED
-    return declared.on(
+    return declared.build_finding(
         one.host,
         wanted=", ".join(one.wanted),
         member=member.name or hex_id(member.id),
         urls=", ".join(member.peer_urls),
         owners=", ".join(one.named),
-        advice=None if one.wanted else to_give_url(survey, by, member.id, member.peer_urls, node.host),
+        advice=None if one.wanted else peer_url_update_advice(survey, by, member.id, member.peer_urls, node.host),
     )
 
 
-MEMBER_DISPLACED = MEMBER_GONE.variant(
+MEMBER_DISPLACED = MEMBER_GONE.with_wording(
     N_("{member} is not running anywhere: another member uses its peer URL {urls}, and no host has its data"),
     N_("`{recover}` removes it"),
 )
 
-_BEYOND_REPAIR = MEMBER_UNHEALTHY.variant(MEMBER_UNHEALTHY.message, "", waits=True)
+_BEYOND_REPAIR = MEMBER_UNHEALTHY.with_wording(MEMBER_UNHEALTHY.message, "", waits=True)
 """Another finding names the cause, and has the advice."""
 
 STILL_LEARNER = FindingType(
@@ -191,32 +200,38 @@ STILL_LEARNER = FindingType(
 
 
 def membership_findings(
-    survey: Survey, live: Sequence[NodeFacts], known: Sequence[ClusterMember], wish: RecoverOptions
+    survey: Survey, live: Sequence[NodeFacts], known: Sequence[ClusterMember], options: RecoverOptions
 ) -> list[Finding]:
     """Compare the member list of an available cluster with the inventory."""
     found: list[Finding] = []
     healthy = {node.name for node in live}
     member_hosts = {member.host for member in known}
-    nowhere = displaced(survey, known, wish.dead)
+    nowhere = find_displaced_members(survey, known, options.dead)
     for member in known:
-        unreachable = unreachable_member_finding(survey, member, wish.dead)
+        unreachable = unreachable_member_finding(survey, member, options.dead)
         if member in nowhere:
-            found.append(MEMBER_DISPLACED.on(None, member=member.called, urls=", ".join(member.peer_urls)))
+            found.append(
+                MEMBER_DISPLACED.build_finding(None, member=member.label_with_noun, urls=", ".join(member.peer_urls))
+            )
         elif unreachable is not None:
             found.append(unreachable)
         elif member.host is None:
-            found.append(MEMBER_GONE.on(None, member=member.called))
+            found.append(MEMBER_GONE.build_finding(None, member=member.label_with_noun))
         elif not member.name:
-            found.append(MEMBER_UNSTARTED.on(member.host, member=member.label))
-        elif member.host not in healthy and not is_following_learner(survey.node(member.host), member):
-            declared = _BEYOND_REPAIR if has_lasting_cause(survey.node(member.host)) else MEMBER_UNHEALTHY
-            found.append(declared.on(member.host, member=member.called))
+            found.append(MEMBER_UNSTARTED.build_finding(member.host, member=member.label))
+        elif member.host not in healthy and not is_learner_with_leader(survey.node(member.host), member):
+            declared = _BEYOND_REPAIR if has_fault_outlasting_recovery(survey.node(member.host)) else MEMBER_UNHEALTHY
+            found.append(declared.build_finding(member.host, member=member.label_with_noun))
         elif member.learner:
-            found.append(STILL_LEARNER.on(member.host, member=member.label))
-    found += [misplaced_finding(survey, one) for one in misplaced(survey, known)]
+            found.append(STILL_LEARNER.build_finding(member.host, member=member.label))
+    found += [misplaced_member_finding(survey, one) for one in find_misplaced_members(survey, known)]
     for node in survey.nodes if known else ():
-        if node.name not in member_hosts and node.name not in wish.dead:
-            found.append(HOST_NOT_MEMBER.on(node.name) if node.accessible else unreachable_host_finding(survey, node))
+        if node.name not in member_hosts and node.name not in options.dead:
+            found.append(
+                HOST_NOT_MEMBER.build_finding(node.name)
+                if node.is_accessible
+                else unreachable_host_finding(survey, node)
+            )
     return found + _alarm_findings(survey, known)
 
 
@@ -228,7 +243,7 @@ MEMBER_RETURNED = FindingType(
     fixed_in_passing=True,
 )
 
-OLD_QUORUM_RETURNED = MEMBER_RETURNED.variant(
+OLD_QUORUM_RETURNED = MEMBER_RETURNED.with_wording(
     N_(
         "{node} has come back with the data of member {member}, which this cluster has removed. {hosts} could form "
         "the OLD quorum and serve data from before the recovery"
@@ -237,21 +252,21 @@ OLD_QUORUM_RETURNED = MEMBER_RETURNED.variant(
 )
 
 
-def returned_findings(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> list[Finding]:
+def returned_member_findings(survey: Survey, options: RecoverOptions, known: Sequence[ClusterMember]) -> list[Finding]:
     """Report removed members that have come back with their old data."""
     if not known:
         return []
-    back = returned_members(survey, frozenset(member.id for member in known), wish.dead)
-    able = old_quorum(back)
+    back = find_returned_members(survey, frozenset(member.id for member in known), options.dead)
+    able = hosts_able_to_form_old_quorum(back)
     return [
-        (OLD_QUORUM_RETURNED if one.node in able else MEMBER_RETURNED).on(
+        (OLD_QUORUM_RETURNED if one.node in able else MEMBER_RETURNED).build_finding(
             one.node, member=f"{one.member_id:x}", hosts=", ".join(able)
         )
         for one in back
     ]
 
 
-ACTIVE_ALARM = STORED_ALARM.variant(N_("alarm {kind} of {members}"))
+ACTIVE_ALARM = STORED_ALARM.with_wording(N_("alarm {kind} of {members}"))
 
 
 def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Finding]:
@@ -265,6 +280,8 @@ def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Find
         kind, _, member = alarm.partition(" ")
         by_kind.setdefault(kind, []).append(names.get(member, member))
     return [
-        ACTIVE_ALARM.on(asked.name, kind=kind, members=", ".join(members), advice=alarm_advice(survey, asked, [kind]))
+        ACTIVE_ALARM.build_finding(
+            asked.name, kind=kind, members=", ".join(members), advice=alarm_advice(survey, asked, [kind])
+        )
         for kind, members in by_kind.items()
     ]

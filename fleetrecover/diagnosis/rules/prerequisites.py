@@ -4,23 +4,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.certificates import files_missing
-from fleetrecover.cluster.distributions import server_of
+from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import (
+    has_misnamed_peer_certificate,
     lacks_etcdctl,
-    misnamed_certificate,
+    list_missing_required_programs,
     peer_certificate,
-    programs_lacking,
     trusts_other_ca,
 )
 from fleetrecover.commands.causes import KUBEADM_FILES
-from fleetrecover.diagnosis.advice import is_rke, on_hosts, to_get_image
+from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, pull_image_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, validity_findings
-from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.rules.certificates import WRONG_CA, WRONG_NAMES, certificate_validity_findings
+from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import Certificate, NodeFacts, Survey
-from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual
 
 PATHS_MISSING = FindingType(
@@ -50,17 +50,17 @@ OTHER_ETCD = FindingType(
 )
 
 
-def installation_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def incomplete_installation_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Yield what is missing from etcd's installation on a host, other than its certificates."""
-    if node.missing_paths and not files_missing(node):
-        yield PATHS_MISSING.on(node.name, paths=", ".join(node.missing_paths))
+    if node.missing_paths and not list_tls_file_faults(node):
+        yield PATHS_MISSING.build_finding(node.name, paths=", ".join(node.missing_paths))
     if lacks_etcdctl(node):
-        yield NO_ETCDCTL.on(node.name)
+        yield NO_ETCDCTL.build_finding(node.name)
     if node.other_etcd:
-        yield OTHER_ETCD.on(node.name, path=node.other_etcd)
+        yield OTHER_ETCD.build_finding(node.name, path=node.other_etcd)
 
 
-_WRONG_PEER_NAMES = WRONG_NAMES.variant(
+_WRONG_PEER_NAMES = WRONG_NAMES.with_wording(
     N_("{node}: the other members would reject {path}, which is valid for {names} but not for {address}"),
     N_("have the cluster's CA issue {node}'s certificates for {address}, then run `{recover}`"),
     severity=Severity.ERROR,
@@ -68,32 +68,34 @@ _WRONG_PEER_NAMES = WRONG_NAMES.variant(
 
 _REISSUE = N_("give {node} the cluster's CA and certificates that it has issued, then run `{recover}`")
 
-_WRONG_PEER_ISSUER = WRONG_CA.variant(N_("{node}: {path} was not issued by the CA in {ca}"), _REISSUE)
+_WRONG_PEER_ISSUER = WRONG_CA.with_wording(N_("{node}: {path} was not issued by the CA in {ca}"), _REISSUE)
 
-_OTHER_CA = WRONG_CA.variant(N_("{node}: {ca} is another CA than that of {peer}"), _REISSUE)
+_OTHER_CA = WRONG_CA.with_wording(N_("{node}: {ca} is another CA than that of {peer}"), _REISSUE)
 
 
-def trust_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Iterator[Finding]:
+def peer_trust_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None = None) -> Iterator[Finding]:
     """Yield why other members would reject the host's certificates. `peer` has the CA that the cluster trusts."""
-    if server_of(survey, node) is None:  # k3s and RKE2 renew theirs when they start
-        yield from validity_findings(survey, node)
+    if k3s_or_rke2_server_of(survey, node) is None:  # k3s and RKE2 renew theirs when they start
+        yield from certificate_validity_findings(survey, node)
     found = peer_certificate(node)
     if found is None:
         return
-    if misnamed_certificate(node):
+    if has_misnamed_peer_certificate(node):
         names = ", ".join(found.names)
         advice = _reissue_advice(survey, found)
-        yield _WRONG_PEER_NAMES.on(node.name, path=found.path, names=names, address=found.peer_hosts[0], advice=advice)
+        yield _WRONG_PEER_NAMES.build_finding(
+            node.name, path=found.path, names=names, address=found.peer_hosts[0], advice=advice
+        )
     if found.ca_matches is False:
-        yield _WRONG_PEER_ISSUER.on(node.name, path=found.path, ca=found.ca)
+        yield _WRONG_PEER_ISSUER.build_finding(node.name, path=found.path, ca=found.ca)
     if peer is not None and trusts_other_ca(node, peer):
-        yield _OTHER_CA.on(node.name, ca=found.ca, peer=peer.name)
+        yield _OTHER_CA.build_finding(node.name, ca=found.ca, peer=peer.name)
 
 
 def _reissue_advice(survey: Survey, certificate: Certificate) -> str | None:
     """Return how the installer issues the peer certificates that lack their address; None if it is not known."""
     if is_rke(survey):
-        return suggest(
+        return render_advice(
             "have RKE issue the certificates for the addresses in cluster.yml (`{rotate}`, Rancher: Rotate Certificates), "
             "then run `{recover}`",
             rotate=manual.rke_rotate_certificates(),
@@ -101,21 +103,21 @@ def _reissue_advice(survey: Survey, certificate: Certificate) -> str | None:
     if certificate.path not in KUBEADM_FILES:
         return None
     commands = [
-        (node.host, manual.kubeadm_peer_certificate(found.path, found.key, node.hostname, found.peer_hosts[0]))
+        (node.host, manual.kubeadm_reissue_peer_cert(found.path, found.key, node.hostname, found.peer_hosts[0]))
         for node in survey.nodes
-        if (found := peer_certificate(node)) is not None and misnamed_certificate(node)
+        if (found := peer_certificate(node)) is not None and has_misnamed_peer_certificate(node)
     ]
-    lines = [formatted("`{}`", line) for line in on_hosts(survey.fleet, commands)]
-    return suggest("run {commands}, then `{recover}`", commands=joined(_(" and "), lines))
+    lines = [format_text("`{}`", line) for line in format_ssh_lines(survey.fleet, commands)]
+    return render_advice("run {commands}, then `{recover}`", commands=join_text(_(" and "), lines))
 
 
 def other_ca_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report a host whose etcd runs, but shares no CA with any healthy member."""
-    if not node.up or not survey.healthy or server_of(survey, node) is not None:
+    if not node.running_containers or not survey.healthy_nodes or k3s_or_rke2_server_of(survey, node) is not None:
         return
     found = peer_certificate(node)
-    if found is not None and all(trusts_other_ca(node, peer) for peer in survey.healthy):
-        yield _OTHER_CA.on(node.name, ca=found.ca, peer=survey.healthy[0].name)
+    if found is not None and all(trusts_other_ca(node, peer) for peer in survey.healthy_nodes):
+        yield _OTHER_CA.build_finding(node.name, ca=found.ca, peer=survey.healthy_nodes[0].name)
 
 
 PROGRAMS_NEEDED = FindingType(
@@ -135,11 +137,11 @@ _SURVIVOR_LACKS_IMAGE = FindingType(
 )
 
 
-def tool_findings(survey: Survey, node: NodeFacts, *, survivor: bool = False) -> Iterator[Finding]:
+def missing_tool_findings(survey: Survey, node: NodeFacts, *, survivor: bool = False) -> Iterator[Finding]:
     """Yield what the host lacks for getting new data or, as the `survivor`, for having its data copied and tested."""
-    if lacking := programs_lacking(survey, node, survivor=survivor):
-        yield PROGRAMS_NEEDED.on(node.name, programs=", ".join(f"`{name}`" for name in lacking))
+    if lacking := list_missing_required_programs(survey, node, survivor=survivor):
+        yield PROGRAMS_NEEDED.build_finding(node.name, programs=", ".join(f"`{name}`" for name in lacking))
     own = own_container(survey, node)
     if survivor and node.lacks_image and own is not None and own.id:
-        pull = to_get_image(survey, node, own.image)
-        yield _SURVIVOR_LACKS_IMAGE.on(node.name, image=own.image, pull=pull)
+        pull = pull_image_advice(survey, node, own.image)
+        yield _SURVIVOR_LACKS_IMAGE.build_finding(node.name, image=own.image, pull=pull)

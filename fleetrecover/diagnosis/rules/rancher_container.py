@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from fleetrecover.cluster.instances import called, own_container
-from fleetrecover.cluster.obstacles import current_error
+from fleetrecover.cluster.instances import describe_instance, own_container
+from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.rules.damage import damage_finding
-from fleetrecover.diagnosis.suggestions import OnHost, suggest
+from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import N_, _
-from fleetrecover.runtime import STANDS_IN_FOR, hand_of, has_etcd_program, is_rancher, manual, runtime_of
+from fleetrecover.runtime import STANDS_IN_FOR, has_etcd_program, is_rancher, manual, manual_commands_of, runtime_of
 
 STAND_IN = "rancher-etcd"
 """The name of the plain etcd container that runs on Rancher's data during a recovery."""
@@ -29,27 +29,32 @@ RANCHER_STOPPED = FindingType(
 
 def rancher_advice(survey: Survey, node: NodeFacts, container: Container) -> str:
     """Return the way on for an etcd inside Rancher's container: start it, or recover its files in a plain container."""
-    hand = hand_of(survey.fleet, node)
+    manual_commands = manual_commands_of(survey.fleet, node)
     if node.status is not None or container.data_path is None or node.data is None or not node.data.has_member:
         return ""
-    if node.log is not None and not node.damage and (node.wrapper_failed or not current_error(node)):
-        if container.running:
-            return _("`{logs}` shows why", logs=OnHost(survey.fleet, node.host, hand.logs(container.name)))
-        return suggest("`{start}`", start=OnHost(survey.fleet, node.host, manual.start(hand, container.name)))
+    if node.log is not None and not node.damage and (node.wrapper_failed or not unresolved_exit_error(node)):
+        if container.is_running:
+            return _("`{logs}` shows why", logs=OnHost(survey.fleet, node.host, manual_commands.logs(container.name)))
+        return render_advice(
+            "`{start}`",
+            start=OnHost(survey.fleet, node.host, manual.start_instance_command(manual_commands, container.name)),
+        )
     own_image = has_etcd_program(container)
     cli = runtime_of(survey.fleet, node.host).cli
-    swap = manual.stand_in_for_rancher(hand, cli, container, STAND_IN, container.image if own_image else "IMAGE")
-    steps = suggest(
+    swap = manual.swap_rancher_for_plain_etcd(
+        manual_commands, cli, container, STAND_IN, container.image if own_image else "IMAGE"
+    )
+    steps = render_advice(
         "stop Rancher and give its data to a plain etcd: `{swap}`. Then run `{recover}`. Once the cluster is healthy, "
         "`fleetrecover diagnose` prints the command that starts Rancher again",
         swap=OnHost(survey.fleet, node.host, swap),
     )
     if own_image:
         return steps
-    return suggest(
+    return render_advice(
         "{steps}. Rancher's image has no etcd program, so IMAGE must be an image of etcd {version}",
         steps=steps,
-        version=_version(node),
+        version=_describe_data_version(node),
     )
 
 
@@ -62,7 +67,7 @@ def damaged_rancher_finding(survey: Survey) -> Finding | None:
     return None
 
 
-def _version(node: NodeFacts) -> str:
+def _describe_data_version(node: NodeFacts) -> str:
     """Return the minor version of etcd that has written the data."""
     written = node.db.cluster_version if node.db is not None else ""
     if not written and node.log is not None:
@@ -70,13 +75,15 @@ def _version(node: NodeFacts) -> str:
     return written.rpartition(".")[0] if written else _("in the version that Rancher's log names")
 
 
-def stand_in_findings(survey: Survey) -> Iterator[Finding]:
+def temporary_rancher_etcd_findings(survey: Survey) -> Iterator[Finding]:
     """Report a healthy etcd that only stands in for Rancher's."""
-    for node in survey.healthy:
+    for node in survey.healthy_nodes:
         own = own_container(survey, node)
-        if own is None or any(node.open_keeps()):
+        if own is None or any(node.open_run_dirs()):
             continue
         if rancher := own.labels.get(STANDS_IN_FOR):
-            back = manual.back_to_rancher(hand_of(survey.fleet, node), own.name, rancher)
+            back = manual.switch_back_to_rancher(manual_commands_of(survey.fleet, node), own.name, rancher)
             command = OnHost(survey.fleet, node.host, back)
-            yield RANCHER_STOPPED.on(node.name, instance=called(survey, node, own), command=command)
+            yield RANCHER_STOPPED.build_finding(
+                node.name, instance=describe_instance(survey, node, own), command=command
+            )

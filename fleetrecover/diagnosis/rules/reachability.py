@@ -11,22 +11,31 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster._liveness import living_outsiders, sighting_of
-from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved, ssh_responds
-from fleetrecover.cluster.histories import is_given_up
-from fleetrecover.cluster.leaders import leading
-from fleetrecover.cluster.members import ClusterMember, locate_members, voting
+from fleetrecover.cluster._liveness import find_host_sighting, live_members_outside_inventory
+from fleetrecover.cluster.declared_dead import (
+    dead_argument_for,
+    find_responding_dead_hosts,
+    resolve_dead_arguments,
+    ssh_responds,
+)
+from fleetrecover.cluster.histories import is_data_given_up
+from fleetrecover.cluster.leaders import reported_leader_ids
+from fleetrecover.cluster.members import ClusterMember, map_members_to_hosts, voting_members
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis._outsiders import describe_outsiders, inventory_advice, outsiders
-from fleetrecover.diagnosis.advice import by_etcdctl, engine_advice, to_stop
-from fleetrecover.diagnosis.data_advice import backup_advice
+from fleetrecover.diagnosis._outsiders import (
+    add_to_inventory_advice,
+    describe_live_outside_members,
+    members_outside_inventory,
+)
+from fleetrecover.diagnosis.advice import format_etcdctl_line, format_stop_etcd_line, runtime_down_advice
+from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import NOT_CHECKED
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import InputError, MissingProgram, Refused, without_host
+from fleetrecover.errors import InputError, MissingProgram, Refused, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.language import N_, _, formatted, joined, ngettext
+from fleetrecover.language import N_, _, format_text, join_text, ngettext
 from fleetrecover.runtime import runtime_of
 
 _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
@@ -38,56 +47,60 @@ UNACCOUNTED = FindingType("unaccounted", Severity.ERROR, "{problem}")
 """A voter may still be running where we cannot see it. Its text is assembled from the causes."""
 
 
-def unaccounted_finding(
+def unaccounted_voters_finding(
     survey: Survey,
     labels: Sequence[str],
     known: Sequence[ClusterMember],
-    so: str = "",
+    summary: str = "",
     *,
     dead: frozenset[str] = frozenset(),
     command: str = "recover",
 ) -> Finding:
     """Return the finding for voters that may be serving elsewhere. `labels` are the result of `unaccounted`.
 
-    `so` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
+    `summary` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
     """
-    by_label = _by_label(survey, known)
+    by_label = _index_by_label(survey, known)
     missing = [each for each in map(by_label.get, labels) if isinstance(each, ClusterMember)]
-    if alive := [member for member in missing if member.id in living_outsiders(survey)]:
-        return UNACCOUNTED.on(None, problem=describe_outsiders(survey, alive), advice=inventory_advice(survey, alive))
+    if alive := [member for member in missing if member.id in live_members_outside_inventory(survey)]:
+        return UNACCOUNTED.build_finding(
+            None, problem=describe_live_outside_members(survey, alive), advice=add_to_inventory_advice(survey, alive)
+        )
     hosts, without_host = [], []
     for label in labels:
-        host = _host(survey, label, by_label.get(label))
+        host = _find_node_for_label(survey, label, by_label.get(label))
         if host is None:
             without_host.append(label)
         else:
             hosts.append(host)
-    message = so or _why_unaccounted(labels, hosts)
+    message = summary or _describe_unaccounted_voters(labels, hosts)
     if hosts:
-        causes = [formatted("{}: {}", node.name, cause(survey, node)) for node in hosts]
-        message += formatted(" ({})", joined("; ", causes))
-    advice = _advice(survey, labels, hosts, by_label, Again(command, dead))
+        causes = [format_text("{}: {}", node.name, describe_why_inaccessible(survey, node)) for node in hosts]
+        message += format_text(" ({})", join_text("; ", causes))
+    advice = _unaccounted_voters_advice(survey, labels, hosts, by_label, Again(command, dead))
     if without_host:
         # `--dead` gives up a member's writes, so every place where its disk may be is named first.
-        unread = [node for node in survey.nodes if not node.accessible and node.name not in dead and node not in hosts]
-        advice = _after_unread_hosts(survey, unread, without_host, advice)
-        advice = _after_unmatched_hosts(survey, known, without_host, advice)
+        unread = [
+            node for node in survey.nodes if not node.is_accessible and node.name not in dead and node not in hosts
+        ]
+        advice = _prepend_unread_hosts_advice(survey, unread, without_host, advice)
+        advice = _prepend_unmatched_hosts_advice(survey, known, without_host, advice)
         if not unread:
-            advice = _after_dead_hosts(survey, dead, without_host, advice)
-    return UNACCOUNTED.on(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
+            advice = _prepend_dead_hosts_advice(survey, dead, without_host, advice)
+    return UNACCOUNTED.build_finding(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
 
 
-def _by_label(survey: Survey, members: Sequence[ClusterMember]) -> dict[str, ClusterMember | NodeFacts]:
+def _index_by_label(survey: Survey, members: Sequence[ClusterMember]) -> dict[str, ClusterMember | NodeFacts]:
     """Return what each label names. A host wins over a member, and the first of two members with one name keeps it."""
-    named: dict[str, ClusterMember | NodeFacts] = {member.by_id: member for member in members}
+    named: dict[str, ClusterMember | NodeFacts] = {member.id_label: member for member in members}
     named |= {member.label: member for member in reversed(members)}
     named |= {node.name: node for node in survey.nodes}
     return named
 
 
-def _why_unaccounted(labels: Sequence[str], hosts: Sequence[NodeFacts]) -> str:
+def _describe_unaccounted_voters(labels: Sequence[str], hosts: Sequence[NodeFacts]) -> str:
     """Say why these voters may still be running. `hosts` are those of them that the inventory has."""
-    names = joined(", ", labels)
+    names = join_text(", ", labels)
     if not hosts:
         return ngettext(
             "{names} is on no host of the inventory and not declared dead, and may still be running elsewhere",
@@ -95,7 +108,7 @@ def _why_unaccounted(labels: Sequence[str], hosts: Sequence[NodeFacts]) -> str:
             len(labels),
             names=names,
         )
-    if len(hosts) == len(labels) and all(map(_denies_access, hosts)):
+    if len(hosts) == len(labels) and all(map(_responds_but_denies_login, hosts)):
         return ngettext(
             "{names} responds but could not be checked, and its etcd may still be running",
             "{names} respond but could not be checked, and their etcd may still be running",
@@ -110,45 +123,49 @@ def _why_unaccounted(labels: Sequence[str], hosts: Sequence[NodeFacts]) -> str:
     )
 
 
-def _after_unread_hosts(survey: Survey, unread: Sequence[NodeFacts], lost: Sequence[str], advice: str) -> str:
+def _prepend_unread_hosts_advice(survey: Survey, unread: Sequence[NodeFacts], lost: Sequence[str], advice: str) -> str:
     """Disks get swapped, so a host that could not be read may have a lost member's data."""
     if not unread:
         return advice
-    return joined("; ", [*(may_hold_member(survey, node, lost) for node in unread), advice])
+    return join_text("; ", [*(host_may_hold_member_advice(survey, node, lost) for node in unread), advice])
 
 
-def _after_unmatched_hosts(survey: Survey, members: Sequence[ClusterMember], lost: Sequence[str], advice: str) -> str:
+def _prepend_unmatched_hosts_advice(
+    survey: Survey, members: Sequence[ClusterMember], lost: Sequence[str], advice: str
+) -> str:
     """A host without an etcd definition is matched by its address alone, which may not be the one that etcd used."""
     matched = {member.host for member in members}
-    hosts = [node.name for node in survey.nodes if node.accessible and not node.containers and node.name not in matched]
+    hosts = [
+        node.name for node in survey.nodes if node.is_accessible and not node.containers and node.name not in matched
+    ]
     if not hosts:
         return advice
     return _(
         "if {lost} ran on {hosts}, set etcd_address there in the inventory to the address in its peer URL. Otherwise: "
         "{advice}",
-        lost=joined(_(" or "), lost),
-        hosts=joined(_(" or "), hosts),
+        lost=join_text(_(" or "), lost),
+        hosts=join_text(_(" or "), hosts),
         advice=advice,
     )
 
 
-def _after_dead_hosts(survey: Survey, dead: frozenset[str], lost: Sequence[str], advice: str) -> str:
+def _prepend_dead_hosts_advice(survey: Survey, dead: frozenset[str], lost: Sequence[str], advice: str) -> str:
     """The operator declared a host dead without knowing that it may have another member's data."""
-    gone = [node.name for node in survey.nodes if not node.accessible and node.name in dead]
+    gone = [node.name for node in survey.nodes if not node.is_accessible and node.name in dead]
     if not gone:
         return advice
     return _(
         "if {gone} still exists, bring it back: it may have the data of {lost}; {advice}",
-        gone=joined(_(" or "), gone),
-        lost=joined(_(" or "), lost),
+        gone=join_text(_(" or "), gone),
+        lost=join_text(_(" or "), lost),
         advice=advice,
     )
 
 
-def may_hold_member(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
+def host_may_hold_member_advice(survey: Survey, node: NodeFacts, lost: Sequence[str]) -> str:
     """Return the advice for an unreadable host that may hold a member without a host, since disks get swapped."""
-    back = _restore_access(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
-    return _("{advice}: it may have the data of {lost}", advice=back, lost=joined(_(" or "), lost))
+    back = _restore_access_advice(survey, node) if ssh_responds(node) else _("bring {node} back", node=node.name)
+    return _("{advice}: it may have the data of {lost}", advice=back, lost=join_text(_(" or "), lost))
 
 
 REPAIR_ADVICE = N_("`{recover}` repairs it, with no reset")
@@ -173,68 +190,78 @@ MEMBER_UNHEALTHY = FindingType(
     "member-unhealthy", Severity.WARNING, N_("{member} is not healthy"), REPAIR_ADVICE, needs_repair=True
 )
 
-MEMBER_WITHOUT_HOST = MEMBER_GONE.variant(MEMBER_GONE.message, waits=True)
+MEMBER_WITHOUT_HOST = MEMBER_GONE.with_wording(MEMBER_GONE.message, waits=True)
 
-MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.variant(N_("{member} cannot be managed: {cause}"), waits=True)
+MEMBER_UNREACHABLE = MEMBER_UNHEALTHY.with_wording(N_("{member} cannot be managed: {cause}"), waits=True)
 
 MEMBER_NOT_CHECKED = FindingType(
     NOT_CHECKED, Severity.WARNING, N_("{member} was not checked: {cause}"), needs_repair=True, waits=True
 )
 """Its host responds, but does not let us survey it. That says nothing about the member."""
 
-UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.variant(
+UNSTARTED_AND_UNREACHABLE = MEMBER_UNSTARTED.with_wording(
     N_("{member} was added as a member but has not started, and is unreachable: {cause}"), waits=True
 )
 
 
-def unreachable_member_finding(survey: Survey, seat: ClusterMember, dead: frozenset[str]) -> Finding | None:
+def unreachable_member_finding(survey: Survey, member: ClusterMember, dead: frozenset[str]) -> Finding | None:
     """Return a finding if a member of the available cluster is unreachable and has not been declared dead."""
-    if seat.among(dead):
+    if member.is_named_in(dead):
         return None
-    removes = Rerun(("recover",), (dead_argument_for(survey, seat),))
+    removes = Rerun(("recover",), (dead_argument_for(survey, member),))
     # The current leader is alive, so `--dead` is not offered for it.
     gone = (
         ""
-        if seat.id in leading(survey)
+        if member.id in reported_leader_ids(survey)
         else _("; or, if gone for good and powered off, remove with `{removes}`", removes=removes)
     )
-    if seat.host is None and seat.id in living_outsiders(survey):
-        return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=inventory_advice(survey, [seat]))
-    if seat.host is None:
-        hidden = [node for node in survey.nodes if not node.accessible and node.name not in dead]
+    if member.host is None and member.id in live_members_outside_inventory(survey):
+        return MEMBER_WITHOUT_HOST.build_finding(
+            None, member=member.label_with_noun, advice=add_to_inventory_advice(survey, [member])
+        )
+    if member.host is None:
+        hidden = [node for node in survey.nodes if not node.is_accessible and node.name not in dead]
         advice = _("add its host to the inventory{gone}", gone=gone)
-        advice = joined("; ", [*(may_hold_member(survey, node, [seat.label]) for node in hidden), advice])
-        return MEMBER_WITHOUT_HOST.on(None, member=seat.called, advice=advice)
-    node = survey.node(seat.host)
-    if node.accessible or node.healthy:
+        advice = join_text(
+            "; ", [*(host_may_hold_member_advice(survey, node, [member.label]) for node in hidden), advice]
+        )
+        return MEMBER_WITHOUT_HOST.build_finding(None, member=member.label_with_noun, advice=advice)
+    node = survey.node(member.host)
+    if node.is_accessible or node.is_healthy:
         return None
     if ssh_responds(node):
-        advice = _or_replaced(survey, [node], _restore_access(survey, node))
+        advice = _append_replaced_host_advice(survey, [node], _restore_access_advice(survey, node))
     else:
         advice = _("bring {node} back{gone}", node=node.name, gone=gone)
-    if not seat.name:
-        return UNSTARTED_AND_UNREACHABLE.on(node.name, member=seat.label, cause=cause(survey, node), advice=advice)
-    kind = MEMBER_NOT_CHECKED if _denies_access(node) else MEMBER_UNREACHABLE
-    return kind.on(node.name, member=seat.called, cause=cause(survey, node), advice=advice)
+    if not member.name:
+        return UNSTARTED_AND_UNREACHABLE.build_finding(
+            node.name, member=member.label, cause=describe_why_inaccessible(survey, node), advice=advice
+        )
+    kind = MEMBER_NOT_CHECKED if _responds_but_denies_login(node) else MEMBER_UNREACHABLE
+    return kind.build_finding(
+        node.name, member=member.label_with_noun, cause=describe_why_inaccessible(survey, node), advice=advice
+    )
 
 
-def _denies_access(node: NodeFacts) -> bool:
+def _responds_but_denies_login(node: NodeFacts) -> bool:
     """Return whether a host responds to SSH, but the login fails or a program that we need is missing."""
     return not node.reachable and ssh_responds(node)
 
 
 def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     """Return the advice for etcd refusing a new member while a voter is disconnected, or "" if all are reachable."""
-    found = locate_members(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
+    found = map_members_to_hosts(survey, tuple(listed), frozenset(member.id for member in listed if member.learner))
     away = [
         cluster_member
-        for cluster_member in voting(found)
-        if cluster_member.host is None or not survey.node(cluster_member.host).accessible
+        for cluster_member in voting_members(found)
+        if cluster_member.host is None or not survey.node(cluster_member.host).is_accessible
     ]
     if not away:
         return ""
-    names = joined(_(" and "), (cluster_member.label for cluster_member in away))
-    gone = Again("recover", frozenset()).with_dead(dead_argument_for(survey, cluster_member) for cluster_member in away)
+    names = join_text(_(" and "), (cluster_member.label for cluster_member in away))
+    gone = Again("recover", frozenset()).format_with_dead(
+        dead_argument_for(survey, cluster_member) for cluster_member in away
+    )
     return ngettext(
         "etcd accepts no new member until every voter is connected, and {names} is unreachable: bring {names} back; "
         "or, if gone for good and powered off: {gone}",
@@ -250,7 +277,7 @@ HOST_NOT_MEMBER = FindingType(
     "host-not-member", Severity.WARNING, N_("{node} is not a member of the cluster"), REPAIR_ADVICE, needs_repair=True
 )
 
-NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
+NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.with_wording(
     N_("{node} is not a member of the cluster, and is unreachable: {cause}"),
     N_("{fix}, then `{recover}` adds it"),
     waits=True,
@@ -260,16 +287,16 @@ NON_MEMBER_UNREACHABLE = HOST_NOT_MEMBER.variant(
 def unreachable_host_finding(survey: Survey, node: NodeFacts) -> Finding:
     """Return the finding for an unreachable host that is not a member of the available cluster."""
     fix = (
-        _restore_access(survey, node)
+        _restore_access_advice(survey, node)
         if ssh_responds(node)
         else _("start {node} (keep its disk if you can)", node=node.name)
     )
-    return NON_MEMBER_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix)
+    return NON_MEMBER_UNREACHABLE.build_finding(node.name, cause=describe_why_inaccessible(survey, node), fix=fix)
 
 
 NO_SURVIVOR = FindingType("no-survivor", Severity.ERROR, "{problem}")
 
-SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
+SURVIVOR_UNREACHABLE = NO_SURVIVOR.with_wording(
     N_("the WAL of --survivor {node} cannot be read: {cause}"), N_("{fix}; or {otherwise}")
 )
 
@@ -277,31 +304,33 @@ SURVIVOR_UNREACHABLE = NO_SURVIVOR.variant(
 def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str) -> Finding:
     """Return the finding for a `--survivor` that cannot be reached. `otherwise` is the alternative to bringing it back."""
     fix = (
-        _restore_access(survey, node)
+        _restore_access_advice(survey, node)
         if ssh_responds(node)
         else _("bring {node} back, then run the same command again", node=node.name)
     )
-    return SURVIVOR_UNREACHABLE.on(node.name, cause=cause(survey, node), fix=fix, otherwise=otherwise)
+    return SURVIVOR_UNREACHABLE.build_finding(
+        node.name, cause=describe_why_inaccessible(survey, node), fix=fix, otherwise=otherwise
+    )
 
 
-def _host(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
+def _find_node_for_label(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
     if isinstance(found, NodeFacts):
         return found
     name = found.host if found is not None else None
     return survey.node(name) if name is not None else None
 
 
-def cause(survey: Survey, node: NodeFacts) -> str:
+def describe_why_inaccessible(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
-        reason = without_host(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
+        reason = strip_host_prefix(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
         return _(
             "SSH works, but `{cli}` is not responding: {details}",
             cli=runtime_of(survey.fleet, node.host).cli,
             details=reason,
         )
     reason = node.problem.message if node.problem else _("cannot be reached")
-    return without_host(node.name, reason)
+    return strip_host_prefix(node.name, reason)
 
 
 @dataclass(frozen=True)
@@ -311,12 +340,12 @@ class Again:
     command: str
     dead: frozenset[str]
 
-    def with_dead(self, words: Iterable[str]) -> str:
+    def format_with_dead(self, words: Iterable[str]) -> str:
         """Return the command in backquotes, with these names declared dead as well."""
         # `command` is shell text whose arguments the caller has quoted.
-        return formatted("`{}`", Rerun(tuple(shlex.split(self.command)), (*sorted(self.dead), *words)))
+        return format_text("`{}`", Rerun(tuple(shlex.split(self.command)), (*sorted(self.dead), *words)))
 
-    def if_gone(self, silent: Sequence[str]) -> str:
+    def format_if_gone_clause(self, silent: Sequence[str]) -> str:
         """Return the clause that offers `--dead` for these hosts, or "" if there are none."""
         if not silent:
             return ""
@@ -325,20 +354,20 @@ class Again:
             "; if {silent} are gone for good and powered off: {command}",
             len(silent),
             silent=", ".join(silent),
-            command=self.with_dead(silent),
+            command=self.format_with_dead(silent),
         )
 
 
-def _advice_for_silent(survey: Survey, names: str, again: Again, words: Sequence[str], *, has_hosts: bool) -> str:
+def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Sequence[str], *, has_hosts: bool) -> str:
     """Return the advice for voters that no host answers for. `words` are their arguments of `--dead`."""
-    command = again.with_dead(words)
+    command = again.format_with_dead(words)
     if not any(node.log is not None for node in survey.nodes):
-        if backup_advice(survey):
+        if restore_latest_backup_advice(survey):
             return _(
                 "make {names} reachable. If gone for good and powered off, {command} shows how to restore the older "
                 "data that a run has backed up",
                 names=names,
-                command=Again("diagnose", again.dead).with_dead(words),
+                command=Again("diagnose", again.dead).format_with_dead(words),
             )
         return _(
             "make {names} reachable: no other member's WAL is readable. If gone for good, only a backup or a snapshot "
@@ -349,7 +378,9 @@ def _advice_for_silent(survey: Survey, names: str, again: Again, words: Sequence
         return _(
             "make {names} reachable; or, if gone for good and powered off: {command}", names=names, command=command
         )
-    there = (node for node in survey.nodes if node.accessible and node.has_member and not is_given_up(node))
+    there = (
+        node for node in survey.nodes if node.is_accessible and node.has_member_data and not is_data_given_up(node)
+    )
     unread = ", ".join(node.name for node in there if node.log is None)
     if unread:
         return _(
@@ -366,36 +397,42 @@ def _advice_for_silent(survey: Survey, names: str, again: Again, words: Sequence
     )
 
 
-def _advice(
+def _unaccounted_voters_advice(
     survey: Survey,
     labels: Sequence[str],
     hosts: Sequence[NodeFacts],
-    of: dict[str, ClusterMember | NodeFacts],
+    by_label: dict[str, ClusterMember | NodeFacts],
     again: Again,
 ) -> str:
     alive = [node for node in hosts if ssh_responds(node)]
     silent = [node for node in hosts if not ssh_responds(node)]
-    remedies = list(dict.fromkeys(_restore_access(survey, node) for node in alive))
+    remedies = list(dict.fromkeys(_restore_access_advice(survey, node) for node in alive))
     if remedies:
-        remedies[-1] = _or_replaced(survey, alive, remedies[-1])
+        remedies[-1] = _append_replaced_host_advice(survey, alive, remedies[-1])
     if silent and not any(ssh_responds(node) for node in survey.nodes):
         hints = dict.fromkeys(node.problem.hint for node in silent if node.problem and node.problem.hint)
         remedies.append(
             _(
                 "no host responds, so check this machine first (network, gateway, DNS, firewall): {hints}",
-                hints=joined("; ", hints) or _("`fleetrecover survey` shows what was tried"),
+                hints=join_text("; ", hints) or _("`fleetrecover survey` shows what was tried"),
             )
         )
-        return joined("; ", remedies)
-    words = [_word(survey, label, of.get(label)) for label in labels if _nobody_answers(label, of.get(label), alive)]
+        return join_text("; ", remedies)
+    words = [
+        _dead_argument_for_label(survey, label, by_label.get(label))
+        for label in labels
+        if _has_no_responding_host(label, by_label.get(label), alive)
+    ]
     if words:
-        names = joined(", ", (label for label in labels if _nobody_answers(label, of.get(label), alive)))
-        advice = _advice_for_silent(survey, names, again, words, has_hosts=bool(hosts))
-        remedies.append(_after_moved_hosts(survey, names, advice) if silent else advice)
-    return joined("; ", remedies)
+        names = join_text(
+            ", ", (label for label in labels if _has_no_responding_host(label, by_label.get(label), alive))
+        )
+        advice = _silent_voters_advice(survey, names, again, words, has_hosts=bool(hosts))
+        remedies.append(_prepend_moved_hosts_advice(survey, names, advice) if silent else advice)
+    return join_text("; ", remedies)
 
 
-def _after_moved_hosts(survey: Survey, silent: str, advice: str) -> str:
+def _prepend_moved_hosts_advice(survey: Survey, silent: str, advice: str) -> str:
     """What has changed one host's address has probably changed the others', and those hosts still have their data."""
     moved = [node.name for node in survey.nodes if node.lost_peer_addresses or node.lost_addresses]
     if not moved:
@@ -409,28 +446,28 @@ def _after_moved_hosts(survey: Survey, silent: str, advice: str) -> str:
     )
 
 
-def _nobody_answers(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
+def _has_no_responding_host(label: str, found: ClusterMember | NodeFacts | None, alive: Sequence[NodeFacts]) -> bool:
     name = found.host if isinstance(found, ClusterMember) else label
     return name not in {node.name for node in alive}
 
 
-def _word(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> str:
+def _dead_argument_for_label(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> str:
     """Return the argument of `--dead` for it: the host, else the member's name, else its ID."""
     if isinstance(found, ClusterMember):
         return dead_argument_for(survey, found)
     return label
 
 
-def _restore_access(survey: Survey, node: NodeFacts) -> str:
+def _restore_access_advice(survey: Survey, node: NodeFacts) -> str:
     """Return the advice for a host that responds. Hosts with the same remedy get the same text, so it is printed once."""
     if node.reachable:
-        return engine_advice(survey, node)
+        return runtime_down_advice(survey, node)
     problem = node.problem or Problem("login", "")
     remedy = problem.kind, problem.hint
     alike = [each.name for each in survey.nodes if each.problem and (each.problem.kind, each.problem.hint) == remedy]
     hosts, hint = ", ".join(alike) or node.name, problem.hint or _("see `fleetrecover survey`")
     if problem.kind in (MissingProgram.kind, *_NOT_ABOUT_LOGIN):
-        return formatted("{}: {}", hosts, hint)
+        return format_text("{}: {}", hosts, hint)
     return ngettext(
         "{node} is powered on, but the login failed: {hint}",
         "{node} are powered on, but the login failed: {hint}",
@@ -440,9 +477,9 @@ def _restore_access(survey: Survey, node: NodeFacts) -> str:
     )
 
 
-def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str:
+def _append_replaced_host_advice(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str:
     """Add the way on for hosts that may be gone, and cannot be declared dead because their addresses answer."""
-    hosts = [node.name for node in nodes if _may_be_a_stranger(survey, node)]
+    hosts = [node.name for node in nodes if _may_be_another_machine(survey, node)]
     if not hosts or not any(node.reachable for node in survey.nodes):
         return advice
     return _(
@@ -453,9 +490,9 @@ def _or_replaced(survey: Survey, nodes: Sequence[NodeFacts], advice: str) -> str
     )
 
 
-def _may_be_a_stranger(survey: Survey, node: NodeFacts) -> bool:
+def _may_be_another_machine(survey: Survey, node: NodeFacts) -> bool:
     """A host whose etcd answers as one of this cluster would be alive without its inventory entry too."""
-    sighting = sighting_of(survey, node.name)
+    sighting = find_host_sighting(survey, node.name)
     if sighting is not None and sighting.is_this_cluster:
         return False
     return node.problem is not None and node.problem.kind in _MAY_BE_A_STRANGER
@@ -476,16 +513,16 @@ STATUS_UNKNOWN = FindingType(
 def unresponsive_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     """Return the finding for hosts whose etcd runs and could form a quorum, but could not be queried."""
     first = survey.node(mute[0])
-    return STATUS_UNKNOWN.on(
+    return STATUS_UNKNOWN.build_finding(
         first.name,
         hosts=", ".join(mute),
         problem=first.status_problem.message if first.status_problem is not None else _("no answer"),
-        status=by_etcdctl(survey, first, "endpoint status"),
-        stop=to_stop(survey, first),
+        status=format_etcdctl_line(survey, first, "endpoint status"),
+        stop=format_stop_etcd_line(survey, first),
     )
 
 
-def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[ClusterMember]) -> None:
+def validate_dead_and_survivor(survey: Survey, options: RecoverOptions, known: Sequence[ClusterMember]) -> None:
     """Raise InputError if `--dead` or `--survivor` names an unknown host or member.
 
     If no member is known, every name is accepted for `--dead`.
@@ -494,7 +531,7 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
     members = {cluster_member.name for cluster_member in known if cluster_member.name} | {
         hex_id(cluster_member.id) for cluster_member in known
     }
-    unknown = wish.dead - hosts - members - {member for __, member in wish.meant} if members else ()
+    unknown = options.dead - hosts - members - {member for __, member in options.meant} if members else ()
     for name in sorted(unknown):
         raise InputError(
             _("--dead {name}: there is no such host in the inventory and no such member in the cluster", name=name),
@@ -505,83 +542,90 @@ def validate_options(survey: Survey, wish: RecoverOptions, known: Sequence[Clust
                 name=name,
             ),
         )
-    if wish.survivor is not None and wish.survivor not in hosts:
+    if options.survivor is not None and options.survivor not in hosts:
         raise InputError(
-            _("--survivor {survivor}: there is no such host in the inventory", survivor=wish.survivor),
+            _("--survivor {survivor}: there is no such host in the inventory", survivor=options.survivor),
             hint=_("hosts: {hosts}", hosts=", ".join(sorted(hosts))),
         )
-    if wish.survivor in wish.dead:
-        word = next((word for word, host in sorted(wish.spelt) if host == wish.survivor), wish.survivor)
+    if options.survivor in options.dead:
+        word = next((word for word, host in sorted(options.spelt) if host == options.survivor), options.survivor)
         raise InputError(
-            _("{survivor} cannot be both --survivor and --dead", survivor=wish.survivor),
+            _("{survivor} cannot be both --survivor and --dead", survivor=options.survivor),
             hint=_("leave --dead {name} out if the host is up; otherwise leave --survivor out", name=word),
         )
 
 
-def refuse_living_dead(survey: Survey, wish: RecoverOptions) -> None:
+def refuse_dead_hosts_that_respond(survey: Survey, options: RecoverOptions) -> None:
     """Raise Refused if a host or member that was declared dead is alive, and say how far a host's WAL is ahead."""
-    _refuse_living_outsiders(survey, wish)
-    alive = dead_but_responding(survey, wish)
-    if not alive or wish.survivor in resolved(survey, wish).dead:
-        return  # `validate_options` refuses a survivor that is also declared dead
-    evidence = joined("; ", (_signs_of_life(survey, node, wish) for node in alive))
-    stands_for = dict(resolved(survey, wish).spelt)
-    typed = [word for node in alive for word in sorted(wish.dead) if stands_for.get(word, word) == node.name]
+    _refuse_live_outside_members(survey, options)
+    alive = find_responding_dead_hosts(survey, options)
+    if not alive or options.survivor in resolve_dead_arguments(survey, options).dead:
+        return  # `validate_dead_and_survivor` refuses a survivor that is also declared dead
+    evidence = join_text("; ", (_describe_signs_of_life(survey, node, options) for node in alive))
+    stands_for = dict(resolve_dead_arguments(survey, options).spelt)
+    typed = [word for node in alive for word in sorted(options.dead) if stands_for.get(word, word) == node.name]
     words = " ".join(f"--dead {shlex.quote(word)}" for word in typed)
-    raise Refused.unchanged(
+    raise Refused.with_nothing_changed(
         _("{details}; --dead is for hosts that are powered off", details=evidence),
         hint=_(
             "leave {options} out: {alive}",
             options=words,
-            alive=joined(_(" and "), (_dead_advice(survey, node) for node in alive)),
+            alive=join_text(_(" and "), (_responding_dead_host_advice(survey, node) for node in alive)),
         ),
     )
 
 
-def _refuse_living_outsiders(survey: Survey, options: RecoverOptions) -> None:
-    living = living_outsiders(survey)
-    dead = resolved(survey, options).dead if living else frozenset()
-    members = [member for member in outsiders(survey) if member.id in living and member.among(dead)]
+def _refuse_live_outside_members(survey: Survey, options: RecoverOptions) -> None:
+    living = live_members_outside_inventory(survey)
+    dead = resolve_dead_arguments(survey, options).dead if living else frozenset()
+    members = [
+        member for member in members_outside_inventory(survey) if member.id in living and member.is_named_in(dead)
+    ]
     if members:
-        raise Refused.unchanged(
-            _("{details}; --dead is for hosts that are powered off", details=describe_outsiders(survey, members)),
-            hint=inventory_advice(survey, members),
+        raise Refused.with_nothing_changed(
+            _(
+                "{details}; --dead is for hosts that are powered off",
+                details=describe_live_outside_members(survey, members),
+            ),
+            hint=add_to_inventory_advice(survey, members),
         )
 
 
-def _signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
-    if node.healthy:
+def _describe_signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
+    if node.is_healthy:
         return _("{node} responds to SSH, and its etcd is healthy", node=node.name)
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
         return _(
-            "{node} responds, so it is powered on: {message}", node=node.name, message=_message(node, node.problem)
+            "{node} responds, so it is powered on: {message}",
+            node=node.name,
+            message=_problem_message(node, node.problem),
         )
     if not node.reachable:
         return _(
             "{node} responds to SSH, but the login failed: {message}",
             node=node.name,
-            message=_message(node, node.problem),
+            message=_problem_message(node, node.problem),
         )
     if node.cli_version is None:
-        hand = runtime_of(survey.fleet, node.host).hand
+        manual_commands = runtime_of(survey.fleet, node.host).hand
         return _(
             "{node} responds to SSH, but its {engine} is not responding: {message}",
             node=node.name,
-            engine=hand.engine,
-            message=_message(node, node.cli_problem),
+            engine=manual_commands.engine,
+            message=_problem_message(node, node.cli_problem),
         )
-    return _("{node} responds to SSH{lead}", node=node.name, lead=_lead(survey, node, options))
+    return _("{node} responds to SSH{lead}", node=node.name, lead=_describe_wal_lead(survey, node, options))
 
 
-def _message(node: NodeFacts, problem: Problem | None) -> str:
-    return without_host(node.name, problem.message) if problem is not None else _("no answer")
+def _problem_message(node: NodeFacts, problem: Problem | None) -> str:
+    return strip_host_prefix(node.name, problem.message) if problem is not None else _("no answer")
 
 
-def _lead(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
+def _describe_wal_lead(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
     """Describe how far a node's WAL is ahead of all others. Return "" if it is not ahead or cannot be read."""
     if node.log is None:
         return ""
-    dead = resolved(survey, options).dead
+    dead = resolve_dead_arguments(survey, options).dead
     ends = [(other.log.last, other.name) for other in survey.nodes if other.log is not None and other.name not in dead]
     best = max(ends, default=None)
     if best is None:
@@ -589,7 +633,7 @@ def _lead(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
     end, name = best
     ahead = node.log.last.index - end.index
     if node.log.last > end and ahead > 0:
-        return _(" and its WAL is {entries} ahead of {name}", entries=entries(ahead), name=name)
+        return _(" and its WAL is {entries} ahead of {name}", entries=format_entry_count(ahead), name=name)
     if node.log.last > end:
         return _(
             " and its WAL ends in term {last_term}, {name}'s in term {end_term}",
@@ -600,26 +644,28 @@ def _lead(survey: Survey, node: NodeFacts, options: RecoverOptions) -> str:
     return ""
 
 
-def entries(count: int) -> str:
+def format_entry_count(count: int) -> str:
     """Return a number of log entries in words.
 
-    >>> entries(1), entries(1100)
+    >>> format_entry_count(1), format_entry_count(1100)
     ('1 entry', '1,100 entries')
     """
     return ngettext("{count:,} entry", "{count:,} entries", count, count=count)
 
 
-def _dead_advice(survey: Survey, node: NodeFacts) -> str:
+def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
     if node.problem is not None and node.problem.kind in _NOT_ABOUT_LOGIN:
         reason = node.problem.hint or _("see `fleetrecover survey`")
         fix = _("make {node} reachable ({reason}), or power it off", node=node.name, reason=reason)
-        return _or_replaced(survey, [node], fix)
+        return _append_replaced_host_advice(survey, [node], fix)
     if not node.reachable:
         why = node.problem.hint if node.problem is not None and node.problem.hint else _("check the SSH user and key")
         fix = _("fix the login to {node} ({reason}), or power it off", node=node.name, reason=why)
-        return _or_replaced(survey, [node], fix)
+        return _append_replaced_host_advice(survey, [node], fix)
     if node.cli_version is None:
-        return _("{advice}; or power {node} off to exclude it", advice=engine_advice(survey, node), node=node.name)
+        return _(
+            "{advice}; or power {node} off to exclude it", advice=runtime_down_advice(survey, node), node=node.name
+        )
     if node.log is None:
         return _("{node} will be stopped and added as a new member, with or without its data", node=node.name)
     return _("{node}'s etcd will be stopped like the others, and its WAL counts as evidence", node=node.name)

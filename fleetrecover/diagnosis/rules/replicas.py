@@ -11,59 +11,63 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.histories import GIVEN_UP, History
-from fleetrecover.cluster.instances import noun_for, own_container
-from fleetrecover.cluster.lineage import ForkPoint, fork_points
+from fleetrecover.cluster.instances import instance_noun_for, own_container
+from fleetrecover.cluster.lineage import ForkPoint, list_fork_points
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     By,
     Replica,
-    compare,
+    compare_replicas,
+    describe_database_fault,
     have_diverged,
-    without_database,
 )
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.cluster.versions import version_of
-from fleetrecover.diagnosis.advice import can_build_instance, no_container
+from fleetrecover.cluster.versions import etcd_version_of
+from fleetrecover.diagnosis.advice import can_build_instance, missing_instance_advice
 from fleetrecover.diagnosis.data_advice import (
-    backup_advice,
     rebuild_database_advice,
     restore_database_advice,
+    restore_latest_backup_advice,
     save_and_restore_advice,
 )
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, type_of
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings, newer_disk_finding
-from fleetrecover.diagnosis.suggestions import recover_from, suggest
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Problem, Survey
-from fleetrecover.language import N_, NN_, _, counted, joined
+from fleetrecover.language import N_, NN_, _, join_text, pluralize
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
 
 MORE_DATA = "richer-disk"
 
 
-def ahead_of_survivor_finding(survey: Survey, wish: RecoverOptions, choice: Choice) -> Finding | None:
+def ahead_of_survivor_finding(survey: Survey, options: RecoverOptions, choice: Choice) -> Finding | None:
     """Return a finding if another disk has data that the survivor lacks, unless `--survivor` was given."""
-    if wish.survivor is not None:
+    if options.survivor is not None:
         return None
     source = survey.node(choice.survivor)
-    found = [*map(survey.node, choice.beyond), *_databases_ahead(survey, wish, source)]
-    return _finding(survey, found, source) if found else _kept_by_a_run(survey, source)
+    found = [*map(survey.node, choice.beyond), *_nodes_with_newer_database(survey, options, source)]
+    return _newer_data_elsewhere_finding(survey, found, source) if found else _backup_ahead_finding(survey, source)
 
 
-def discarding_databases(survey: Survey, wish: RecoverOptions, choice: Choice) -> Choice:
+def record_discarded_databases(survey: Survey, options: RecoverOptions, choice: Choice) -> Choice:
     """Record in the choice that `--survivor` discards the newer databases that have no usable WAL."""
     source = survey.node(choice.survivor)
-    ahead = [node.name for node in _databases_ahead(survey, wish, source) if node is not source]
-    if wish.survivor is None or not ahead:
+    ahead = [node.name for node in _nodes_with_newer_database(survey, options, source) if node is not source]
+    if options.survivor is None or not ahead:
         return choice
     loses = choice.loses or _("the data of {hosts}", hosts=", ".join(ahead))
     return replace(choice, proof=ProofKind.BEST, overridden=True, loses=loses)
 
 
-def _databases_ahead(survey: Survey, options: RecoverOptions, source: NodeFacts) -> list[NodeFacts]:
-    unread = _unread_disk(survey, options)
-    return [node for node in unread if compare(Replica.on_disk(node), Replica.of(source), by=By.DATABASE).ahead]
+def _nodes_with_newer_database(survey: Survey, options: RecoverOptions, source: NodeFacts) -> list[NodeFacts]:
+    unread = _nodes_with_db_but_unusable_wal(survey, options)
+    return [
+        node
+        for node in unread
+        if compare_replicas(Replica.from_node_disk(node), Replica.from_node(source), by=By.DATABASE).is_ahead
+    ]
 
 
 AHEAD_OF_SURVIVOR = FindingType(
@@ -72,7 +76,7 @@ AHEAD_OF_SURVIVOR = FindingType(
     N_("{survivor} is the best eligible survivor, but lacks writes that are in the data of {names}: {theirs}; {ours}"),
 )
 
-BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
+BACKUP_AHEAD = AHEAD_OF_SURVIVOR.with_wording(
     N_(
         "{node} is the best eligible survivor, at revision {revision:,}, but run {run} recovered from revision "
         "{before:,}, and that data still exists"
@@ -81,22 +85,27 @@ BACKUP_AHEAD = AHEAD_OF_SURVIVOR.variant(
 )
 
 
-def _kept_by_a_run(survey: Survey, source: NodeFacts) -> Finding | None:
+def _backup_ahead_finding(survey: Survey, source: NodeFacts) -> Finding | None:
     """Return a finding if the backup of a closed run is at a higher revision than the survivor."""
-    revision = Replica.of(source).revision
-    if source.log is None or revision is None or not History((source,)).exact:
+    revision = Replica.from_node(source).revision
+    if source.log is None or revision is None or not History((source,)).is_revision_exact:
         return None  # its WAL may hold more revisions than its database shows
-    further = _runs_ahead_of(revision, fork_points(survey, source.log.cluster_id))
-    there = backup_advice(survey, further)
+    further = _runs_ahead_of_revision(revision, list_fork_points(survey, source.log.cluster_id))
+    there = restore_latest_backup_advice(survey, further)
     if not there:
         return None
     run = max(further, key=lambda run: further[run])
-    return BACKUP_AHEAD.on(
-        source.name, revision=revision, run=run, before=further[run], restore=there, recover=recover_from(source.name)
+    return BACKUP_AHEAD.build_finding(
+        source.name,
+        revision=revision,
+        run=run,
+        before=further[run],
+        restore=there,
+        recover=recover_command_with_survivor(source.name),
     )
 
 
-def _runs_ahead_of(revision: int, forks: Sequence[ForkPoint]) -> dict[str, int]:
+def _runs_ahead_of_revision(revision: int, forks: Sequence[ForkPoint]) -> dict[str, int]:
     """Return the revision of each run that recovered from data with writes beyond `revision`. `forks` are oldest first."""
     ahead: dict[str, int] = {}
     only_raised: set[int] = set()
@@ -109,49 +118,53 @@ def _runs_ahead_of(revision: int, forks: Sequence[ForkPoint]) -> dict[str, int]:
     return ahead
 
 
-def _unread_disk(survey: Survey, options: RecoverOptions) -> list[NodeFacts]:
+def _nodes_with_db_but_unusable_wal(survey: Survey, options: RecoverOptions) -> list[NodeFacts]:
     """Return the nodes with a readable database whose WAL is unreadable, or ends before the applied index."""
     return [
         n
         for n in survey.nodes
-        if n.db is not None and n.name not in options.dead and (n.log is None or Replica.of(n).db_ahead_of_log)
+        if n.db is not None
+        and n.name not in options.dead
+        and (n.log is None or Replica.from_node(n).is_db_ahead_of_log)
     ]
 
 
-def _finding(survey: Survey, found: Sequence[NodeFacts], source: NodeFacts) -> Finding:
+def _newer_data_elsewhere_finding(survey: Survey, found: Sequence[NodeFacts], source: NodeFacts) -> Finding:
     names = ", ".join(node.name for node in found)
-    mine, theirs = History((source,)).told(), joined("; ", (History((node,)).told() for node in found))
+    mine, theirs = History((source,)).describe(), join_text("; ", (History((node,)).describe() for node in found))
     best = max(found, key=lambda node: (node.db.revision if node.db else 0, node.log.commit if node.log else 0))
-    advice = _restore_or_give_up(survey, best, source)
-    return AHEAD_OF_SURVIVOR.on(best.name, survivor=source.name, names=names, theirs=theirs, ours=mine, advice=advice)
+    advice = _restore_or_discard_advice(survey, best, source)
+    return AHEAD_OF_SURVIVOR.build_finding(
+        best.name, survivor=source.name, names=names, theirs=theirs, ours=mine, advice=advice
+    )
 
 
-def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> str:
+def _restore_or_discard_advice(survey: Survey, best: NodeFacts, source: NodeFacts) -> str:
     """Return the advice for the node with the newest data, which cannot be the survivor."""
-    first, recover = "", recover_from(source.name)
+    first, recover = "", recover_command_with_survivor(source.name)
     if own_container(survey, source) is None and not can_build_instance(survey, source):
-        noun, create = noun_for(survey, source), no_container(survey, source)
-        first = suggest("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
-    problem = without_database(best)
+        noun, create = instance_noun_for(survey, source), missing_instance_advice(survey, source)
+        first = render_advice("{node} has no etcd {noun}: {create}; then ", node=source.name, noun=noun, create=create)
+    problem = describe_database_fault(best)
     if problem and (rebuild := rebuild_database_advice(survey, best)):
-        return suggest(
+        return render_advice(
             "{rebuild}; to recover without it: {first}`{recover}`", rebuild=rebuild, first=first, recover=recover
         )
     if problem:
-        return suggest(
+        return render_advice(
             "{problem}; keep its disk; {first}`{recover}` recovers without it",
             problem=problem,
             first=first,
             recover=recover,
         )
-    if _ahead_only_in_log(Replica.of(best), Replica.of(source)):
+    if _is_ahead_only_in_log(Replica.from_node(best), Replica.from_node(source)):
         so = _(
             "the extra entries in {best}'s WAL are in no database and may never have been acknowledged: keep its "
             "disk; ",
             best=best.name,
         )
-        return suggest("{first}`{recover}` recovers without it", first=so + first, recover=recover)
-    return suggest(
+        return render_advice("{first}`{recover}` recovers without it", first=so + first, recover=recover)
+    return render_advice(
         "{restore}; to discard that data: {first}`{recover}`",
         restore=restore_database_advice(survey, best),
         first=first,
@@ -159,23 +172,26 @@ def _restore_or_give_up(survey: Survey, best: NodeFacts, source: NodeFacts) -> s
     )
 
 
-def _ahead_only_in_log(one: Replica, survivor: Replica) -> bool:
+def _is_ahead_only_in_log(one: Replica, survivor: Replica) -> bool:
     """Return whether a log is longer than the survivor's, but its database has applied none of the extra entries."""
-    return compare(one, survivor, by=By.APPLIED).contained and compare(one, survivor, by=By.LOG_END).ahead
+    return (
+        compare_replicas(one, survivor, by=By.APPLIED).is_same_or_behind
+        and compare_replicas(one, survivor, by=By.LOG_END).is_ahead
+    )
 
 
-def best_database(survey: Survey, wish: RecoverOptions) -> NodeFacts | None:
+def node_with_newest_database(survey: Survey, options: RecoverOptions) -> NodeFacts | None:
     """Return the node whose database has the highest revision, or None if no client ever wrote to any.
 
     A learner or a removed member counts too, although a reset cannot start from its WAL.
     """
     there = [
-        node for node in survey.nodes if node.db is not None and node.db.revision > 1 and node.name not in wish.dead
+        node for node in survey.nodes if node.db is not None and node.db.revision > 1 and node.name not in options.dead
     ]
     return max(there, key=lambda node: node.db.revision if node.db else 0, default=None)
 
 
-AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
+AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.with_wording(
     N_("run {run} has chosen {survivor}, {lacks}, and the data of {names} is now reachable: {theirs}"),
     N_(
         "`fleetrecover undo {run}`, then `{recover}` recovers from the data of {node}; to discard that data: "
@@ -184,43 +200,54 @@ AHEAD_OF_RUN = AHEAD_OF_SURVIVOR.variant(
 )
 
 
-def ahead_of_run_finding(survey: Survey, wish: RecoverOptions, run: ActiveRun) -> Finding | None:
+def ahead_of_run_finding(survey: Survey, options: RecoverOptions, run: ActiveRun) -> Finding | None:
     """Return a finding if the open run's survivor is empty, or lacks entries that another host has committed.
 
     That host was unreachable when the run began, and has come back. Data that the run has backed up was considered
     then.
     """
     source = survey.node(run.survivor)
-    if wish.survivor is not None or source.log is None or source.healthy:
+    if options.survivor is not None or source.log is None or source.is_healthy:
         return None
-    found = [node for node in survey.nodes if _full(node, source, run)]
+    found = [node for node in survey.nodes if _has_writes_survivor_lacks(node, source, run)]
     if not found:
         return None
     names = ", ".join(node.name for node in found)
-    lacks = _("whose data is empty") if Replica.of(source).is_empty else _("which lacks committed writes")
+    lacks = _("whose data is empty") if Replica.from_node(source).is_empty else _("which lacks committed writes")
     if all(node.log is not None and have_diverged(node, source, By.LOG_FORK) for node in found):
         lacks = _("whose WAL has diverged")
-    theirs = joined("; ", (History((node,)).told() for node in found))
-    return AHEAD_OF_RUN.on(found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs)
+    theirs = join_text("; ", (History((node,)).describe() for node in found))
+    return AHEAD_OF_RUN.build_finding(
+        found[0].name, run=run.run, survivor=run.survivor, lacks=lacks, names=names, theirs=theirs
+    )
 
 
-def _of_run(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
+def _has_unmodified_seed_of_run(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
     """Return whether the node has the run's seed, moved into place by hand and not written to since."""
-    if run.method != RESEED or node.keep(run.run) is None or node.log is None or source.log is None:
+    if run.method != RESEED or node.run_dir(run.run) is None or node.log is None or source.log is None:
         return False
     made = node.log.last.term - source.log.last.term >= MARGIN
     return made and (node.log.last_write or 0) <= source.log.last.index
 
 
-def _full(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
-    run_dir = node.keep(run.run)
+def _has_writes_survivor_lacks(node: NodeFacts, source: NodeFacts, run: ActiveRun) -> bool:
+    run_dir = node.run_dir(run.run)
     settled = run_dir is not None and bool(run_dir.original)
-    if settled or _of_run(node, source, run) or node.log is None or source.log is None or Replica.of(node).is_empty:
+    if (
+        settled
+        or _has_unmodified_seed_of_run(node, source, run)
+        or node.log is None
+        or source.log is None
+        or Replica.from_node(node).is_empty
+    ):
         return False
     if node.log.cluster_id != source.log.cluster_id:
         return False
-    survivor = Replica.of(source)
-    return survivor.is_empty or not compare(Replica.of(node), survivor, by=By.COMMIT | By.LOG_FORK).contained
+    survivor = Replica.from_node(source)
+    return (
+        survivor.is_empty
+        or not compare_replicas(Replica.from_node(node), survivor, by=By.COMMIT | By.LOG_FORK).is_same_or_behind
+    )
 
 
 UNLOGGED_WRITES = FindingType(
@@ -233,20 +260,20 @@ UNLOGGED_WRITES = FindingType(
 )
 
 
-def unlogged_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
+def writes_missing_from_wal_finding(nodes: Iterable[NodeFacts]) -> Finding | None:
     """Return a finding if a node's database has writes that are not in its WAL.
 
     A manual `--force-new-cluster` truncates the WAL at the stored commit index, which lags behind the applied index, and
     leaves the database as it is. A new member is sent the log from its start, so it lacks those writes while the cluster
     looks healthy. If the log starts with a snapshot, a new member is sent the database, and nothing is lost.
     """
-    node = next((each for each in nodes if Replica.of(each).unlogged_revisions), None)
+    node = next((each for each in nodes if Replica.from_node(each).unlogged_revisions), None)
     if node is None:
         return None
     start = "" if node.status is not None else _("start {node}'s etcd, then ", node=node.name)
-    advice = start + save_and_restore_advice(serves=node.healthy, source=node.name)
-    return UNLOGGED_WRITES.on(
-        node.name, revisions=counted(Replica.of(node).unlogged_revisions, "revision"), advice=advice
+    advice = start + save_and_restore_advice(serves=node.is_healthy, source=node.name)
+    return UNLOGGED_WRITES.build_finding(
+        node.name, revisions=pluralize(Replica.from_node(node).unlogged_revisions, "revision"), advice=advice
     )
 
 
@@ -268,15 +295,15 @@ def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
     skipped.
     """
     for node in live:
-        replica = Replica.of(node)
-        if replica.skips_writes:
+        replica = Replica.from_node(node)
+        if replica.is_skipping_writes:
             advice = save_and_restore_advice(serves=True)
-            return WAL_RESTARTED.on(node.name, last=replica.last, applied=replica.applied, advice=advice)
+            return WAL_RESTARTED.build_finding(node.name, last=replica.last, applied=replica.applied, advice=advice)
     return None
 
 
 CODE = "log-unread"
-LOOKED_AT = frozenset({"missing", "corrupt", GIVEN_UP, FORBIDDEN, IN_CONTAINER})
+EXPLAINED_PROBLEMS = frozenset({"missing", "corrupt", GIVEN_UP, FORBIDDEN, IN_CONTAINER})
 """The kinds of WAL problem after which we know what is on the disk, or which have their own finding."""
 
 
@@ -291,13 +318,13 @@ WAL_UNREAD = FindingType(
 )
 
 
-def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str | None) -> Finding | None:
+def unreadable_data_finding(survey: Survey, options: RecoverOptions, survivor: str | None) -> Finding | None:
     """Return a finding if data could not be read, since a reset or a restore might discard newer writes.
 
     `survivor` is the best of the others, if there is one. Naming it with `--survivor` gives up the unread data.
     """
-    found = [node for node in survey.nodes if node.name not in wish.dead and _unread(node)]
-    if wish.survivor is not None and survivor is not None:
+    found = [node for node in survey.nodes if node.name not in options.dead and _has_unreadable_data(node)]
+    if options.survivor is not None and survivor is not None:
         return None
     newer = newer_disk_finding(survey, survey.node(survivor)) if survivor is not None else None
     if not found and newer is None:
@@ -305,29 +332,33 @@ def unread_finding(survey: Survey, wish: RecoverOptions, survivor: str | None) -
     absent = next(absent_disk_findings(survey), newer)
     if absent is not None and survivor is not None:
         without = N_("{advice}. To recover without that data: `{recover}`")
-        return replace(absent, advice=suggest(without, advice=absent.advice, recover=recover_from(survivor)))
-    return absent or WAL_UNREAD.on(
+        return replace(
+            absent, advice=render_advice(without, advice=absent.advice, recover=recover_command_with_survivor(survivor))
+        )
+    return absent or WAL_UNREAD.build_finding(
         found[0].name,
         len(found),
         names=", ".join(node.name for node in found),
-        problems=_reasons(found),
+        problems=_describe_read_problems(found),
         survivor=survivor,
-        recover=recover_from(survivor or ""),
+        recover=recover_command_with_survivor(survivor or ""),
         advice=None if survivor else _("make those files readable, then run the same command again"),
     )
 
 
-def _unread(node: NodeFacts) -> bool:
+def _has_unreadable_data(node: NodeFacts) -> bool:
     lacks_disk = node.data is not None and node.data.absent is not None
-    return node.accessible and (lacks_disk or _failed_read(node) is not None)
+    return node.is_accessible and (lacks_disk or _first_read_problem(node) is not None)
 
 
-def _failed_read(node: NodeFacts) -> Problem | None:
-    return next((each for each in (node.log_problem, node.db_problem) if each and each.kind not in LOOKED_AT), None)
+def _first_read_problem(node: NodeFacts) -> Problem | None:
+    return next(
+        (each for each in (node.log_problem, node.db_problem) if each and each.kind not in EXPLAINED_PROBLEMS), None
+    )
 
 
-def _reasons(nodes: Sequence[NodeFacts]) -> str:
-    return joined("; ", dict.fromkeys(problem.message for node in nodes if (problem := _failed_read(node))))
+def _describe_read_problems(nodes: Sequence[NodeFacts]) -> str:
+    return join_text("; ", dict.fromkeys(problem.message for node in nodes if (problem := _first_read_problem(node))))
 
 
 _NOT_USED = N_("{problem}; it is not used")
@@ -392,12 +423,14 @@ POSSIBLE_LOSS = FindingType(
 )
 
 
-def choice_findings(survey: Survey, choice: Choice | NoChoice) -> list[Finding]:
+def survivor_choice_findings(survey: Survey, choice: Choice | NoChoice) -> list[Finding]:
     """Report the WALs that the choice of a survivor has disqualified, and the writes that may be lost."""
-    found = [_aside_finding(survey, aside) for aside in choice.aside]
+    found = [_disqualified_wal_finding(survey, aside) for aside in choice.aside]
     if isinstance(choice, Choice):
-        found += [POSSIBLE_LOSS.on(None, problem=text) for text in choice.may_miss if text not in choice.damage]
-        found += _may_have_skipped(survey, choice.survivor)
+        found += [
+            POSSIBLE_LOSS.build_finding(None, problem=text) for text in choice.may_miss if text not in choice.damage
+        ]
+        found += _skipped_write_risk_findings(survey, choice.survivor)
     return found
 
 
@@ -413,18 +446,18 @@ MAY_HAVE_SKIPPED = FindingType(
 )
 
 
-def _may_have_skipped(survey: Survey, survivor: str) -> list[Finding]:
+def _skipped_write_risk_findings(survey: Survey, survivor: str) -> list[Finding]:
     """Warn that the proof covers only WALs. A write that the survivor's database skipped will be missing on every member."""
-    version = version_of(survey, survey.node(survivor))
-    return [MAY_HAVE_SKIPPED.on(survivor, version=version)] if version in SKIPPING else []
+    version = etcd_version_of(survey, survey.node(survivor))
+    return [MAY_HAVE_SKIPPED.build_finding(survivor, version=version)] if version in SKIPPING else []
 
 
-def _aside_finding(survey: Survey, aside: Disqualified) -> Finding:
-    declared, advice = type_of(aside.code), None
+def _disqualified_wal_finding(survey: Survey, disqualified: Disqualified) -> Finding:
+    declared, advice = finding_type_of(disqualified.code), None
     if declared is NO_DATABASE:
-        advice = rebuild_database_advice(survey, survey.node(aside.host)) or None
+        advice = rebuild_database_advice(survey, survey.node(disqualified.host)) or None
     elif declared is WAL_LOST_DATA:
-        advice = suggest(
-            "as a last resort: {restore}", restore=restore_database_advice(survey, survey.node(aside.host))
+        advice = render_advice(
+            "as a last resort: {restore}", restore=restore_database_advice(survey, survey.node(disqualified.host))
         )
-    return declared.on(aside.host, problem=aside.reason, advice=advice)
+    return declared.build_finding(disqualified.host, problem=disqualified.reason, advice=advice)

@@ -6,11 +6,11 @@ from collections.abc import Iterator
 from typing import Protocol
 
 from fleetrecover.cluster.members import ClusterMember
-from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, run_of, runs_of
+from fleetrecover.cluster.runs import ActiveRun, RunState, find_open_run, list_runs, run_by_id
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.result import Diagnosis, blocked
-from fleetrecover.diagnosis.rules.instances import leftover_findings
-from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.result import Diagnosis, build_blocked_diagnosis
+from fleetrecover.diagnosis.rules.instances import leftover_container_findings
+from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.language import N_, _
 
@@ -37,12 +37,12 @@ UNDO_INTERRUPTED = FindingType(
 
 def interrupted_undo_finding(survey: Survey) -> Finding | None:
     """Return a finding if an undo was interrupted. Only that undo knows which data is where."""
-    begun = {run.id: run.undoing_on[-1] for run in runs_of(survey) if run.state is RunState.UNDOING}
+    begun = {run.id: run.hosts_with_open_undo[-1] for run in list_runs(survey) if run.state is RunState.UNDOING}
     if not begun:
         return None
     run = max(begun)
-    names = ", ".join(run_of(survey, run).undoing_on)
-    return UNDO_INTERRUPTED.on(begun[run], run=run, names=names)
+    names = ", ".join(run_by_id(survey, run).hosts_with_open_undo)
+    return UNDO_INTERRUPTED.build_finding(begun[run], run=run, names=names)
 
 
 RUN_OPEN = FindingType(
@@ -54,15 +54,17 @@ RUN_OPEN = FindingType(
 )
 
 
-def run_finding(run: ActiveRun, *, able: bool = True, undoable: bool = True) -> Finding:
-    """Return the finding for an open run. `able` is false if it cannot be finished, for lack of its survivor or of any WAL."""
-    resume = suggest("`{recover}`") if run.kind != RESTORE else _("the same `fleetrecover snapshot restore` again")
-    advice: str | None = None if undoable else suggest("{resume} finishes it", resume=resume)
-    if not able:
+def open_run_finding(run: ActiveRun, *, can_finish: bool = True, undoable: bool = True) -> Finding:
+    """Return the finding for an open run. `can_finish` is false if it cannot be finished, for lack of its survivor or of any WAL."""
+    resume = (
+        render_advice("`{recover}`") if run.kind != RESTORE else _("the same `fleetrecover snapshot restore` again")
+    )
+    advice: str | None = None if undoable else render_advice("{resume} finishes it", resume=resume)
+    if not can_finish:
         advice = _("`fleetrecover undo {run}` rolls it back", run=run.run)
     survivor = _("survivor {survivor}, ", survivor=run.survivor) if run.survivor else ""
     started = run.started[:19].replace("T", " ")
-    return RUN_OPEN.on(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
+    return RUN_OPEN.build_finding(None, run=run.run, survivor=survivor, started=started, resume=resume, advice=advice)
 
 
 RUN_OBSOLETE = FindingType(
@@ -73,13 +75,13 @@ RUN_OBSOLETE = FindingType(
 )
 
 
-def stale_findings(survey: Survey) -> list[Finding]:
+def stale_run_findings(survey: Survey) -> list[Finding]:
     """Report runs whose new cluster has lost its quorum again. Only those are stale on every node."""
     found = []
-    for each in runs_of(survey):
+    for each in list_runs(survey):
         if each.is_stale:
             run, manifest = each.id, each.manifests[0]
-            found.append(RUN_OBSOLETE.on(manifest.survivor, run=run))
+            found.append(RUN_OBSOLETE.build_finding(manifest.survivor, run=run))
     return found
 
 
@@ -90,21 +92,25 @@ RESTORE_OPEN = FindingType(
     N_("to finish it, run the same `fleetrecover snapshot restore` again; to roll it back, `fleetrecover undo {run}`"),
 )
 
-RESTORE_MOVED_DATA = RESTORE_OPEN.variant(N_("run {run} is restoring a snapshot on {hosts} and has moved data"))
+RESTORE_MOVED_DATA = RESTORE_OPEN.with_wording(N_("run {run} is restoring a snapshot on {hosts} and has moved data"))
 
 
-def _restore_finding(run: ActiveRun | None) -> Finding | None:
+def _open_restore_finding(run: ActiveRun | None) -> Finding | None:
     # From its first step to its last, a restore has stopped the services that depend on etcd. Only the restore knows
     # which ones to start again, so nothing but finishing or undoing it is safe.
     if run is None or run.kind != RESTORE:
         return None
-    return (RESTORE_MOVED_DATA if run.pinned else RESTORE_OPEN).on(None, run=run.run, hosts=", ".join(run.nodes))
+    return (RESTORE_MOVED_DATA if run.has_moved_data else RESTORE_OPEN).build_finding(
+        None, run=run.run, hosts=", ".join(run.nodes)
+    )
 
 
-def restore_open(run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]) -> Diagnosis | None:
+def block_if_restore_is_open(
+    run: ActiveRun | None, known: tuple[ClusterMember, ...], found: list[Finding]
+) -> Diagnosis | None:
     """Return a blocked diagnosis if the open run is a snapshot restore."""
-    cause = _restore_finding(run)
-    return blocked(cause, known, None, found, run) if cause is not None else None
+    cause = _open_restore_finding(run)
+    return build_blocked_diagnosis(cause, known, None, found, run) if cause is not None else None
 
 
 BACKUPS_REMAIN = FindingType(
@@ -116,32 +122,32 @@ BACKUPS_REMAIN = FindingType(
 )
 
 
-def backup_findings(survey: Survey) -> Iterator[Finding]:
+def remaining_backup_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one note for the backups of all closed runs."""
-    kept = [(node.name, keep) for run in runs_of(survey) for node, keep in run.backups]
-    runs = sorted({keep.run for __, keep in kept})
+    kept = [(node.name, run_dir) for run in list_runs(survey) for node, run_dir in run.removable_backups]
+    runs = sorted({run_dir.run for __, run_dir in kept})
     if not runs:
         return
     names = ", ".join(node.name for node in survey.nodes if node.name in dict(kept))
-    size = sum(keep.bytes + keep.elsewhere_bytes for __, keep in kept) / 1e6
+    size = sum(run_dir.bytes + run_dir.elsewhere_bytes for __, run_dir in kept) / 1e6
     who, word = (
         (_("run {runs} left", runs=runs[0]), runs[0])
         if len(runs) == 1
         else (_("{count} finished runs left", count=len(runs)), "--finished")
     )
     what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of backups")
-    yield BACKUPS_REMAIN.on(None, runs=who, what=what, names=names, which=word)
+    yield BACKUPS_REMAIN.build_finding(None, runs=who, what=what, names=names, which=word)
 
 
-def restore_under_way(run: ActiveRun) -> tuple[str, str] | None:
+def describe_open_restore(run: ActiveRun) -> tuple[str, str] | None:
     """Return the message and the advice for a run that is a snapshot restore, or None for any other run."""
-    finding = _restore_finding(run)
+    finding = _open_restore_finding(run)
     return (finding.message, finding.advice) if finding is not None else None
 
 
-def _leftover_containers(survey: Survey) -> list[Finding]:
+def _other_runs_container_findings(survey: Survey) -> list[Finding]:
     run = find_open_run(survey)
-    return leftover_findings(survey, run.run if run is not None else None)
+    return leftover_container_findings(survey, run.run if run is not None else None)
 
 
-RULES: tuple[Rule, ...] = (stale_findings, _leftover_containers)
+RULES: tuple[Rule, ...] = (stale_run_findings, _other_runs_container_findings)

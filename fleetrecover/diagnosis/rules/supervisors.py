@@ -9,30 +9,35 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.instances import called, noun_for
-from fleetrecover.cluster.supervisors import cannot_hold, own_units
-from fleetrecover.diagnosis.advice import by_unit
+from fleetrecover.cluster.instances import describe_instance, instance_noun_for
+from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, units_running_etcd_directly
+from fleetrecover.diagnosis.advice import systemd_inventory_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
-from fleetrecover.language import N_, _, formatted
-from fleetrecover.runtime import MANAGERS, Manager, managers_of, manual
+from fleetrecover.language import N_, _, format_text
+from fleetrecover.runtime import MANAGERS, Manager, find_container_managers, manual
 
 UNIT_HELD = "unit-held"
 """The code of `UNIT_STILL_HELD`."""
 
 
-def manager_findings(survey: Survey) -> list[Finding]:
+def supervisor_findings(survey: Survey) -> list[Finding]:
     """Return a finding for each supervised container, and for each unit that runs another etcd on a node."""
     found: list[Finding] = []
     for node in survey.nodes:
         for container in node.containers:
-            if container.made_for is not None or container.isolated:
+            if container.created_for_role is not None or container.is_isolated:
                 continue
             found += [
-                _supervised(survey, node, container, manager) for manager in managers_of(container, node.starters)
+                _supervised_container_finding(survey, node, container, manager)
+                for manager in find_container_managers(container, node.starters)
             ]
-        found += [*unit_findings(survey, node), *_left_held(survey, node), *_switched_off(survey, node)]
+        found += [
+            *other_etcd_unit_findings(survey, node),
+            *_still_blocked_unit_findings(survey, node),
+            *_disabled_cron_findings(survey, node),
+        ]
     return found
 
 
@@ -51,29 +56,31 @@ MANAGED_BY = {
 """One type for each kind of supervisor."""
 
 
-def _supervised(survey: Survey, node: NodeFacts, container: Container, manager: Manager) -> Finding:
+def _supervised_container_finding(survey: Survey, node: NodeFacts, container: Container, manager: Manager) -> Finding:
     """Return the finding that `survey` and `diagnose` show. A unit that we can keep from starting is only a note."""
-    if manager.starter is None or cannot_hold(node, manager.starter):
-        return manager_finding(survey, node, container, manager)
-    return MANAGED_BY[manager.code].on(node.name, instance=called(survey, node, container), supervised=manager.what)
+    if manager.starter is None or describe_why_unit_unblockable(node, manager.starter):
+        return stop_supervisor_finding(survey, node, container, manager)
+    return MANAGED_BY[manager.code].build_finding(
+        node.name, instance=describe_instance(survey, node, container), supervised=manager.what
+    )
 
 
-def manager_finding(survey: Survey, node: NodeFacts, container: Container, manager: Manager) -> Finding:
+def stop_supervisor_finding(survey: Survey, node: NodeFacts, container: Container, manager: Manager) -> Finding:
     """Return the finding for a supervisor that the operator has to stop by hand."""
     # We never stop a healthy member, so its supervisor does no harm.
-    severity = Severity.INFO if manager.harmless or node.healthy else Severity.ERROR
-    why = cannot_hold(node, manager.starter) if manager.starter is not None else ""
+    severity = Severity.INFO if manager.harmless or node.is_healthy else Severity.ERROR
+    why = describe_why_unit_unblockable(node, manager.starter) if manager.starter is not None else ""
     advice = (
-        formatted("`{}` {}", OnHost(survey.fleet, node.host, manager.command), manager.advice)
+        format_text("`{}` {}", OnHost(survey.fleet, node.host, manager.command), manager.advice)
         if manager.command
         else manager.advice
     )
-    return MANAGED_BY[manager.code].on(
+    return MANAGED_BY[manager.code].build_finding(
         node.name,
         severity=severity,
-        instance=called(survey, node, container),
-        supervised=formatted("{} ({})", manager.what, why) if why else manager.what,
-        advice=_("before any recovery of this node: {advice}", advice=advice) if node.healthy else advice,
+        instance=describe_instance(survey, node, container),
+        supervised=format_text("{} ({})", manager.what, why) if why else manager.what,
+        advice=_("before any recovery of this node: {advice}", advice=advice) if node.is_healthy else advice,
     )
 
 
@@ -85,12 +92,14 @@ CRON_DISABLED = FindingType(
 )
 
 
-def _switched_off(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _disabled_cron_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report cron lines that were commented out for a recovery, once the node is healthy again."""
     for starter in node.starters:
-        if starter.kind is SupervisorKind.CRON and not starter.enabled and node.healthy:
-            command = OnHost(survey.fleet, node.host, manual.switch_cron(starter.name))
-            yield CRON_DISABLED.on(node.name, file=starter.name, line=starter.commands[:120], command=command)
+        if starter.kind is SupervisorKind.CRON and not starter.enabled and node.is_healthy:
+            command = OnHost(survey.fleet, node.host, manual.toggle_cron_lines(starter.name))
+            yield CRON_DISABLED.build_finding(
+                node.name, file=starter.name, line=starter.commands[:120], command=command
+            )
 
 
 UNIT_STILL_HELD = FindingType(
@@ -102,19 +111,19 @@ UNIT_STILL_HELD = FindingType(
 )
 
 
-def _left_held(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def _still_blocked_unit_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report units that are still kept from starting by a run that has finished or never began."""
-    open_runs = {run_dir.run for run_dir in node.open_keeps()}
+    open_runs = {run_dir.run for run_dir in node.open_run_dirs()}
     for starter in node.starters:
         if starter.held_by and starter.held_by not in open_runs:
-            release = manual.release_unit(starter.name, start=starter.was_active and not starter.active)
+            release = manual.unblock_unit_command(starter.name, start=starter.was_active and not starter.active)
             command = OnHost(survey.fleet, node.host, release)
-            yield UNIT_STILL_HELD.on(node.name, unit=starter.name, owner=starter.held_by, command=command)
+            yield UNIT_STILL_HELD.build_finding(node.name, unit=starter.name, owner=starter.held_by, command=command)
 
 
-def unit_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
+def other_etcd_unit_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     """Return a finding for each unit that runs another etcd. A running one is an error: it may use the same data."""
-    return [_own_unit_finding(survey, node, starter) for starter in own_units(node)]
+    return [_other_etcd_unit_finding(survey, node, starter) for starter in units_running_etcd_directly(node)]
 
 
 OTHER_ETCD_UNIT = FindingType(
@@ -125,22 +134,22 @@ OTHER_ETCD_UNIT = FindingType(
     check="managers",
 )
 
-ENABLED_ETCD_UNIT = OTHER_ETCD_UNIT.variant(N_("{node}: the unit {unit} is enabled at boot and starts {etcd}"))
+ENABLED_ETCD_UNIT = OTHER_ETCD_UNIT.with_wording(N_("{node}: the unit {unit} is enabled at boot and starts {etcd}"))
 
 
-def _own_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
+def _other_etcd_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
     etcd = (
-        _("a second etcd besides the {noun}'s", noun=noun_for(survey, node))
+        _("a second etcd besides the {noun}'s", noun=instance_noun_for(survey, node))
         if node.containers
-        else _("etcd without a {noun}", noun=noun_for(survey, node))
+        else _("etcd without a {noun}", noun=instance_noun_for(survey, node))
     )
-    return (OTHER_ETCD_UNIT if starter.active else ENABLED_ETCD_UNIT).on(
+    return (OTHER_ETCD_UNIT if starter.active else ENABLED_ETCD_UNIT).build_finding(
         node.name,
         severity=Severity.ERROR if starter.active else Severity.WARNING,
         unit=starter.name,
         etcd=etcd,
         if_ours=""
         if node.containers
-        else _("if it belongs to this cluster, {by_unit}; ", by_unit=by_unit(node, starter)),
+        else _("if it belongs to this cluster, {by_unit}; ", by_unit=systemd_inventory_advice(node, starter)),
         disable=f"`{OnHost(survey.fleet, node.host, manual.disable_unit(starter.name))}`",
     )

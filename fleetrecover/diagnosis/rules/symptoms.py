@@ -7,24 +7,24 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.cluster.histories import is_given_up
+from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.instances import own_container
-from fleetrecover.cluster.members import addresses_of, host_of_url, live_seats, members_of
-from fleetrecover.cluster.obstacles import cannot_run, current_error
-from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.returned import returned_members
+from fleetrecover.cluster.members import addresses_of, host_of_url, live_members, members_of_configuration
+from fleetrecover.cluster.obstacles import cannot_run_etcd, unresolved_exit_error
+from fleetrecover.cluster.placement import find_misplaced_members
+from fleetrecover.cluster.returned import find_returned_members
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
-    has_lasting_cause,
+    has_fault_outlasting_recovery,
     has_slow_disk,
-    keeps_being_stopped,
-    suffers_from_its_disk,
+    is_impaired_by_slow_disk,
+    was_stopped_repeatedly,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.etcd.symptoms import WINDOW, Rejection
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, _, formatted, joined
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import manual
 
 _MINUTES = round(WINDOW / 60)
@@ -39,12 +39,12 @@ SLOW_DISK = FindingType(
     headline=True,
 )
 
-_SLOW_DISK_NOTE = SLOW_DISK.variant(SLOW_DISK.message, severity=Severity.INFO, waits=False)
+_SLOW_DISK_NOTE = SLOW_DISK.with_wording(SLOW_DISK.message, severity=Severity.INFO, waits=False)
 
 
 def slow_disk_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
     """Return one finding for those of the nodes that suffer from their disk, or else a note for those with slow flushes."""
-    suffering = [node for node in nodes if suffers_from_its_disk(node)]
+    suffering = [node for node in nodes if is_impaired_by_slow_disk(node)]
     slow = suffering or [node for node in nodes if has_slow_disk(node)]
     if not slow:
         return None
@@ -55,10 +55,10 @@ def slow_disk_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
         )
     if averages := [node.flush_times.mean for node in slow if node.flush_times is not None]:
         measured.append(_("a flush takes {milliseconds:,.0f} ms on average", milliseconds=1000 * max(averages)))
-    return (SLOW_DISK if suffering else _SLOW_DISK_NOTE).on(
+    return (SLOW_DISK if suffering else _SLOW_DISK_NOTE).build_finding(
         slow[0].name if len(slow) == 1 else None,
         hosts=", ".join(node.name for node in slow),
-        measured=joined(_(", and "), measured),
+        measured=join_text(_(", and "), measured),
     )
 
 
@@ -70,18 +70,18 @@ ELECTIONS = FindingType(
     waits=True,
 )
 
-_PAST_ELECTIONS = ELECTIONS.variant(ELECTIONS.message, severity=Severity.INFO, waits=False)
+_PAST_ELECTIONS = ELECTIONS.with_wording(ELECTIONS.message, severity=Severity.INFO, waits=False)
 _SETTLED = 60
 """The seconds under one leader after which frequent elections are no symptom any more."""
 
 
-def _election_findings(survey: Survey) -> Iterator[Finding]:
+def _frequent_election_findings(survey: Survey) -> Iterator[Finding]:
     """Report the member that has seen the most elections, if they are frequent."""
-    seen = {node.name: node.symptoms for node in survey.healthy if node.symptoms is not None}
+    seen = {node.name: node.symptoms for node in survey.healthy_nodes if node.symptoms is not None}
     name = max(seen, key=lambda name: seen[name].elections, default=None)
     if name is not None and seen[name].elections >= FREQUENT_ELECTIONS:
         declared = ELECTIONS if seen[name].elected_ago < _SETTLED else _PAST_ELECTIONS
-        yield declared.on(name, count=seen[name].elections, minutes=_MINUTES, seconds=seen[name].elected_ago)
+        yield declared.build_finding(name, count=seen[name].elections, minutes=_MINUTES, seconds=seen[name].elected_ago)
 
 
 REPEATED_STOPS = FindingType(
@@ -93,12 +93,12 @@ REPEATED_STOPS = FindingType(
 )
 
 
-_REPEATED_EXITS = REPEATED_STOPS.variant(
+_REPEATED_EXITS = REPEATED_STOPS.with_wording(
     N_("{node}: etcd ended {count} times in {minutes} minutes while it served, last with exit code {code}{cause}"),
     N_("fix the cause of that exit. `{recover}` treats the member as usual {minutes} minutes later"),
 )
 
-_DRIVERS_DIFFER = REPEATED_STOPS.variant(
+_DRIVERS_DIFFER = REPEATED_STOPS.with_wording(
     N_("{node}: etcd was stopped {count} times in {minutes} minutes: {cause}. The cgroup drivers differ: {drivers}"),
     N_(
         "set the same cgroup driver in both files (for containerd, systemd is SystemdCgroup = true), and restart the "
@@ -107,21 +107,21 @@ _DRIVERS_DIFFER = REPEATED_STOPS.variant(
 )
 
 
-def _stop_findings(node: NodeFacts) -> Iterator[Finding]:
-    if node.symptoms is None or not keeps_being_stopped(node):
+def _repeated_stop_findings(node: NodeFacts) -> Iterator[Finding]:
+    if node.symptoms is None or not was_stopped_repeatedly(node):
         return
     count = node.symptoms.stops
     if node.exit_code and not node.symptoms.signalled and not node.stoppers:
         error = _(". Its last error: {error}", error=node.exit_error) if node.exit_error else ""
-        yield _REPEATED_EXITS.on(node.name, code=node.exit_code, cause=error, count=count, minutes=_MINUTES)
+        yield _REPEATED_EXITS.build_finding(node.name, code=node.exit_code, cause=error, count=count, minutes=_MINUTES)
         return
     unknown = _("its log has no reason, and the host does not show whether it exited or was killed")
     if node.symptoms.signalled:
         unknown = _("it got a signal to stop, and the host does not show from what")
-    drivers = joined(", ", (_("{driver} in {file}", driver=name, file=file) for file, name in node.cgroup_drivers))
+    drivers = join_text(", ", (_("{driver} in {file}", driver=name, file=file) for file, name in node.cgroup_drivers))
     declared = _DRIVERS_DIFFER if drivers else REPEATED_STOPS
-    yield declared.on(
-        node.name, cause=joined("; ", node.stoppers) or unknown, drivers=drivers, count=count, minutes=_MINUTES
+    yield declared.build_finding(
+        node.name, cause=join_text("; ", node.stoppers) or unknown, drivers=drivers, count=count, minutes=_MINUTES
     )
 
 
@@ -133,39 +133,39 @@ _REJECTED_STRANGER = FindingType(
     waits=True,
 )
 
-_REJECTED_CLUSTER = _REJECTED_STRANGER.variant(
+_REJECTED_CLUSTER = _REJECTED_STRANGER.with_wording(
     N_(
         "{node} keeps rejecting a peer of another cluster ({error}). It may be {peer}, which --initial-cluster names "
         "and the inventory lacks"
     )
 )
 
-_REJECTED_HOST = _REJECTED_STRANGER.variant(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
+_REJECTED_HOST = _REJECTED_STRANGER.with_wording(N_("{member} keeps rejecting {node} ({error})"), "", waits=False)
 
 
 _BETWEEN_PEERS = ("bad certificate", "failed to verify", "does not match")
 """The errors of a handshake in which another etcd has shown a certificate, or has refused the member's."""
 
 
-def _rejection_findings(survey: Survey) -> Iterator[Finding]:
+def _rejected_peer_findings(survey: Survey) -> Iterator[Finding]:
     """Report each peer that a healthy member keeps rejecting, once."""
     found: dict[str, Finding] = {}
-    for member in survey.healthy:
+    for member in survey.healthy_nodes:
         for rejection in member.symptoms.rejections if member.symptoms is not None else ():
-            if finding := _rejection_finding(survey, member, rejection):
+            if finding := _rejected_peer_finding(survey, member, rejection):
                 found.setdefault(rejection.address, finding)
     yield from found.values()
 
 
-def _rejection_finding(survey: Survey, member: NodeFacts, rejection: Rejection) -> Finding | None:
+def _rejected_peer_finding(survey: Survey, member: NodeFacts, rejection: Rejection) -> Finding | None:
     hosts = {address: node for node in survey.nodes for address in addresses_of(node)}
     if host := hosts.get(rejection.address):
-        if host.healthy or not host.up:  # a client on that host, or a fault that is over
+        if host.is_healthy or not host.running_containers:  # a client on that host, or a fault that is over
             return None
         if host.runs_with_old_ca:  # the cause has a finding of its own
             return None
-        return _REJECTED_HOST.on(host.name, member=member.name, error=rejection.error)
-    strangers = _initial_peers(survey, member) - hosts.keys()
+        return _REJECTED_HOST.build_finding(host.name, member=member.name, error=rejection.error)
+    strangers = _initial_cluster_addresses(survey, member) - hosts.keys()
     if rejection.address:
         declared, peer = _REJECTED_STRANGER, rejection.address
         # A scanner or a health check fails on the peer port too, but not over a certificate.
@@ -174,14 +174,17 @@ def _rejection_finding(survey: Survey, member: NodeFacts, rejection: Rejection) 
     else:
         declared, peer = _REJECTED_CLUSTER, ", ".join(sorted(strangers))
         # Any host that is not a healthy member of this cluster could be the sender too.
-        is_whole = len(survey.healthy) == len(survey.nodes) and len({each.cluster_id for each in survey.serving}) == 1
+        is_whole = (
+            len(survey.healthy_nodes) == len(survey.nodes)
+            and len({each.cluster_id for each in survey.healthy_statuses}) == 1
+        )
         is_stranger = is_whole and bool(strangers)
     if not is_stranger:
         return None
-    return declared.on(member.name, peer=peer, error=rejection.error, diagnose=Rerun(("diagnose",)))
+    return declared.build_finding(member.name, peer=peer, error=rejection.error, diagnose=Rerun(("diagnose",)))
 
 
-def _initial_peers(survey: Survey, node: NodeFacts) -> set[str]:
+def _initial_cluster_addresses(survey: Survey, node: NodeFacts) -> set[str]:
     """Return the addresses in a member's --initial-cluster."""
     own = own_container(survey, node)
     if own is None or own.config is None:
@@ -199,12 +202,14 @@ WRONG_OWNER = FindingType(
 )
 
 
-def owner_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+def wrong_file_owner_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report the files that etcd was denied because of their owner."""
     own = own_container(survey, node)
     if node.foreign_files and own is not None and own.spec is not None:
         chown = OnHost(survey.fleet, node.host, manual.change_owner(own.spec.runs_as, node.foreign_files))
-        yield WRONG_OWNER.on(node.name, user=own.spec.runs_as, paths=", ".join(node.foreign_files), chown=chown)
+        yield WRONG_OWNER.build_finding(
+            node.name, user=own.spec.runs_as, paths=", ".join(node.foreign_files), chown=chown
+        )
 
 
 LAST_WARNINGS = FindingType(
@@ -212,33 +217,47 @@ LAST_WARNINGS = FindingType(
 )
 
 
-def _is_unexplained(survey: Survey, node: NodeFacts) -> bool:
+def _is_unhealthy_without_cause(survey: Survey, node: NodeFacts) -> bool:
     """Return whether a member is unhealthy or restarting, and no other rule says why."""
-    if node.healthy or not node.living or node.damage or current_error(node) or cannot_run(node):
+    if (
+        node.is_healthy
+        or not node.active_containers
+        or node.damage
+        or unresolved_exit_error(node)
+        or cannot_run_etcd(node)
+    ):
         return False
-    if has_lasting_cause(node) or is_given_up(node) or (node.status is not None and node.status.is_learner):
+    if (
+        has_fault_outlasting_recovery(node)
+        or is_data_given_up(node)
+        or (node.status is not None and node.status.is_learner)
+    ):
         return False
-    listed = members_of(survey, node.log.configuration_at_end) if node.log is not None else ()
-    if any(each.host == node.name for each in misplaced(survey, listed)):
+    listed = members_of_configuration(survey, node.log.configuration_at_end) if node.log is not None else ()
+    if any(each.host == node.name for each in find_misplaced_members(survey, listed)):
         return False
-    members = frozenset(member.id for member in live_seats(survey, survey.healthy))
-    if members and any(each.node == node.name for each in returned_members(survey, members, dead=frozenset())):
+    members = frozenset(member.id for member in live_members(survey, survey.healthy_nodes))
+    if members and any(each.node == node.name for each in find_returned_members(survey, members, dead=frozenset())):
         return False
     # While other members are down, one without a leader only warns about them.
-    return bool(survey.healthy) or not node.up or all(each.up and each.log is not None for each in survey.nodes)
+    return (
+        bool(survey.healthy_nodes)
+        or not node.running_containers
+        or all(each.running_containers and each.log is not None for each in survey.nodes)
+    )
 
 
 def symptom_findings(survey: Survey) -> Iterator[Finding]:
     """Yield every finding that rests on the members' logs and metrics."""
     yield from filter(None, [slow_disk_finding(survey.nodes)])
-    yield from _election_findings(survey)
-    yield from _rejection_findings(survey)
+    yield from _frequent_election_findings(survey)
+    yield from _rejected_peer_findings(survey)
     for node in survey.nodes:
-        yield from _stop_findings(node)
-        yield from owner_findings(survey, node)
-        if node.symptoms is not None and node.symptoms.warnings and _is_unexplained(survey, node):
-            warnings = joined("; ", (formatted('"{}"', each) for each in node.symptoms.warnings))
-            yield LAST_WARNINGS.on(node.name, warnings=warnings)
+        yield from _repeated_stop_findings(node)
+        yield from wrong_file_owner_findings(survey, node)
+        if node.symptoms is not None and node.symptoms.warnings and _is_unhealthy_without_cause(survey, node):
+            warnings = join_text("; ", (format_text('"{}"', each) for each in node.symptoms.warnings))
+            yield LAST_WARNINGS.build_finding(node.name, warnings=warnings)
 
 
 RULES: tuple[Rule, ...] = (symptom_findings,)

@@ -6,7 +6,7 @@ in cluster"). 3.6.14 lists a removed member again, and removing it makes every e
 delete member from store"). It uses an old peer URL until `member update` sets it again. On 3.5.30 each member publishes
 itself at startup to all members that run 3.5.30, so two restarts of each fix all of this.
 
-The v2 store (see `etcd.log.Log.stops`). 3.6.14 exits if clients have keys in it ("illegal v2store content", "detected
+The v2 store (see `etcd.log.Log.v2_data_blocks_start`). 3.6.14 exits if clients have keys in it ("illegal v2store content", "detected
 disallowed v2 WAL"); they stay until they are deleted. 3.7.1 panics on any v2 request after the last snapshot
 ("unmarshal should never fail"). 3.5 publishes member names with such requests; the next snapshot removes them.
 
@@ -23,20 +23,20 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.instances import called, own_container
+from fleetrecover.cluster.instances import describe_instance, own_container
 from fleetrecover.cluster.versions import (
     NEWEST,
     OLDEST,
-    data_version,
+    data_version_of_node,
+    flags_rejected_by_version,
     image_version,
+    images_with_misleading_tags,
     is_supported,
-    running_version,
-    survivor_version,
-    unknown_flags,
-    wrong_tags,
+    newest_data_version,
+    oldest_running_version,
 )
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis.advice import on_host, to_update_urls
+from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line
 from fleetrecover.diagnosis.data_advice import save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
     Finding,
@@ -46,18 +46,18 @@ from fleetrecover.diagnosis.finding import (
 )
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
-from fleetrecover.etcd.stores import Differences, differences
+from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members
 from fleetrecover.facts import Container, NodeFacts, Survey
-from fleetrecover.language import N_, _, joined
+from fleetrecover.language import N_, _, join_text
 from fleetrecover.language.message import Message
 from fleetrecover.runtime import manual, runtime_of
-from fleetrecover.util.text import version_numbers, version_text
+from fleetrecover.util.text import format_version, parse_version_numbers
 
 FIRST = (3, 5)
 """The first version that is checked. Every upgrade from an older one passes through it."""
 PROMOTES = (3, 5, 20)
 """The first 3.5 release that records a promotion in the database."""
-CURES = (3, 5, 26)
+FIXES_MEMBERSHIP = (3, 5, 26)
 """The first release that drops removed members and records promotions at startup."""
 READS = (3, 6)
 """The first version that starts from the membership in the database."""
@@ -102,13 +102,17 @@ KINDS = (
 
 def upgrade_findings(survey: Survey) -> list[Finding]:
     """Report what would break the next upgrade, with one finding of each type for all nodes."""
-    version = running_version(survey)
+    version = oldest_running_version(survey)
     if version < FIRST:
         return []
     forgets = version < PROMOTES and any(node.status for node in survey.nodes)
-    found = {node.name: differences(node.log, node.db, forgets) for node in survey.nodes if node.log and node.db}
-    findings = [finding for kind in KINDS if (finding := _finding(kind, found, survey, version)) is not None]
-    return [*findings, *_left_of_v2(survey, version)]
+    found = {
+        node.name: diff_wal_and_db_members(node.log, node.db, forgets) for node in survey.nodes if node.log and node.db
+    }
+    findings = [
+        finding for kind in KINDS if (finding := _stale_membership_finding(kind, found, survey, version)) is not None
+    ]
+    return [*findings, *_leftover_v2_data_findings(survey, version)]
 
 
 V2_KEYS_LEFT = FindingType(
@@ -132,18 +136,24 @@ V2_ENTRIES_LEFT = FindingType(
 )
 
 
-def _left_of_v2(survey: Survey, version: tuple[int, ...]) -> Iterator[Finding]:
+def _leftover_v2_data_findings(survey: Survey, version: tuple[int, ...]) -> Iterator[Finding]:
     """Report v2 data on which the next minor version would not start. What the next snapshot removes is only a note."""
     if version[:2] not in (FIRST, READS):
         return
     following = (version[0], version[1] + 1)
-    stopped = {node.name: node.log for node in survey.nodes if node.log is not None and node.log.stops(following)}
+    stopped = {
+        node.name: node.log
+        for node in survey.nodes
+        if node.log is not None and node.log.v2_data_blocks_start(following)
+    }
     kept = [name for name, log in stopped.items() if log.v2.kept and following == READS]
     if kept:
-        yield V2_KEYS_LEFT.on(None, hosts=", ".join(kept), snapshot=_SNAPSHOT)
+        yield V2_KEYS_LEFT.build_finding(None, hosts=", ".join(kept), snapshot=_SNAPSHOT)
     passing = [name for name in stopped if name not in kept]
     if passing:
-        yield V2_ENTRIES_LEFT.on(None, hosts=", ".join(passing), following=version_text(following), snapshot=_SNAPSHOT)
+        yield V2_ENTRIES_LEFT.build_finding(
+            None, hosts=", ".join(passing), following=format_version(following), snapshot=_SNAPSHOT
+        )
 
 
 STALE_MEMBERSHIP = {
@@ -161,91 +171,97 @@ STALE_MEMBERSHIP = {
 }
 """One type for each of `KINDS`."""
 
-ONE_STALE_LEARNER = STALE_MEMBERSHIP[LEARNER].variant(
+ONE_STALE_LEARNER = STALE_MEMBERSHIP[LEARNER].with_wording(
     N_("{database} {difference}. etcd 3.6 corrects one stale learner at startup, but does not start with two"),
     severity=Severity.INFO,
     waits=False,
 )
 
 
-def _finding(kind: _Kind, found: dict[str, Differences], survey: Survey, version: tuple[int, ...]) -> Finding | None:
+def _stale_membership_finding(
+    kind: _Kind, found: dict[str, Differences], survey: Survey, version: tuple[int, ...]
+) -> Finding | None:
     where = {name: members for name, each in found.items() if (members := kind.which(each))}
     if not where:
         return None
     meant = {member.id: member for each in where.values() for member in each}
-    difference = Message(kind.so, members=", ".join(_named(member, survey.nodes) for member in meant.values()))
+    difference = Message(
+        kind.so, members=", ".join(_format_member_name_and_id(member, survey.nodes) for member in meant.values())
+    )
     database = _("the database of {location}", location=", ".join(where))
-    if kind.code == LEARNER and (version >= READS or _lets_start(survey, where)):
+    if kind.code == LEARNER and (version >= READS or _has_at_most_one_learner(survey, where)):
         advice = (
             _("restart etcd on {location}", location=", ".join(where))
             if version >= READS
             else _("no action is needed unless another learner joins")
         )
-        return ONE_STALE_LEARNER.on(None, database=database, difference=difference, advice=advice)
+        return ONE_STALE_LEARNER.build_finding(None, database=database, difference=difference, advice=advice)
     stale = STALE_MEMBERSHIP[kind.code]
     if version >= READS:
-        stale = stale.variant(
+        stale = stale.with_wording(
             N_("{database} {difference}. etcd {running} reads the membership from the database and {effect}")
         )
-    advice = _cure(kind, version, survey, meant.values())
-    return stale.on(
-        None, database=database, difference=difference, running=version_text(version), effect=kind.then, advice=advice
+    advice = _stale_membership_advice(kind, version, survey, meant.values())
+    return stale.build_finding(
+        None, database=database, difference=difference, running=format_version(version), effect=kind.then, advice=advice
     )
 
 
-def _lets_start(survey: Survey, names: Iterable[str]) -> bool:
+def _has_at_most_one_learner(survey: Survey, names: Iterable[str]) -> bool:
     """Return whether none of these databases has more learners than 3.6 accepts (DefaultMaxLearners)."""
     stored = (survey.node(name).db for name in names)
     return all(sum(member.learner for member in db.members) <= 1 for db in stored if db is not None)
 
 
-def _named(member: Member, nodes: Iterable[NodeFacts]) -> str:
+def _format_member_name_and_id(member: Member, nodes: Iterable[NodeFacts]) -> str:
     """Return a member's ID, with its name if any node knows it. A removed member often has none."""
     names = [m.name for node in nodes for m in node.members or () if m.id == member.id]
     name = member.name or next((each for each in names if each), "")
     return f"{name} ({hex_id(member.id)})" if name else hex_id(member.id)
 
 
-def _cure(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterable[Member]) -> str:
+def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterable[Member]) -> str:
     """Return the steps that bring the database's membership up to date."""
     if version >= READS and kind.code == MOVED:
-        by = next(iter(survey.healthy), survey.nodes[0])
-        return f"`{to_update_urls(survey, by, [(member.id, member.peer_urls) for member in members])}`"
+        by = next(iter(survey.healthy_nodes), survey.nodes[0])
+        return f"`{format_peer_url_update_line(survey, by, [(member.id, member.peer_urls) for member in members])}`"
     if version >= READS:
         if kind.code != GHOST:
             return save_and_restore_advice(serves=True)
-        named = joined(_(" or "), (hex_id(member.id) for member in members))
+        named = join_text(_(" or "), (hex_id(member.id) for member in members))
         return _(
             "do not remove {members} (etcdctl member remove): that would crash every etcd. Instead run {advice}, "
             "without the stale member",
             members=named,
             advice=save_and_restore_advice(serves=True),
         )
-    if version >= CURES:
+    if version >= FIXES_MEMBERSHIP:
         return _("restart etcd one member at a time, then check again with `fleetrecover verify`")
     return _(
         "before 3.6, upgrade every member to {version} or a later 3.5, one at a time. Then restart each once more, "
         "since a restart fixes this only on members that are already upgraded. Check again with `fleetrecover verify`",
-        version=version_text(CURES),
+        version=format_version(FIXES_MEMBERSHIP),
     )
 
 
 SUPPORTED = _(
-    "fleetrecover supports etcd {oldest} to {newest}", oldest=version_text(OLDEST), newest=version_text(NEWEST)
+    "fleetrecover supports etcd {oldest} to {newest}", oldest=format_version(OLDEST), newest=format_version(NEWEST)
 )
-BY_HAND = _("recover by hand, as etcd's disaster recovery guide describes")
+MANUAL_RECOVERY = _("recover by hand, as etcd's disaster recovery guide describes")
 
 
-def version_barriers(survey: Survey) -> Iterator[Finding]:
+def blocking_version_findings(survey: Survey) -> Iterator[Finding]:
     """Yield the findings about versions, images and flags that forbid a remedy."""
-    yield from _unsupported(survey)
-    yield from _downgrade(survey)
+    yield from _unsupported_version_findings(survey)
+    yield from _downgrade_findings(survey)
     logs = [node.log for node in survey.nodes if node.log is not None]
-    yield from _images(survey, data_version(survey), lambda node: [node.log] if node.log is not None else logs)
-    for node, own, found in _stopped(survey):
-        unknown = unknown_flags(own, found)
+    yield from _incompatible_image_findings(
+        survey, newest_data_version(survey), lambda node: [node.log] if node.log is not None else logs
+    )
+    for node, own, found in _list_stopped_instances(survey):
+        unknown = flags_rejected_by_version(own, found)
         if unknown:
-            yield _flags(survey, node, own, found, unknown)
+            yield _unknown_flags_finding(survey, node, own, found, unknown)
 
 
 UNSUPPORTED_VERSION = FindingType(
@@ -256,24 +272,26 @@ UNSUPPORTED_VERSION = FindingType(
     forbids=("reset", "repair"),
 )
 
-VERSION_TOO_NEW = UNSUPPORTED_VERSION.variant(UNSUPPORTED_VERSION.message, N_("upgrade fleetrecover, or {by_hand}"))
+VERSION_TOO_NEW = UNSUPPORTED_VERSION.with_wording(
+    UNSUPPORTED_VERSION.message, N_("upgrade fleetrecover, or {by_hand}")
+)
 
 
-def _unsupported(survey: Survey) -> Iterator[Finding]:
+def _unsupported_version_findings(survey: Survey) -> Iterator[Finding]:
     """Yield one finding for all nodes whose etcd is too old or too new."""
-    written = max((survivor_version(node) for node in survey.nodes), default=())
+    written = max((data_version_of_node(node) for node in survey.nodes), default=())
     found = {node.name: _likely_version(survey, node, written) for node in survey.nodes}
     bad = {name: version for name, version in found.items() if version and not is_supported(version)}
     if bad:
-        newer = any(version_numbers(version, 2) > NEWEST for version in bad.values())
-        yield (VERSION_TOO_NEW if newer else UNSUPPORTED_VERSION).on(
+        newer = any(parse_version_numbers(version, 2) > NEWEST for version in bad.values())
+        yield (VERSION_TOO_NEW if newer else UNSUPPORTED_VERSION).build_finding(
             next(iter(bad)),
-            severity=Severity.WARNING if all(node.healthy for node in survey.nodes) else Severity.ERROR,
+            severity=Severity.WARNING if all(node.is_healthy for node in survey.nodes) else Severity.ERROR,
             supported=SUPPORTED,
-            hosts=joined(
+            hosts=join_text(
                 ", ", (_("{name} has {version}", name=name, version=version) for name, version in bad.items())
             ),
-            by_hand=BY_HAND,
+            by_hand=MANUAL_RECOVERY,
         )
 
 
@@ -286,15 +304,15 @@ def _likely_version(survey: Survey, node: NodeFacts, written: tuple[int, ...]) -
     if node.status is not None and node.status.version:
         return node.status.version
     own = own_container(survey, node)
-    tag, data = image_version(own) if own is not None and own.server is None else (), survivor_version(node)
+    tag, data = image_version(own) if own is not None and own.server is None else (), data_version_of_node(node)
     if data > NEWEST:
-        return version_text(data)
+        return format_version(data)
     if tag[:1] == (3,) and written <= tag:
-        return version_text(tag)
-    return version_text(data) if data == written > (3, 0) else ""
+        return format_version(tag)
+    return format_version(data) if data == written > (3, 0) else ""
 
 
-def recheck_for_survivor(
+def recheck_images_for_survivor(
     survey: Survey, survivor: str, dead: Collection[str], found: Iterable[Finding], *, joins: bool
 ) -> list[Finding]:
     """Return the findings with the images checked against the survivor's data, since the new cluster starts from that.
@@ -302,51 +320,61 @@ def recheck_for_survivor(
     Every host that is not dead gets a copy of that data. With `joins`, it joins the survivor's etcd instead.
     """
     source = survey.node(survivor)
-    written = survivor_version(source)
+    written = data_version_of_node(source)
     kept = [each for each in found if each.code != IMAGE_VERSION.code or not written]
     logs = [source.log] if source.log is not None else []
-    images = list(_images(survey, written, lambda _: logs)) if written else []
+    images = list(_incompatible_image_findings(survey, written, lambda _: logs)) if written else []
     reported_hosts = {each.node for each in images}
-    older = (each for each in _joiners(survey, source, written) if joins and each.node not in {*reported_hosts, *dead})
+    older = (
+        each
+        for each in _old_joiner_findings(survey, source, written)
+        if joins and each.node not in {*reported_hosts, *dead}
+    )
     return [*kept, *(each for each in images if each.node not in dead), *older]
 
 
-def _stopped(survey: Survey) -> Iterator[tuple[NodeFacts, Container, tuple[int, ...]]]:
+def _list_stopped_instances(survey: Survey) -> Iterator[tuple[NodeFacts, Container, tuple[int, ...]]]:
     """Yield each node whose etcd is not running, with its instance and its image's version, or () if that is unknown."""
-    wrong = wrong_tags(survey)
+    wrong = images_with_misleading_tags(survey)
     for node in survey.nodes:
         own = own_container(survey, node)
         if own is not None and node.status is None and own.server is None:  # k3s and RKE2 run their own etcd
             yield node, own, image_version(own) if own.image not in wrong else ()
 
 
-def _images(survey: Survey, written: tuple[int, ...], reads: Callable[[NodeFacts], Sequence[Log]]) -> Iterator[Finding]:
-    """Report images that cannot read data of version `written`, or one of the WALs that `reads` gives for a node.
+def _incompatible_image_findings(
+    survey: Survey, written_version: tuple[int, ...], reads: Callable[[NodeFacts], Sequence[Log]]
+) -> Iterator[Finding]:
+    """Report images that cannot read data of version `written_version`, or one of the WALs that `reads` gives for a node.
 
-    A `written` below the oldest supported version is ignored, because every cluster starts at 3.0.
+    A `written_version` below the oldest supported version is ignored, because every cluster starts at 3.0.
     """
-    for node, own, found in _stopped(survey):
-        if found and written >= OLDEST and not written <= found <= (written[0], written[1] + 1):
-            yield _image(survey, node, own, found, written)
-        elif any(log.stops(found) for log in reads(node)):
-            yield _left(survey, node, own, found)
+    for node, own, found in _list_stopped_instances(survey):
+        if (
+            found
+            and written_version >= OLDEST
+            and not written_version <= found <= (written_version[0], written_version[1] + 1)
+        ):
+            yield _image_version_finding(survey, node, own, found, written_version)
+        elif any(log.v2_data_blocks_start(found) for log in reads(node)):
+            yield _image_rejects_v2_finding(survey, node, own, found)
 
 
-def _joiners(survey: Survey, source: NodeFacts, written: tuple[int, ...]) -> Iterator[Finding]:
+def _old_joiner_findings(survey: Survey, source: NodeFacts, written: tuple[int, ...]) -> Iterator[Finding]:
     """Report hosts whose etcd is older than the survivor's, which alone sets the version of the new cluster."""
-    wrong = wrong_tags(survey)
-    own = {node.name: own_container(survey, node) for node in survey.nodes if node.accessible}
-    runs = {name: _minor(survey.node(name), each, wrong) for name, each in own.items() if each is not None}
+    wrong = images_with_misleading_tags(survey)
+    own = {node.name: own_container(survey, node) for node in survey.nodes if node.is_accessible}
+    runs = {name: _minor_version_of(survey.node(name), each, wrong) for name, each in own.items() if each is not None}
     first = runs.get(source.name, ())
     for name, version in runs.items():
         if version and version < first:
-            yield _joiner(survey, name, version, source.name, first, written)
+            yield _old_joiner_finding(survey, name, version, source.name, first, written)
 
 
-def _minor(node: NodeFacts, own: Container, wrong: Collection[str]) -> tuple[int, ...]:
+def _minor_version_of(node: NodeFacts, own: Container, wrong: Collection[str]) -> tuple[int, ...]:
     """Return the minor version that a node's etcd reports, else that of its image tag."""
     if node.status is not None and node.status.version:
-        return version_numbers(node.status.version, 2)
+        return parse_version_numbers(node.status.version, 2)
     return image_version(own) if own.image not in wrong else ()
 
 
@@ -361,7 +389,7 @@ IMAGE_VERSION = FindingType(
     forbids=("reset", "repair", "start"),
 )
 
-IMAGE_TOO_NEW = IMAGE_VERSION.variant(
+IMAGE_TOO_NEW = IMAGE_VERSION.with_wording(
     N_(
         "{node}: its image {image} is etcd {found}, but the data was written by {written}: etcd reads data from at "
         "most one minor version back"
@@ -369,20 +397,20 @@ IMAGE_TOO_NEW = IMAGE_VERSION.variant(
 )
 
 
-def _image(
+def _image_version_finding(
     survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...], written: tuple[int, ...]
 ) -> Finding:
-    readers = joined(_(" or "), map(version_text, (written, (written[0], written[1] + 1))))
-    return (IMAGE_VERSION if found < written else IMAGE_TOO_NEW).on(
+    readers = join_text(_(" or "), map(format_version, (written, (written[0], written[1] + 1))))
+    return (IMAGE_VERSION if found < written else IMAGE_TOO_NEW).build_finding(
         node.name,
         image=own.image,
-        found=version_text(found),
-        written=version_text(written),
+        found=format_version(found),
+        written=format_version(written),
         replacement=runtime_of(survey.fleet, node.host).hand.of_version(readers),
     )
 
 
-IMAGE_REJECTS_V2 = IMAGE_VERSION.variant(
+IMAGE_REJECTS_V2 = IMAGE_VERSION.with_wording(
     N_(
         "{node}: its image {image} is etcd {found}, which cannot start on the WAL that it would get, because that WAL "
         "has v2 store requests"
@@ -394,9 +422,9 @@ IMAGE_REJECTS_V2 = IMAGE_VERSION.variant(
 )
 
 
-def _left(survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...]) -> Finding:
-    previous = runtime_of(survey.fleet, node.host).hand.of_version(version_text((found[0], found[1] - 1)))
-    return IMAGE_REJECTS_V2.on(node.name, image=own.image, found=version_text(found), replacement=previous)
+def _image_rejects_v2_finding(survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...]) -> Finding:
+    previous = runtime_of(survey.fleet, node.host).hand.of_version(format_version((found[0], found[1] - 1)))
+    return IMAGE_REJECTS_V2.build_finding(node.name, image=own.image, found=format_version(found), replacement=previous)
 
 
 JOINER_TOO_OLD = FindingType(
@@ -410,7 +438,7 @@ JOINER_TOO_OLD = FindingType(
     forbids=("reset",),
 )
 
-JOINER_CAN_RESEED = JOINER_TOO_OLD.variant(
+JOINER_CAN_RESEED = JOINER_TOO_OLD.with_wording(
     JOINER_TOO_OLD.message,
     N_(
         "give {node} {replacement} without starting it, then run the same command again; or add `--method reseed`: "
@@ -419,20 +447,20 @@ JOINER_CAN_RESEED = JOINER_TOO_OLD.variant(
 )
 
 
-def _joiner(
+def _old_joiner_finding(
     survey: Survey, name: str, version: tuple[int, ...], survivor: str, first: tuple[int, ...], written: tuple[int, ...]
 ) -> Finding:
-    both, newer = written <= version, runtime_of(survey.fleet, name).hand.of_version(version_text(first))
+    both, newer = written <= version, runtime_of(survey.fleet, name).hand.of_version(format_version(first))
     downgrade = (
-        _(", or {survivor} one of {version}, which reads its data", survivor=survivor, version=version_text(version))
+        _(", or {survivor} one of {version}, which reads its data", survivor=survivor, version=format_version(version))
         if both
         else ""
     )
-    return (JOINER_CAN_RESEED if both else JOINER_TOO_OLD).on(
+    return (JOINER_CAN_RESEED if both else JOINER_TOO_OLD).build_finding(
         name,
-        found=version_text(version),
+        found=format_version(version),
         survivor=survivor,
-        needed=version_text(first),
+        needed=format_version(first),
         replacement=newer + downgrade,
     )
 
@@ -449,12 +477,16 @@ UNKNOWN_FLAG = FindingType(
 )
 
 
-def _flags(
+def _unknown_flags_finding(
     survey: Survey, node: NodeFacts, own: Container, found: tuple[int, ...], unknown: tuple[str, ...]
 ) -> Finding:
     flags = ", ".join(f"--{name}" for name in unknown)
-    return UNKNOWN_FLAG.on(
-        node.name, instance=called(survey, node, own), found=version_text(found), flags=flags, name=quote(own.name)
+    return UNKNOWN_FLAG.build_finding(
+        node.name,
+        instance=describe_instance(survey, node, own),
+        found=format_version(found),
+        flags=flags,
+        name=quote(own.name),
     )
 
 
@@ -470,13 +502,15 @@ DOWNGRADE_ENABLED = FindingType(
 )
 
 
-def _downgrade(survey: Survey) -> Iterator[Finding]:
+def _downgrade_findings(survey: Survey) -> Iterator[Finding]:
     targets = {node.name: node.db.downgrade for node in survey.nodes if node.db is not None and node.db.downgrade}
     if targets:
         by = survey.node(next(iter(targets)))
         line = manual.cancel_downgrade(runtime_of(survey.fleet, by.host).hand, own_container(survey, by))
-        cancel = on_host(survey.fleet, by.host, line)
-        yield DOWNGRADE_ENABLED.on(None, target=max(targets.values()), hosts=", ".join(targets), cancel=cancel)
+        cancel = format_ssh_line(survey.fleet, by.host, line)
+        yield DOWNGRADE_ENABLED.build_finding(
+            None, target=max(targets.values()), hosts=", ".join(targets), cancel=cancel
+        )
 
 
 RULES: tuple[Rule, ...] = (upgrade_findings,)

@@ -15,23 +15,23 @@ from typing import Any
 
 from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
-from fleetrecover.inventory.ansible.files import secret
+from fleetrecover.inventory.ansible.files import is_vault_encrypted
 from fleetrecover.inventory.ansible.groups import Groups
-from fleetrecover.inventory.ansible.ssh_options import SshOptions, read_words
+from fleetrecover.inventory.ansible.ssh_options import SshOptions, parse_ssh_options
 from fleetrecover.inventory.draft import (
     Draft,
     HostRow,
-    cluster_name,
-    gateway_of,
-    password_note,
-    port_of,
-    renamed,
-    text_of,
-    unique_name,
+    format_gateway,
+    parse_ssh_port,
+    renamed_host_notes,
+    reserve_unique_name,
+    sanitize_cluster_name,
+    text_or_none,
+    uncopied_password_note,
 )
-from fleetrecover.inventory.spelling import VERY_NEAR, near_words, nearest
-from fleetrecover.language import _, formatted, joined
-from fleetrecover.util.text import words
+from fleetrecover.inventory.spelling import VERY_NEAR, find_closest_word, likely_typo_notes
+from fleetrecover.language import _, format_text, join_text
+from fleetrecover.util.text import split_words
 
 GROUP = "etcd"
 BASTION = "bastion"
@@ -39,7 +39,7 @@ YES = frozenset({"yes", "on", "1", "true", "t", "y", "1.0"})
 
 _REACHING = ("host", "user", "port", "ssh_host", "ssh_user", "ssh_port", "ssh_private_key_file", "private_key_file")
 _BECOMING = ("become", "become_user", "become_method")
-_OTHERS = words(
+_OTHERS = split_words(
     "ssh_private_key private_key private_key_passphrase ssh_private_key_passphrase ssh_executable ports"
     " ssh_password ssh_pass password become_pass become_password become_exe become_flags hostname"
     " ssh_host_key_checking ssh_timeout ssh_pipelining ssh_retries ssh_use_tty ssh_transfer_method user_id user_dir"
@@ -67,13 +67,13 @@ class _Host:
     variables: Mapping[str, Any]
     notes: list[str] = field(default_factory=list)
 
-    def value(self, *names: str) -> Any:
+    def first_value(self, *names: str) -> Any:
         """The value of the first of these variables that has one. Raises InputError for a template that is not filled in."""
         for name in names:
             found = self.variables.get(name)
             if found in (None, ""):
                 continue
-            if secret(found):
+            if is_vault_encrypted(found):
                 raise InputError(
                     _(
                         "{source}: {host}: {key} is encrypted with ansible-vault, which fleetrecover cannot decrypt",
@@ -83,16 +83,16 @@ class _Host:
                     ),
                     hint=_("write the host into hosts.toml by hand"),
                 )
-            return self._filled(name, found)
+            return self._expand_templates(name, found)
         return None
 
-    def text(self, *names: str) -> str | None:
-        return text_of(self.value(*names))
+    def first_text(self, *names: str) -> str | None:
+        return text_or_none(self.first_value(*names))
 
-    def yes(self, *names: str) -> bool:
-        return str(self.value(*names)).lower() in YES
+    def is_truthy(self, *names: str) -> bool:
+        return str(self.first_value(*names)).lower() in YES
 
-    def _filled(self, name: str, found: Any) -> Any:
+    def _expand_templates(self, name: str, found: Any) -> Any:
         if isinstance(found, list | Mapping):
             raise InputError(
                 _(
@@ -113,7 +113,7 @@ class _Host:
             return found
         text = found
         for __ in range(MOST_TURNS):
-            text, count = _TEMPLATE.subn(self._of_variable, text)
+            text, count = _TEMPLATE.subn(self._substitute_variable, text)
             if not count:
                 break
         if "{{" in text or "{%" in text:
@@ -138,7 +138,7 @@ class _Host:
             )
         return text
 
-    def _of_variable(self, match: re.Match[str]) -> str:
+    def _substitute_variable(self, match: re.Match[str]) -> str:
         magic_variables = {
             "inventory_hostname": self.name,
             "inventory_hostname_short": self.name.split(".")[0],
@@ -147,33 +147,41 @@ class _Host:
         }
         value = self.variables.get(match[1], magic_variables.get(match[1]))
         return (
-            str(value) if isinstance(value, str | int) and not secret(value) else match[0].replace("{{", "{{ ").strip()
+            str(value)
+            if isinstance(value, str | int) and not is_vault_encrypted(value)
+            else match[0].replace("{{", "{{ ").strip()
         )
 
 
-def from_groups(
+def draft_from_ansible(
     groups: Groups, source: Path, cluster: str | None, *, group: str = GROUP, notes: Iterable[str] = ()
 ) -> Draft:
     """The inventory of one group's hosts. Raises InputError where there is no such group, or a value cannot be read."""
-    names = _members(groups, group, source)
-    hosts = [_Host(source, name, groups.variables_of(name)) for name in names]
-    bastion = _bastion(groups, source)
+    names = _require_group_hosts(groups, group, source)
+    hosts = [_Host(source, name, groups.merge_host_variables(name)) for name in names]
+    bastion = _find_bastion_host(groups, source)
     remarks: list[str] = [_("from the Ansible inventory {source}", source=source.name), *notes]
     taken: set[str] = set()
     rows = [
-        replace(_row(host, unique_name(host.name, taken), bastion), runtime=_runtime(host, groups)) for host in hosts
+        replace(
+            _build_host_row(host, reserve_unique_name(host.name, taken), bastion),
+            runtime=_detect_etcd_runtime(host, groups),
+        )
+        for host in hosts
     ]
-    remarks += _odd_groups(groups)
-    remarks += _odd_variables(hosts)
-    sudo = [host.name for host in hosts if host.yes("ansible_become")]
-    remarks += _collected(host.notes + (_become_notes(host) if host.name in sudo else []) for host in hosts)
+    remarks += _misspelled_bastion_notes(groups)
+    remarks += _misspelled_variable_notes(hosts)
+    sudo = [host.name for host in hosts if host.is_truthy("ansible_become")]
+    remarks += _deduplicate_notes(
+        host.notes + (_ansible_become_notes(host) if host.name in sudo else []) for host in hosts
+    )
     if sudo and len(sudo) < len(hosts):
         remarks.append(
             _("sudo in hosts.toml applies to all hosts, but Ansible uses it only for {sudo}", sudo=", ".join(sudo))
         )
     remarks += bastion.notes if bastion else []
-    remarks += [note for host, row in zip(hosts, rows, strict=True) for note in renamed(host.name, row.name)]
-    called, changed = cluster_name(cluster or text_of(hosts[0].variables.get("cluster_name")), "etcd")
+    remarks += [note for host, row in zip(hosts, rows, strict=True) for note in renamed_host_notes(host.name, row.name)]
+    called, changed = sanitize_cluster_name(cluster or text_or_none(hosts[0].variables.get("cluster_name")), "etcd")
     return Draft(
         called,
         tuple(rows),
@@ -182,27 +190,27 @@ def from_groups(
     )
 
 
-def _odd_variables(hosts: Iterable[_Host]) -> list[str]:
+def _misspelled_variable_notes(hosts: Iterable[_Host]) -> list[str]:
     """Report likely misspellings of the relevant variables, each with the hosts that have it."""
     having: dict[str, list[str]] = {}
     for host in hosts:
-        for warning in near_words(host.variables, MATTERS, ANSIBLES_OWN, _("not an Ansible variable")):
+        for warning in likely_typo_notes(host.variables, MATTERS, ANSIBLES_OWN, _("not an Ansible variable")):
             having.setdefault(warning, []).append(host.name)
-    return [formatted("{}: {}", ", ".join(names), warning) for warning, names in having.items()]
+    return [format_text("{}: {}", ", ".join(names), warning) for warning, names in having.items()]
 
 
-def _odd_groups(groups: Groups) -> list[str]:
+def _misspelled_bastion_notes(groups: Groups) -> list[str]:
     """Report a group whose name looks like a misspelling of `bastion`."""
     if BASTION in groups.groups:
         return []
-    near = [name for name in groups.groups if nearest(name, [BASTION], least=VERY_NEAR)]
+    near = [name for name in groups.groups if find_closest_word(name, [BASTION], least=VERY_NEAR)]
     return [
         _("there is no group {bastion} for the jump host. Did you mean the group {name}?", bastion=BASTION, name=name)
         for name in near
     ]
 
 
-def _members(groups: Groups, group: str, source: Path) -> list[str]:
+def _require_group_hosts(groups: Groups, group: str, source: Path) -> list[str]:
     if group not in groups.groups:
         known = ", ".join(sorted(name for name in groups.groups if name not in ("all", "ungrouped"))) or "none"
         raise InputError(
@@ -217,7 +225,7 @@ def _members(groups: Groups, group: str, source: Path) -> list[str]:
                 ".yml"
             ),
         )
-    names = groups.hosts_below(group)
+    names = groups.hosts_in_group(group)
     if not names:
         raise InputError(_("{source}: the group {group} has no hosts", source=source, group=group))
     return names
@@ -231,15 +239,18 @@ class _Bastion:
     notes: list[str]
 
 
-def _bastion(groups: Groups, source: Path) -> _Bastion | None:
+def _find_bastion_host(groups: Groups, source: Path) -> _Bastion | None:
     """The first host of Kubespray's group `bastion`, by which all others are reached."""
-    names = groups.hosts_below(BASTION) if BASTION in groups.groups else []
+    names = groups.hosts_in_group(BASTION) if BASTION in groups.groups else []
     if not names:
         return None
-    host = _Host(source, names[0], groups.variables_of(names[0]))
-    address = host.text("ansible_ssh_host", "ansible_host") or host.name
-    user, port = host.text("ansible_ssh_user", "ansible_user"), host.value("ansible_ssh_port", "ansible_port")
-    key = host.text("ansible_ssh_private_key_file", "ansible_private_key_file")
+    host = _Host(source, names[0], groups.merge_host_variables(names[0]))
+    address = host.first_text("ansible_ssh_host", "ansible_host") or host.name
+    user, port = (
+        host.first_text("ansible_ssh_user", "ansible_user"),
+        host.first_value("ansible_ssh_port", "ansible_port"),
+    )
+    key = host.first_text("ansible_ssh_private_key_file", "ansible_private_key_file")
     more = (
         [
             _(
@@ -251,7 +262,7 @@ def _bastion(groups: Groups, source: Path) -> _Bastion | None:
         if names[1:]
         else []
     )
-    gateway = gateway_of(address, user, port)
+    gateway = format_gateway(address, user, port)
     return _Bastion(
         gateway,
         key,
@@ -264,57 +275,59 @@ def _bastion(groups: Groups, source: Path) -> _Bastion | None:
     )
 
 
-def _row(host: _Host, name: str, bastion: _Bastion | None) -> HostRow:
-    address = host.text("ansible_ssh_host", "ansible_host") or host.name
-    inner = host.text("access_ip", "ip") or address
-    words = _arguments(host)
-    user = host.text("ansible_ssh_user", "ansible_user") or words.user
-    key = host.text("ansible_ssh_private_key_file", "ansible_private_key_file") or words.key
+def _build_host_row(host: _Host, name: str, bastion: _Bastion | None) -> HostRow:
+    address = host.first_text("ansible_ssh_host", "ansible_host") or host.name
+    inner = host.first_text("access_ip", "ip") or address
+    words = _merge_ssh_options(host)
+    user = host.first_text("ansible_ssh_user", "ansible_user") or words.user
+    key = host.first_text("ansible_ssh_private_key_file", "ansible_private_key_file") or words.key
     gateway, gateway_key = words.gateway, words.gateway_key
     if gateway is None and bastion is not None and bastion.name != host.name:
         gateway, gateway_key = bastion.gateway, bastion.key
-    _further_notes(host, words)
+    _note_unsupported_settings(host, words)
     return HostRow(
         name=name,
         address=address.strip("[]"),
         etcd_address=inner if inner != address else None,
         user=user,
-        port=port_of(host.value("ansible_ssh_port", "ansible_port") or words.port, host.source, host.name),
+        port=parse_ssh_port(host.first_value("ansible_ssh_port", "ansible_port") or words.port, host.source, host.name),
         key=key,
         gateway=gateway,
         gateway_key=gateway_key,
     )
 
 
-def _arguments(host: _Host) -> SshOptions:
+def _merge_ssh_options(host: _Host) -> SshOptions:
     """Merge the ssh options in a host's variables. The first value wins, as in ssh."""
     found = SshOptions()
     for variable in SSH_ARGUMENTS:
-        text = host.text(variable)
+        text = host.first_text(variable)
         if text is None:
             continue
         try:
-            words = read_words(text)
+            words = parse_ssh_options(text)
         except ValueError as error:
-            raise InputError(formatted("{}: {}: {}: {}: {}", host.source, host.name, variable, error, text)) from error
+            raise InputError(
+                format_text("{}: {}: {}: {}: {}", host.source, host.name, variable, error, text)
+            ) from error
         for name in ("gateway", "user", "port", "key", "config"):
             if getattr(found, name) is None:
                 setattr(found, name, getattr(words, name))
                 if name == "gateway":
                     found.gateway_key = words.gateway_key
         found.unchecked = found.unchecked or words.unchecked
-        found.left += [formatted("{}: {}", variable, left) for left in words.left]
+        found.left += [format_text("{}: {}", variable, left) for left in words.left]
     return found
 
 
-def _further_notes(host: _Host, words: SshOptions) -> None:
+def _note_unsupported_settings(host: _Host, words: SshOptions) -> None:
     """Add notes on settings that hosts.toml cannot express, with what to do instead."""
     if words.left:
         where = _(
             "add it under `Host {host}` in ~/.ssh/config, or in the file that $FLEETRECOVER_SSH_CONFIG names",
             host=host.name,
         )
-        host.notes.append(_("not imported: {left}: {location}", left=joined("; ", words.left), location=where))
+        host.notes.append(_("not imported: {left}: {location}", left=join_text("; ", words.left), location=where))
     if words.config is not None:
         host.notes.append(
             _(
@@ -326,7 +339,7 @@ def _further_notes(host: _Host, words: SshOptions) -> None:
         host.notes.append(_("Ansible skips host key checks, but fleetrecover asks about each unknown key"))
     passwords = [name for name in PASSWORDS if host.variables.get(name)]
     if passwords:
-        host.notes.append(password_note(passwords[0]))
+        host.notes.append(uncopied_password_note(passwords[0]))
     connection = str(host.variables.get("ansible_connection") or "ssh")
     if connection in NO_SSH or connection.rsplit(".", 1)[-1] in NO_SSH:
         host.notes.append(
@@ -340,9 +353,9 @@ def _further_notes(host: _Host, words: SshOptions) -> None:
             host.notes.append(_("not imported: {name}={variables}", name=name, variables=host.variables[name]))
 
 
-def _runtime(host: _Host, groups: Groups) -> str | None:
+def _detect_etcd_runtime(host: _Host, groups: Groups) -> str | None:
     """Return the runtime in which Kubespray or kubeasz runs etcd; None for Docker, and for any other inventory."""
-    kind = "kubeadm" if host.yes("etcd_kubeadm_enabled") else host.variables.get("etcd_deployment_type")
+    kind = "kubeadm" if host.is_truthy("etcd_kubeadm_enabled") else host.variables.get("etcd_deployment_type")
     if kind is None and "bin_dir" in host.variables and "ca_dir" in host.variables:
         host.notes.append(_("this is an inventory of kubeasz, which runs etcd as a systemd service"))
         return "systemd"
@@ -353,9 +366,9 @@ def _runtime(host: _Host, groups: Groups) -> str | None:
     return {"host": "systemd", "kubeadm": "static-pod"}.get(str(kind))
 
 
-def _become_notes(host: _Host) -> list[str]:
+def _ansible_become_notes(host: _Host) -> list[str]:
     found = []
-    user, method = host.text("ansible_become_user"), host.text("ansible_become_method")
+    user, method = host.first_text("ansible_become_user"), host.first_text("ansible_become_method")
     if user not in (None, "root"):
         found.append(
             _("ansible_become_user={user}: ignored, because fleetrecover always uses sudo to become root", user=user)
@@ -367,11 +380,11 @@ def _become_notes(host: _Host) -> list[str]:
                 method=method,
             )
         )
-    found += [password_note(name) for name in SUDO_PASSWORDS if host.variables.get(name)]
+    found += [uncopied_password_note(name) for name in SUDO_PASSWORDS if host.variables.get(name)]
     return found
 
 
-def _collected(notes: Iterable[Iterable[str]]) -> list[str]:
+def _deduplicate_notes(notes: Iterable[Iterable[str]]) -> list[str]:
     """Return the notes without duplicates."""
     found: dict[str, None] = {}
     for each in notes:

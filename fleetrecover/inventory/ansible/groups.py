@@ -40,28 +40,28 @@ class Groups:
     host_variables: dict[str, Variables] = field(default_factory=dict)
     host_files: dict[str, Variables] = field(default_factory=dict)
 
-    def group(self, name: str) -> Group:
+    def get_or_create_group(self, name: str) -> Group:
         """The group of that name; made, if there is none."""
         return self.groups.setdefault(name, Group())
 
     def add_host(self, group: str, host: str, port: int | None, variables: Mapping[str, Any]) -> None:
         """Add a host and its variables to a group. A port after its name counts only at its first mention."""
         first = host not in self.host_variables
-        self.group(group).hosts.setdefault(host)
+        self.get_or_create_group(group).hosts.setdefault(host)
         known = self.host_variables.setdefault(host, {})
         if first and port is not None:
             known["ansible_port"] = port
         known.update(variables)
 
-    def hosts_below(self, name: str) -> list[str]:
+    def hosts_in_group(self, name: str) -> list[str]:
         """The hosts of a group and of all groups below it, each once."""
         found: dict[str, None] = {}
-        for each in self._below(name):
+        for each in self._iter_group_and_descendants(name):
             for host in self.groups[each].hosts:
                 found.setdefault(host)
         return list(found)
 
-    def _below(self, name: str) -> Iterator[str]:
+    def _iter_group_and_descendants(self, name: str) -> Iterator[str]:
         waiting, seen = [name], set()
         while waiting:
             each = waiting.pop(0)
@@ -71,9 +71,9 @@ class Groups:
             yield each
             waiting += self.groups[each].children
 
-    def variables_of(self, host: str) -> Variables:
+    def merge_host_variables(self, host: str) -> Variables:
         """All variables that Ansible gives the host."""
-        mine = self._groups_of(host)
+        mine = self._groups_by_precedence(host)
         found: Variables = {}
         for name in mine:
             found |= self.groups[name].variables
@@ -81,9 +81,9 @@ class Groups:
             found |= self.groups[name].from_files
         return found | self.host_variables.get(host, {}) | self.host_files.get(host, {})
 
-    def _groups_of(self, host: str) -> list[str]:
+    def _groups_by_precedence(self, host: str) -> list[str]:
         """The groups that a host is in, directly or not, in the order in which their variables count."""
-        parents = self._parents()
+        parents = self._parents_by_group()
         waiting = [name for name, group in self.groups.items() if host in group.hosts]
         found = {"all"} if "all" in self.groups else set()
         while waiting:
@@ -91,17 +91,17 @@ class Groups:
             if name not in found:
                 found.add(name)
                 waiting += parents.get(name, ())
-        depths = self._depths(parents)
-        return sorted(found, key=lambda name: (depths[name], self._priority(name), name))
+        depths = self._depths_by_group(parents)
+        return sorted(found, key=lambda name: (depths[name], self._group_priority(name), name))
 
-    def _parents(self) -> dict[str, set[str]]:
+    def _parents_by_group(self) -> dict[str, set[str]]:
         parents: dict[str, set[str]] = {}
         for name, group in self.groups.items():
             for child in group.children:
                 parents.setdefault(child, set()).add(name)
         return parents
 
-    def _depths(self, parents: Mapping[str, set[str]]) -> dict[str, int]:
+    def _depths_by_group(self, parents: Mapping[str, set[str]]) -> dict[str, int]:
         depths = {name: 0 if name == "all" else 1 for name in self.groups}
         for __ in self.groups:  # as many rounds as there are groups: a loop of groups has been refused before
             for child, above in parents.items():
@@ -109,17 +109,17 @@ class Groups:
                     depths[child] = max(depths[child], *(depths[each] + 1 for each in above if each in depths))
         return depths
 
-    def _priority(self, name: str) -> int:
+    def _group_priority(self, name: str) -> int:
         group = self.groups[name]
         try:
             return int(group.variables.get("ansible_group_priority", 1))
         except (TypeError, ValueError):
             return 1
 
-    def loop(self) -> str | None:
+    def find_group_cycle(self) -> str | None:
         """A group that is below itself; None if none is."""
         for name, group in self.groups.items():
-            if any(name in self._below(child) for child in group.children):
+            if any(name in self._iter_group_and_descendants(child) for child in group.children):
                 return name
         return None
 
@@ -131,10 +131,10 @@ _NAME = re.compile(rf"(?:[\w.-]|{_RANGE})+(?<![_-])", re.UNICODE)
 _SIX = re.compile(rf"(?=[^:]*:)(?:[0-9a-fA-F:.]|{_RANGE})+")
 
 
-def host_pattern(text: str) -> tuple[list[str], int | None]:
+def expand_host_pattern(text: str) -> tuple[list[str], int | None]:
     """Expand a pattern such as `etcd[01:03].example:2222` to its hosts and port.
 
-    >>> host_pattern("[2001:db8::5]:2202"), host_pattern("2001:db8::5"), host_pattern("db[a:c]")
+    >>> expand_host_pattern("[2001:db8::5]:2202"), expand_host_pattern("2001:db8::5"), expand_host_pattern("db[a:c]")
     ((['2001:db8::5'], 2202), (['2001:db8::5'], None), (['dba', 'dbb', 'dbc'], None))
 
     Raises ValueError for what Ansible refuses.
@@ -154,10 +154,10 @@ def host_pattern(text: str) -> tuple[list[str], int | None]:
             )
         if name.strip() == "---":
             raise ValueError(_("--- starts a YAML document. Rename the file to .yml"))
-    return list(_expand(name)), port
+    return list(_expand_host_ranges(name)), port
 
 
-def _expand(name: str) -> Iterator[str]:
+def _expand_host_ranges(name: str) -> Iterator[str]:
     begin, end = name.find("["), name.find("]")
     if begin < 0:
         yield name
@@ -165,15 +165,15 @@ def _expand(name: str) -> Iterator[str]:
     if end < begin:
         raise ValueError(_("{name}: the range has no closing ]", name=name))
     count = 0
-    for each in _range(name[begin + 1 : end]):
-        for rest in _expand(name[end + 1 :]):
+    for each in _expand_range(name[begin + 1 : end]):
+        for rest in _expand_host_ranges(name[end + 1 :]):
             count += 1
             if count > MOST_HOSTS:
                 raise ValueError(_("{name} expands to more than {most_hosts} hosts", name=name, most_hosts=MOST_HOSTS))
             yield name[:begin] + each + rest
 
 
-def _range(text: str) -> Iterator[str]:
+def _expand_range(text: str) -> Iterator[str]:
     first, last, *more = text.split(":") if ":" in text else (text, "")
     if len(more) > 1 or not last or (more and not more[0].isdigit()) or (more and int(more[0]) == 0):
         raise ValueError(_("[{text}] is not a range: write it [first:last] or [first:last:step]", text=text))

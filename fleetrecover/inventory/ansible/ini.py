@@ -9,7 +9,7 @@ import warnings
 from dataclasses import dataclass, field
 from typing import Any
 
-from fleetrecover.inventory.ansible.groups import Groups, host_pattern
+from fleetrecover.inventory.ansible.groups import Groups, expand_host_pattern
 from fleetrecover.language import _
 
 _SECTION = re.compile(r"\[([^:\]\s]+)(?::(\w+))?\]\s*(?:#.*)?")
@@ -26,7 +26,7 @@ class _Reading:
     wanted: dict[str, tuple[int, str]] = field(default_factory=dict)  # a group that is only mentioned: where, and how
 
 
-def read_ini(text: str, into: Groups) -> None:
+def parse_ini_inventory(text: str, into: Groups) -> None:
     """Add what the text says. Raises ValueError that names the line and what is wrong with it."""
     reading = _Reading(into)
     for number, raw in enumerate(text.splitlines(), 1):
@@ -35,7 +35,7 @@ def read_ini(text: str, into: Groups) -> None:
         if not line or line[0] in "#;":
             continue
         try:
-            _take(reading, line)
+            _parse_ini_line(reading, line)
         except ValueError as error:
             raise ValueError(_("line {number}: {error}", number=number, error=error)) from error
     for name, (number, how) in reading.wanted.items():
@@ -50,10 +50,10 @@ def read_ini(text: str, into: Groups) -> None:
             )
 
 
-def _take(reading: _Reading, line: str) -> None:
+def _parse_ini_line(reading: _Reading, line: str) -> None:
     header = _SECTION.fullmatch(line)
     if header is not None:
-        _open(reading, header[1], header[2] or "hosts", f"{header[1]}:{header[2]}")
+        _start_section(reading, header[1], header[2] or "hosts", f"{header[1]}:{header[2]}")
     elif line.startswith("[") and line.endswith("]"):
         raise ValueError(
             _("{line} is not a section header: write [group], [group:vars] or [group:children]", line=line)
@@ -62,49 +62,49 @@ def _take(reading: _Reading, line: str) -> None:
         name = _GROUP_NAME.fullmatch(line)
         if name is None:
             raise ValueError(_("{line} is not the name of a group", line=line))
-        reading.into.group(reading.section).children.setdefault(name[1])
+        reading.into.get_or_create_group(reading.section).children.setdefault(name[1])
         reading.wanted.setdefault(name[1], (reading.line, f"{reading.section}:children"))
     elif reading.kind == "vars":
         key, found, value = line.partition("=")
         if not found:
             raise ValueError(_("{line}: expected key=value", line=line))
-        reading.into.group(reading.section).variables[key.strip()] = value_of(value.strip())
+        reading.into.get_or_create_group(reading.section).variables[key.strip()] = parse_ini_value(value.strip())
     else:
-        _host(reading, line)
+        _parse_host_line(reading, line)
 
 
-def _open(reading: _Reading, name: str, kind: str, written: str) -> None:
+def _start_section(reading: _Reading, name: str, kind: str, written: str) -> None:
     if kind not in ("hosts", "children", "vars"):
         raise ValueError(
             _("[{written}] is of an unknown kind: write [group], [group:vars] or [group:children]", written=written)
         )
     reading.section, reading.kind = name, kind
-    reading.into.group(name)
+    reading.into.get_or_create_group(name)
     if kind == "vars":
         reading.wanted.setdefault(name, (reading.line, written))
     else:
         reading.declared.add(name)
 
 
-def _host(reading: _Reading, line: str) -> None:
+def _parse_host_line(reading: _Reading, line: str) -> None:
     words = shlex.split(line, comments=True)
     if not words:
         return
-    hosts, port = host_pattern(words[0])
+    hosts, port = expand_host_pattern(words[0])
     variables: dict[str, Any] = {}
     for word in words[1:]:
         key, found, value = word.partition("=")
         if not found:
             raise ValueError(_("{word}: expected key=value after the host name", word=word))
-        variables[key] = value_of(value)
+        variables[key] = parse_ini_value(value)
     for host in hosts:
         reading.into.add_host(reading.section, host, port, variables)
 
 
-def value_of(text: str) -> Any:
+def parse_ini_value(text: str) -> Any:
     """A value: what Python's literals say (so a number ends before a comment), else the text as it is.
 
-    >>> value_of("2222 # moved"), value_of("yes"), value_of('"a b"')
+    >>> parse_ini_value("2222 # moved"), parse_ini_value("yes"), parse_ini_value('"a b"')
     (2222, 'yes', 'a b')
     """
     try:

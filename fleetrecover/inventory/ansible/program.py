@@ -11,7 +11,7 @@ from pathlib import Path
 from fleetrecover import limits
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible.groups import Groups
-from fleetrecover.inventory.ansible.yaml import read_list
+from fleetrecover.inventory.ansible.yaml import add_json_inventory
 from fleetrecover.language import _
 
 TOOL = "ansible-inventory"
@@ -19,24 +19,24 @@ MOST_BYTES = 64 << 20
 FAILED = "the implicit localhost does not match"
 
 
-def installed() -> str | None:
+def find_ansible_inventory() -> str | None:
     """The path of the program; None where there is none."""
     return shutil.which(TOOL)
 
 
-def ask(program: str, inventory: Path) -> Groups:
+def query_ansible_inventory(program: str, inventory: Path) -> Groups:
     """Return the groups and host variables as Ansible sees them. Raises InputError with Ansible's message."""
-    done = _list_inventory(program, inventory)
+    done = _run_ansible_inventory(program, inventory)
     stderr = done.stderr.decode("utf-8", "replace").strip()
     if done.returncode != 0:
         named = _("Ansible recognises YAML by the file name. Rename the file to {stem}.yml", stem=inventory.stem)
-        hint = named if _is_yaml(inventory) else None
+        hint = named if _is_yaml_without_extension(inventory) else None
         raise InputError(
             _(
                 "{inventory}: {tool} rejected the file: {output}",
                 inventory=inventory,
                 tool=TOOL,
-                output=_last_words(stderr),
+                output=_extract_ansible_error(stderr),
             ),
             hint=hint,
         )
@@ -51,7 +51,7 @@ def ask(program: str, inventory: Path) -> Groups:
         )
     groups = Groups()
     try:
-        read_list(json.loads(done.stdout), groups)
+        add_json_inventory(json.loads(done.stdout), groups)
     except (ValueError, AttributeError) as error:
         raise InputError(
             _(
@@ -64,7 +64,7 @@ def ask(program: str, inventory: Path) -> Groups:
     return groups
 
 
-def _list_inventory(program: str, inventory: Path) -> subprocess.CompletedProcess[bytes]:
+def _run_ansible_inventory(program: str, inventory: Path) -> subprocess.CompletedProcess[bytes]:
     environment = os.environ | {
         "ANSIBLE_NOCOLOR": "1",
         "ANSIBLE_FORCE_COLOR": "0",
@@ -103,7 +103,7 @@ def _list_inventory(program: str, inventory: Path) -> subprocess.CompletedProces
     return done
 
 
-def _is_yaml(inventory: Path) -> bool:
+def _is_yaml_without_extension(inventory: Path) -> bool:
     """Whether a file without a YAML extension begins like YAML."""
     if not inventory.is_file() or inventory.suffix in (".yml", ".yaml", ".json"):
         return False
@@ -113,7 +113,7 @@ def _is_yaml(inventory: Path) -> bool:
     return first == "---" or first.endswith(":")
 
 
-def _last_words(stderr: str) -> str:
+def _extract_ansible_error(stderr: str) -> str:
     """Extract the error from Ansible's output, which begins with multi-line warnings."""
     lines = [line.strip() for line in stderr.splitlines() if line.strip()]
     errors = [line for line in lines if line.startswith(("[ERROR]", "ERROR!", "[WARNING]"))] or lines

@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.inventory.draft import gateway_of
+from fleetrecover.inventory.draft import format_gateway
 
 WITH_VALUE = frozenset("BbcDEeFIiJLlmOopQRSWw")
 """ssh(1)'s options that take a value."""
@@ -64,23 +64,23 @@ class SshOptions:
     unchecked: bool = False
 
 
-def read_words(text: str) -> SshOptions:
+def parse_ssh_options(text: str) -> SshOptions:
     """Parse options as ssh does: the first value wins. Raises ValueError for an unclosed quote."""
-    found = SshOptions()
-    for letter, value in _options(shlex.split(text)):
+    options = SshOptions()
+    for letter, value in _iter_ssh_flags(shlex.split(text)):
         if letter == "o":
-            _keyword(found, value)
+            _apply_o_option(options, value)
         elif letter == "J":
-            _jump(found, value)
+            _apply_proxy_jump(options, value)
         elif letter and letter in "ilpF":
             name = {"i": "key", "l": "user", "p": "port", "F": "config"}[letter]
-            setattr(found, name, getattr(found, name) or value)
+            setattr(options, name, getattr(options, name) or value)
         elif letter not in QUIET:
-            found.left.append(f"-{letter} {value}".rstrip() if letter else value)
-    return found
+            options.left.append(f"-{letter} {value}".rstrip() if letter else value)
+    return options
 
 
-def _options(words: Sequence[str]) -> Iterator[tuple[str, str]]:
+def _iter_ssh_flags(words: Sequence[str]) -> Iterator[tuple[str, str]]:
     rest = list(words)
     while rest:
         word = rest.pop(0)
@@ -98,52 +98,52 @@ def _options(words: Sequence[str]) -> Iterator[tuple[str, str]]:
                 yield letter, ""
 
 
-def _keyword(found: SshOptions, text: str) -> None:
+def _apply_o_option(options: SshOptions, text: str) -> None:
     match = re.match(r"\s*([A-Za-z0-9]+)\s*(?:=|\s)\s*(.*)$", text, re.S)
     if match is None:
-        found.left.append(f"-o {text}")
+        options.left.append(f"-o {text}")
         return
     name, value = match[1].lower(), match[2].strip()
     if name == "proxyjump":
-        _jump(found, value)
+        _apply_proxy_jump(options, value)
     elif name == "proxycommand":
-        _command(found, value)
+        _apply_proxy_command(options, value)
     elif name in ("user", "port"):
-        setattr(found, name, getattr(found, name) or value)
+        setattr(options, name, getattr(options, name) or value)
     elif name == "identityfile":
-        found.key = found.key or value.strip('"')
+        options.key = options.key or value.strip('"')
     elif name in _CHECKS:
         if value.lower() in NO_CHECK:
-            found.unchecked = True
+            options.unchecked = True
         elif name == "userknownhostsfile":
-            found.left.append(f"-o {text}")
+            options.left.append(f"-o {text}")
     elif name not in HARMLESS:
-        found.left.append(f"-o {text}")
+        options.left.append(f"-o {text}")
 
 
-def _jump(found: SshOptions, value: str) -> None:
-    if value.lower() == "none" or found.gateway is not None:
+def _apply_proxy_jump(options: SshOptions, value: str) -> None:
+    if value.lower() == "none" or options.gateway is not None:
         return
-    found.gateway = value
+    options.gateway = value
 
 
-def _command(found: SshOptions, value: str) -> None:
+def _apply_proxy_command(options: SshOptions, value: str) -> None:
     """`ssh … -W %h:%p … [user@]host` is a jump host; another command is left over."""
-    if value.lower() == "none" or found.gateway is not None:
+    if value.lower() == "none" or options.gateway is not None:
         return
-    jump = jump_of_command(value)
+    jump = parse_proxy_jump_host(value)
     if jump is None:
-        found.left.append(f"-o ProxyCommand={_without_password(value)}")
+        options.left.append(f"-o ProxyCommand={_mask_sshpass_password(value)}")
         return
-    found.gateway, found.gateway_key = jump
+    options.gateway, options.gateway_key = jump
 
 
-def _without_password(command: str) -> str:
+def _mask_sshpass_password(command: str) -> str:
     """The command as it may be shown: what `sshpass -p` is given is a secret."""
     return re.sub(r"(\bsshpass\s+-p\s*)(\"[^\"]*\"|'[^']*'|\S+)", r"\1…", command)
 
 
-def jump_of_command(command: str) -> tuple[str, str | None] | None:
+def parse_proxy_jump_host(command: str) -> tuple[str, str | None] | None:
     """The jump host (and its key) of a ProxyCommand that is `ssh -W %h:%p`; None for any other command."""
     try:
         words = shlex.split(command)
@@ -153,12 +153,12 @@ def jump_of_command(command: str) -> tuple[str, str | None] | None:
         return None
     ssh_options: dict[str, str] = {}
     hosts: list[str] = []
-    for letter, value in _options(words[1:]):
+    for letter, value in _iter_ssh_flags(words[1:]):
         if letter == "":
             hosts.append(value)
         elif letter == "o":
             keyword, _, option_value = value.partition("=")
-            ssh_options.setdefault(_letter_of(keyword.strip().lower()), option_value.strip())
+            ssh_options.setdefault(_keyword_to_flag_letter(keyword.strip().lower()), option_value.strip())
         elif letter not in QUIET:
             ssh_options.setdefault(letter, value)
     if (
@@ -168,10 +168,10 @@ def jump_of_command(command: str) -> tuple[str, str | None] | None:
     ):
         return None
     user, _, host = hosts[0].rpartition("@")
-    return gateway_of(host, ssh_options.get("l") or user or None, ssh_options.get("p")), ssh_options.get("i")
+    return format_gateway(host, ssh_options.get("l") or user or None, ssh_options.get("p")), ssh_options.get("i")
 
 
-def _letter_of(keyword: str) -> str:
+def _keyword_to_flag_letter(keyword: str) -> str:
     """Return the option letter equivalent to a keyword, or `harmless` if it does not affect the connection."""
     if keyword in HARMLESS or keyword in _CHECKS:
         return "harmless"

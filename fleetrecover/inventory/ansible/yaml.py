@@ -7,7 +7,7 @@ from typing import Any
 
 import yaml
 
-from fleetrecover.inventory.ansible.groups import Groups, host_pattern
+from fleetrecover.inventory.ansible.groups import Groups, expand_host_pattern
 from fleetrecover.language import _
 from fleetrecover.util.documents import OverLimit, parse_yaml
 
@@ -26,22 +26,22 @@ class Loader(yaml.SafeLoader):
     """SafeLoader with Ansible's own tags, so that a value that is not needed stops nothing."""
 
 
-def _vault(loader: Loader, node: yaml.ScalarNode) -> Vaulted:
+def _construct_vault_tag(loader: Loader, node: yaml.ScalarNode) -> Vaulted:
     return Vaulted(_("a value encrypted with ansible-vault"))
 
 
-def _unsafe(loader: Loader, node: yaml.Node) -> Any:
+def _construct_unsafe_tag(loader: Loader, node: yaml.Node) -> Any:
     if isinstance(node, yaml.ScalarNode):
         return loader.construct_scalar(node)
     return loader.construct_sequence(node) if isinstance(node, yaml.SequenceNode) else None
 
 
-Loader.add_constructor("!vault", _vault)
-Loader.add_constructor("!vault-encrypted", _vault)
-Loader.add_constructor("!unsafe", _unsafe)
+Loader.add_constructor("!vault", _construct_vault_tag)
+Loader.add_constructor("!vault-encrypted", _construct_vault_tag)
+Loader.add_constructor("!unsafe", _construct_unsafe_tag)
 
 
-def load(text: str) -> Any:
+def parse_ansible_yaml(text: str) -> Any:
     """Parse a YAML document. Raises ValueError with the line number, but not the line's content."""
     try:
         return parse_yaml(text, Loader)
@@ -56,39 +56,39 @@ def load(text: str) -> Any:
         raise ValueError(_("not YAML: {error}", error=error)) from error
 
 
-def read_yaml(data: Mapping[Any, Any], into: Groups) -> None:
+def add_yaml_inventory(data: Mapping[Any, Any], into: Groups) -> None:
     """Add the groups of a YAML inventory. Raises ValueError that names the group and what is wrong with it."""
     if data.get("plugin"):
         raise ValueError(_("this file configures an inventory plugin, which only Ansible can run"))
     for name, body in data.items():
-        _group(str(name), body, into, 0)
+        _add_group(str(name), body, into, 0)
 
 
-def _group(name: str, body: Any, into: Groups, depth: int) -> None:
+def _add_group(name: str, body: Any, into: Groups, depth: int) -> None:
     if body is not None and not isinstance(body, Mapping):
         return  # Ansible skips what is no group, with a warning
     if depth > MOST_DEPTH:
         raise ValueError(
             _("group {name}: groups are nested deeper than {most_depth}", name=name, most_depth=MOST_DEPTH)
         )
-    group = into.group(name)
-    parts = {section: _section(name, section, (body or {}).get(section)) for section in SECTIONS}
+    group = into.get_or_create_group(name)
+    parts = {section: _require_section_mapping(name, section, (body or {}).get(section)) for section in SECTIONS}
     group.variables.update({str(key): value for key, value in parts["vars"].items()})
     for section in body or ():  # in their order: a port beside a host's name counts where the host is first named
         if section == "children":
-            _children(name, parts[section], into, depth)
+            _add_child_groups(name, parts[section], into, depth)
         elif section == "hosts":
-            _hosts(name, parts[section], into)
+            _add_group_hosts(name, parts[section], into)
 
 
-def _children(name: str, children: Mapping[Any, Any], into: Groups, depth: int) -> None:
+def _add_child_groups(name: str, children: Mapping[Any, Any], into: Groups, depth: int) -> None:
     for child, inner in children.items():
-        into.group(name).children.setdefault(str(child))
-        into.group(str(child))
-        _group(str(child), inner, into, depth + 1)
+        into.get_or_create_group(name).children.setdefault(str(child))
+        into.get_or_create_group(str(child))
+        _add_group(str(child), inner, into, depth + 1)
 
 
-def _hosts(name: str, found: Mapping[Any, Any], into: Groups) -> None:
+def _add_group_hosts(name: str, found: Mapping[Any, Any], into: Groups) -> None:
     for pattern, variables in found.items():
         if not isinstance(pattern, str):
             raise ValueError(
@@ -98,12 +98,12 @@ def _hosts(name: str, found: Mapping[Any, Any], into: Groups) -> None:
             raise ValueError(
                 _("group {name}: the variables of host {pattern} are not a mapping", name=name, pattern=pattern)
             )
-        hosts, port = host_pattern(pattern)
+        hosts, port = expand_host_pattern(pattern)
         for host in hosts:
             into.add_host(name, host, port, {str(key): value for key, value in (variables or {}).items()})
 
 
-def _section(group: str, section: str, found: Any) -> Mapping[Any, Any]:
+def _require_section_mapping(group: str, section: str, found: Any) -> Mapping[Any, Any]:
     if isinstance(found, str):
         return {found: None}
     if found is not None and not isinstance(found, Mapping):
@@ -119,14 +119,14 @@ def _section(group: str, section: str, found: Any) -> Mapping[Any, Any]:
     return found or {}
 
 
-def read_list(data: Mapping[Any, Any], into: Groups) -> None:
+def add_json_inventory(data: Mapping[Any, Any], into: Groups) -> None:
     """Add what `ansible-inventory --list`, or an inventory script, has printed. Raises ValueError."""
     meta = data.get("_meta")
     variables = meta.get("hostvars") if isinstance(meta, Mapping) else None
     for name, body in data.items():
         if name == "_meta":
             continue
-        group = into.group(str(name))
+        group = into.get_or_create_group(str(name))
         table: Mapping[Any, Any] = (
             {"hosts": body} if isinstance(body, list) else body if isinstance(body, Mapping) else {}
         )
@@ -137,7 +137,7 @@ def read_list(data: Mapping[Any, Any], into: Groups) -> None:
             into.add_host(str(name), str(host), None, {})
         for child in table.get("children") or ():
             group.children.setdefault(str(child))
-            into.group(str(child))
+            into.get_or_create_group(str(child))
         own = table.get("vars")
         group.variables.update(own if isinstance(own, Mapping) else {})
     for host, own in (variables or {}).items() if isinstance(variables, Mapping) else ():

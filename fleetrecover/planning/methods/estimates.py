@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands.bump import WITH_VALUES
-from fleetrecover.language import _, formatted
+from fleetrecover.language import _, format_text
 
 NETWORK = 110_000_000
 """Bytes per second between two hosts. After a reset, etcd sends one copy at a time."""
@@ -63,62 +63,62 @@ class TimeEstimates:
     is_lone: bool = field(default=False, kw_only=True)  # a reseed would have no host but the survivor
 
     @property
-    def _all(self) -> int:
+    def _total_bytes(self) -> int:
         return self.size + self.log
 
     @property
-    def relayed(self) -> int:
+    def relayed_bytes(self) -> int:
         """The bytes that a reseed sends through the workstation."""
-        return (self.hosts - 1 - self.direct) * self._all
+        return (self.hosts - 1 - self.direct) * self._total_bytes
 
-    def _seeded(self, copies: int) -> float:
+    def _seconds_to_seed(self, copies: int) -> float:
         """Return the seconds until the survivor and that many other members have the data."""
         direct = min(copies, self.direct)
         sending = direct / NETWORK + (copies - direct) / min(self.link, NETWORK)
-        return RESEED_SECONDS + self.entries / REPLAY + self._all * (1 / DISK + sending)
+        return RESEED_SECONDS + self.entries / REPLAY + self._total_bytes * (1 / DISK + sending)
 
     @property
-    def reset(self) -> TimeEstimate:
+    def reset_estimate(self) -> TimeEstimate:
         """The survivor starts alone, and the others join one at a time."""
-        begun, others = RESET_SECONDS + self._all / DISK, self.hosts - 1
+        begun, others = RESET_SECONDS + self._total_bytes / DISK, self.hosts - 1
         return TimeEstimate(begun, begun + others * JOIN_SECONDS + others * self.size / NETWORK)
 
     @property
-    def reseed(self) -> TimeEstimate:
+    def reseed_estimate(self) -> TimeEstimate:
         """Every member gets the data, then all start."""
-        whole = self._seeded(self.hosts - 1)
+        whole = self._seconds_to_seed(self.hosts - 1)
         return TimeEstimate(whole, whole)
 
     @property
-    def quorum_first(self) -> TimeEstimate:
+    def quorum_first_estimate(self) -> TimeEstimate:
         """A reseed whose quorum starts before the others have the data."""
-        return TimeEstimate(self._seeded(quorum(self.hosts) - 1), self.reseed.whole)
+        return TimeEstimate(self._seconds_to_seed(quorum(self.hosts) - 1), self.reseed_estimate.whole)
 
     @property
-    def large(self) -> bool:
+    def is_too_large_to_reseed(self) -> bool:
         """Whether a reseed would prolong the outage by more than the stalls that the joins after a reset cause.
 
         A lone survivor has no joins. A reset boots a large database once, where a reseed hashes it and boots it twice.
         """
         if self.is_lone:
             return self.size > WITH_VALUES or self.entries > REPLAY
-        return self.reseed.writable - self.reset.writable > JOIN_STALL
+        return self.reseed_estimate.writable - self.reset_estimate.writable > JOIN_STALL
 
-    def told(self) -> str:
+    def describe_slow_reseed(self) -> str:
         """Return what makes a reseed slow, as a note for the operator."""
         note = _(
             "with {total:,.0f} MB of database and WAL, a reset accepts writes sooner than a reseed",
-            total=self._all / 1e6,
+            total=self._total_bytes / 1e6,
         )
-        if self.relayed and self.link < NETWORK:
-            return formatted("{} ({})", note, speed_text(self.link))
+        if self.relayed_bytes and self.link < NETWORK:
+            return format_text("{} ({})", note, format_link_speed(self.link))
         return note
 
 
-def speed_text(speed: float) -> str:
+def format_link_speed(speed: float) -> str:
     """Format bytes per second as a link speed, which the estimates take to be at most 1 Gbit/s.
 
-    >>> speed_text(NETWORK), speed_text(2_400_000)
+    >>> format_link_speed(NETWORK), format_link_speed(2_400_000)
     ('1 Gbit/s', '19 Mbit/s')
     """
     return "1 Gbit/s" if speed >= NETWORK else f"{speed * 8 / 1e6:.0f} Mbit/s"

@@ -19,10 +19,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.alarms import NOSPACE
-from fleetrecover.cluster.distributions import foreign_bootstrap
-from fleetrecover.cluster.instances import called, named_container, noun_for, original_restart_policy, own_container
-from fleetrecover.cluster.members import ClusterMember, members_of, quorum
-from fleetrecover.cluster.versions import version_of
+from fleetrecover.cluster.distributions import server_directory_with_foreign_ca
+from fleetrecover.cluster.instances import (
+    container_with_proper_name,
+    describe_instance,
+    instance_noun_for,
+    original_restart_policy,
+    own_container,
+)
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration, quorum
+from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.commands.bump import BUMPED
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Position
@@ -31,39 +37,39 @@ from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.election import election_candidate, sole_candidate
+from fleetrecover.planning.election import build_election_candidate, build_sole_voter_candidate
 from fleetrecover.planning.fencing import (
-    existing_quarantines,
-    fence,
-    fencing_order,
-    quarantine_names,
-    remove_leftovers,
-    stop_rolling_snapshots,
+    existing_isolated_containers,
+    isolated_container_names,
+    nodes_in_fencing_order,
+    plan_fence,
+    plan_leftover_removal,
+    plan_stop_rolling_snapshots,
 )
 from fleetrecover.planning.instances import (
     fleet_restart_policy,
-    require_definition,
+    plan_start_own_instance,
     require_instance,
-    start_own_instance,
-    temporary_instance,
+    require_rewritable_definition,
+    temporary_instance_name,
 )
-from fleetrecover.planning.join import cannot_add, ensure_requirements
-from fleetrecover.planning.left_out import back_up_left_out
-from fleetrecover.planning.methods.reseed_invariants import check_reseed
+from fleetrecover.planning.join import ensure_image_and_files_steps, why_cannot_be_added
+from fleetrecover.planning.left_out import plan_left_out_backups
+from fleetrecover.planning.methods.reseed_invariants import check_reseed_invariants
 from fleetrecover.planning.methods.reseed_preflight import (
     Refusal,
     ReseedSpec,
     SeedTarget,
-    derive_definition,
-    join_reasons,
-    reseed_of,
-    seed_size,
+    derive_reseed_definition,
+    join_refusal_reasons,
+    max_seed_bytes,
+    reseed_spec_for_usable_hosts,
 )
-from fleetrecover.planning.methods.routes import peer_route
-from fleetrecover.planning.methods.salvage import assemble_stage
-from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.methods.routes import find_direct_copy_route
+from fleetrecover.planning.methods.salvage import rebuild_damaged_data_stage
+from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason, Plan
-from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
+from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
 from fleetrecover.steps import (
     AdoptSeed,
     AwaitQuorum,
@@ -79,7 +85,7 @@ from fleetrecover.steps import (
     StartNew,
     StartOriginal,
     Step,
-    stage,
+    build_stage,
 )
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
@@ -90,10 +96,10 @@ BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that exist on every host. A container on another network starts only while that network exists."""
 
 
-def reseed_error(refusals: Sequence[Refusal]) -> Refused:
+def cannot_reseed_error(refusals: Sequence[Refusal]) -> Refused:
     """Return the error for a cluster that cannot be reseeded."""
-    return Refused.unchanged(
-        _("cannot reseed: {reasons}", reasons=join_reasons(refusals)),
+    return Refused.with_nothing_changed(
+        _("cannot reseed: {reasons}", reasons=join_refusal_reasons(refusals)),
         hint=_("reset the survivor and have the others rejoin: --method reset"),
     )
 
@@ -103,65 +109,71 @@ def refusals(ctx: PlanContext) -> list[Refused]:
     found = []
     if ctx.options.work_dir is not None:
         found.append(
-            Refused.unchanged(
+            Refused.with_nothing_changed(
                 _("--work-dir only applies to a reset, because a reseed stages new data next to the old on every node"),
                 hint=_("drop either --work-dir or --method reseed"),
             )
         )
     # Once the survivor has adopted its data, members may have voted: the reseed has to be finished.
-    if not ctx.is_adopted(ctx.survivor_node):
-        reseed = reseed_of(ctx)
+    if not ctx.has_installed_data(ctx.survivor_node):
+        reseed = reseed_spec_for_usable_hosts(ctx)
         if not isinstance(reseed, ReseedSpec):
-            found.append(reseed_error(reseed))
+            found.append(cannot_reseed_error(reseed))
     return found
 
 
 def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Return the remaining stages, and the hosts that join as new members once there is quorum."""
-    if ctx.is_adopted(ctx.survivor_node):
-        return resume_stages(ctx)
-    reseed = reseed_of(ctx)
+    if ctx.has_installed_data(ctx.survivor_node):
+        return resume_reseed_stages(ctx)
+    reseed = reseed_spec_for_usable_hosts(ctx)
     if not isinstance(reseed, ReseedSpec):
-        raise reseed_error(reseed)
-    _note_risks(ctx)
+        raise cannot_reseed_error(reseed)
+    _note_survivor_data_risks(ctx)
     bumping, ended = None, reseed.log.last.term
-    if ctx.bump and len(reseed.heirs) > 1:
-        bumping, reseed = _bump_stage(ctx, reseed)
-    begin, wait = _waves(ctx, reseed)
+    if ctx.revision_bump and len(reseed.heirs) > 1:
+        bumping, reseed = _bump_revision_stage(ctx, reseed)
+    begin, wait = _split_targets_by_start_order(ctx, reseed)
     nodes, hosts = [ctx.survey.node(target.host) for target in begin], [target.host for target in begin]
-    seeding = [_seed_lane(ctx, target, reseed, ended) for target in begin]
-    first = [_adopt_target(ctx, target, reseed) for target in begin if target.host == ctx.survivor_node.name]
-    rest = [_adopt_target(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name]
+    seeding = [_seed_and_verify_steps(ctx, target, reseed, ended) for target in begin]
+    first = [
+        _install_target_data_steps(ctx, target, reseed) for target in begin if target.host == ctx.survivor_node.name
+    ]
+    rest = [
+        _install_target_data_steps(ctx, target, reseed) for target in begin if target.host != ctx.survivor_node.name
+    ]
     # Later joiners and left-out hosts back up their data now too. Left in place, it would look like data that the cluster lacks.
-    later = _later_joiners(ctx, reseed.hosts)
-    keeping = [_back_up(ctx, ctx.survey.node(name)) for name in (*reseed.hosts, *later)]
-    keeping += back_up_left_out(ctx).values()
+    later = _select_later_joiners(ctx, reseed.hosts)
+    keeping = [_back_up_data_steps(ctx, ctx.survey.node(name)) for name in (*reseed.hosts, *later)]
+    keeping += plan_left_out_backups(ctx).values()
     planned = [
         _fence_stage(ctx, ()),
-        _prepare_stage(ctx, reseed.hosts),
-        stage("keep", _("Back up data directories"), keeping, reseed.hosts),
-        assemble_stage(ctx),
+        _prepare_images_stage(ctx, reseed.hosts),
+        build_stage("keep", _("Back up data directories"), keeping, reseed.hosts),
+        rebuild_damaged_data_stage(ctx),
         bumping,
-        stage("seed", _("Copy and test {survivor}'s data", survivor=ctx.survivor_node.name), seeding, hosts),
-        stage(
+        build_stage("seed", _("Copy and test {survivor}'s data", survivor=ctx.survivor_node.name), seeding, hosts),
+        build_stage(
             FIRST,
             _("Install data on {survivor}", survivor=ctx.survivor_node.name),
             first,
             [ctx.survivor_node.name],
         ),
-        stage(REST, _("Install data on the other members"), rest, hosts),
-        *_start_stages(ctx, nodes, reseed.term, adopted=()),
-        _follow_stage(ctx, wait, reseed),
+        build_stage(REST, _("Install data on the other members"), rest, hosts),
+        *_start_members_stages(ctx, nodes, reseed.term, adopted=()),
+        _reseed_remaining_stage(ctx, wait, reseed),
     ]
     return planned, later
 
 
 def check(plan: Plan, fleet: Fleet) -> None:
     """Check the order of the steps. Raises FleetRecoverError, which means a bug in this module."""
-    check_reseed(fleet, plan.stages)
+    check_reseed_invariants(fleet, plan.stages)
 
 
-def _waves(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Sequence[SeedTarget], Sequence[SeedTarget]]:
+def _split_targets_by_start_order(
+    ctx: PlanContext, reseed: ReseedSpec
+) -> tuple[Sequence[SeedTarget], Sequence[SeedTarget]]:
     """Split the targets into those that start first and those that follow.
 
     With --writable-first, only a quorum starts first.
@@ -177,7 +189,7 @@ def _waves(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Sequence[SeedTarget], 
     ]
 
 
-def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: ReseedSpec) -> Stage | None:
+def _reseed_remaining_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: ReseedSpec) -> Stage | None:
     """Seed and start the remaining members, independently of each other, while a quorum is available.
 
     This is safe because their data is put in place only when complete, and they have not voted in the new term. It comes
@@ -185,18 +197,18 @@ def _follow_stage(ctx: PlanContext, targets: Sequence[SeedTarget], reseed: Resee
     """
     lanes = [
         [
-            replace(_seed(ctx, target, reseed), route=None),
-            *_adopt_target(ctx, target, reseed),
-            _start_member(ctx, ctx.survey.node(target.host), "health"),
+            replace(_seed_data_step(ctx, target, reseed), route=None),
+            *_install_target_data_steps(ctx, target, reseed),
+            _start_member_step(ctx, ctx.survey.node(target.host), "health"),
         ]
         for target in targets
     ]
-    return stage(FOLLOW, _("Reseed and start the remaining members"), lanes)
+    return build_stage(FOLLOW, _("Reseed and start the remaining members"), lanes)
 
 
-def _note_risks(ctx: PlanContext) -> None:
+def _note_survivor_data_risks(ctx: PlanContext) -> None:
     """Warn about problems in the survivor's data that every member will inherit."""
-    db, version = ctx.survivor_node.db, version_of(ctx.survey, ctx.survivor_node)
+    db, version = ctx.survivor_node.db, etcd_version_of(ctx.survey, ctx.survivor_node)
     if re.match(r"3\.5\.[012](?!\d)", version):
         ctx.notes.append(
             _(
@@ -215,7 +227,7 @@ def _note_risks(ctx: PlanContext) -> None:
         )
 
 
-def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
+def resume_reseed_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     """Resume after the survivor has adopted its new data. Every other member has adopted its own, or has it staged."""
     run_dir, log = ctx.run_dir(ctx.survivor_node), ctx.survivor_node.log
     if run_dir is None or run_dir.proof is None or log is None:
@@ -223,13 +235,13 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     ready: list[NodeFacts] = []
     adopted: list[str] = []
     adopting: list[list[Step]] = []
-    for member in members_of(ctx.survey, log.configuration_at_end):
+    for member in members_of_configuration(ctx.survey, log.configuration_at_end):
         node = ctx.survey.node(member.host) if member.host is not None else None
-        if node is None or not node.accessible or ctx.is_dead(node):
+        if node is None or not node.is_accessible or ctx.is_dead(node):
             continue
         if _has_staged_data(ctx, node):
-            adopt = _adopt(ctx, node.name, member, run_dir.proof.term, run_dir.proof.index)
-            adopting.append([*_back_up(ctx, node), adopt])
+            adopt = _install_staged_data_step(ctx, node.name, member, run_dir.proof.term, run_dir.proof.index)
+            adopting.append([*_back_up_data_steps(ctx, node), adopt])
         elif has_seeded_data(ctx, node, member, run_dir.proof):
             adopted.append(node.name)
         else:
@@ -238,10 +250,10 @@ def resume_stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     hosts = [node.name for node in ready]
     planned = [
         _fence_stage(ctx, adopted),
-        stage(REST, _("Install data on the other members"), adopting, hosts),
-        *_start_stages(ctx, ready, log.hard_state.term, adopted),
+        build_stage(REST, _("Install data on the other members"), adopting, hosts),
+        *_start_members_stages(ctx, ready, log.hard_state.term, adopted),
     ]
-    return planned, _later_joiners(ctx, hosts)
+    return planned, _select_later_joiners(ctx, hosts)
 
 
 def _has_staged_data(ctx: PlanContext, node: NodeFacts) -> bool:
@@ -253,90 +265,91 @@ def _has_staged_data(ctx: PlanContext, node: NodeFacts) -> bool:
 def has_seeded_data(ctx: PlanContext, node: NodeFacts, member: ClusterMember, proof: Proof) -> bool:
     """Return whether the data in place is what this run seeded for that member."""
     log = node.log
-    return node.has_member and log is not None and log.node_id == member.id and log.hard_state.term >= proof.term
+    return node.has_member_data and log is not None and log.node_id == member.id and log.hard_state.term >= proof.term
 
 
 def _fence_stage(ctx: PlanContext, adopted: Sequence[str]) -> Stage | None:
     """Fence every reachable node except those in `adopted`, whose new data is in place."""
     lanes = []
-    for node in fencing_order(ctx):
-        fences = [] if node.name in adopted else fence(ctx, node)
-        opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, ctx.survivor_node.name)]
-        lanes.append([*opening, *remove_leftovers(ctx, node), *stop_rolling_snapshots(ctx, node), *fences])
-    return stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable])
+    for node in nodes_in_fencing_order(ctx):
+        fences = [] if node.name in adopted else plan_fence(ctx, node)
+        opening = [*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, ctx.survivor_node.name)]
+        lanes.append([*opening, *plan_leftover_removal(ctx, node), *plan_stop_rolling_snapshots(ctx, node), *fences])
+    return build_stage("fence", _("Stop and fence etcd"), lanes, essential=[node.name for node in ctx.reachable_nodes])
 
 
-def _prepare_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
+def _prepare_images_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | None:
     """Bring the image to the hosts without a definition or an image, and check their files, while a reset is still possible."""
     bare = [node for node in map(ctx.survey.node, hosts) if own_container(ctx.survey, node) is None]
     hint = _("copy them there, or recover the other members first: `fleetrecover recover --method reset`")
     lanes = [
-        ensure_requirements(ctx, node, ctx.survivor_node, _derived_definition(ctx, node)[0], hint) for node in bare
+        ensure_image_and_files_steps(ctx, node, ctx.survivor_node, _derived_definition(ctx, node)[0], hint)
+        for node in bare
     ]
     for node in map(ctx.survey.node, hosts):
         own = own_container(ctx.survey, node)
         if own is not None and node.lacks_image and own.image == require_instance(ctx, ctx.survivor_node).image:
-            lanes.append([EnsureImage(*ctx.where(node), own.image, "", ctx.survivor_node.name)])
+            lanes.append([EnsureImage(*ctx.step_location(node), own.image, "", ctx.survivor_node.name)])
     names = [lane[0].node for lane in lanes]
-    return stage("prepare", _("Prepare {names}", names=", ".join(names)), lanes, names)
+    return build_stage("prepare", _("Prepare {names}", names=", ".join(names)), lanes, names)
 
 
 def _derived_definition(ctx: PlanContext, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
     """Return a definition for a node that has none, and the values that were replaced in the survivor's."""
-    return derive_definition(
+    return derive_reseed_definition(
         ctx.survey,
         node,
         ctx.survivor_node,
-        require_definition(ctx, ctx.survivor_node, require_instance(ctx, ctx.survivor_node)),
+        require_rewritable_definition(ctx, ctx.survivor_node, require_instance(ctx, ctx.survivor_node)),
     )
 
 
-def _back_up(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def _back_up_data_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Return the step that moves the node's current data to the run directory, if it has data."""
-    if not node.has_member:
+    if not node.has_member_data:
         return []
     run_dir = ctx.run_dir(node)
-    part = discard_name(ctx, node) if run_dir is not None and run_dir.original else "original"
-    return [KeepData(*ctx.where(node), part=part)]
+    part = unused_discard_dir_name(ctx, node) if run_dir is not None and run_dir.original else "original"
+    return [KeepData(*ctx.step_location(node), part=part)]
 
 
-def _seed(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> SeedData:
+def _seed_data_step(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> SeedData:
     """Stage a host's new data. A missing data directory is created like the survivor's."""
     node, data = ctx.survey.node(target.host), ctx.survivor_node.data
     absent = node.data is None or not node.data.exists
     own = own_container(ctx.survey, node) or own_container(ctx.survey, ctx.survivor_node)
     return SeedData(
-        *ctx.where(node),
+        *ctx.step_location(node),
         source=ctx.survivor_node.name,
-        kept=ctx.paths(ctx.survivor_node),
-        seed=reseed.seed(target),
+        kept=ctx.run_paths(ctx.survivor_node),
+        seed=reseed.seed_for(target),
         end=reseed.log.last,
         voters=reseed.voters,
-        need=seed_size(ctx.survivor_node),
-        owner=data_owner(own.spec if own else None, node, [ctx.survivor_node]),
+        need=max_seed_bytes(ctx.survivor_node),
+        owner=choose_data_owner(own.spec if own else None, node, [ctx.survivor_node]),
         mode=data.mode if data is not None and absent else "",
         label=data.label if data is not None and absent else "",
         quarantine=()
         if node is ctx.survivor_node
-        else existing_quarantines(ctx, node),  # the survivor's isolated copy may be running
+        else existing_isolated_containers(ctx, node),  # the survivor's isolated copy may be running
         part=reseed.part,
-        route=peer_route(ctx, node),
+        route=find_direct_copy_route(ctx, node),
     )
 
 
-def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: int) -> list[Step]:
+def _seed_and_verify_steps(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, last_term: int) -> list[Step]:
     """Stage a host's new data. The survivor also boots a copy in isolation, which is ready by the time staging ends.
 
     If the survivor is the only target, the staged data itself is booted. A sole member whose .snap file lists others
-    waits a full election timeout, so it writes a new snapshot in isolation and starts from that. `ended` is the last
+    waits a full election timeout, so it writes a new snapshot in isolation and starts from that. `last_term` is the last
     term of the survivor's own log.
     """
-    made = _seed(ctx, target, reseed)
+    made = _seed_data_step(ctx, target, reseed)
     if target.host != ctx.survivor_node.name:
         return [made]
     itself = len(reseed.heirs) == 1
-    boot, db = _boot(ctx, reseed, itself=itself), ctx.survivor_node.db
-    where, revision = ctx.where(ctx.survivor_node), db.revision if db is not None else 0
+    boot, db = _boot_isolated_step(ctx, reseed, itself=itself), ctx.survivor_node.db
+    where, revision = ctx.step_location(ctx.survivor_node), db.revision if db is not None else 0
     if (pair := ctx.survivor_node.pair) is not None:
         revision = max(revision, pair.revision)
     ask = ProveSeed(
@@ -345,42 +358,47 @@ def _seed_lane(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec, ended: 
         reseed.log.node_id,
         revision,
         reseed.term,
-        reseed.last,
+        reseed.last_index,
         itself,
-        ended,
-        ctx.bump,
+        last_term,
+        ctx.revision_bump,
         last=reseed.log.last.index,
     )
     if not itself:
         return [boot, made, ask]
-    return [made, boot, *([BumpBooted(*where, boot.spec, boot.container, ctx.bump)] if ctx.bump else []), ask]
+    return [
+        made,
+        boot,
+        *([BumpBooted(*where, boot.spec, boot.container, ctx.revision_bump)] if ctx.revision_bump else []),
+        ask,
+    ]
 
 
-def _boot(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> BootSeed:
+def _boot_isolated_step(ctx: PlanContext, reseed: ReseedSpec, *, itself: bool) -> BootSeed:
     """Return the step that boots the survivor's data as a single member."""
-    survivor, copy = ctx.survivor_node, _isolated(ctx, "booted", reseed.alone, snapshots=itself)
+    survivor, copy = ctx.survivor_node, _build_isolated_copy(ctx, "booted", reseed.single_member_seed, snapshots=itself)
     return BootSeed(
-        *ctx.where(survivor),
+        *ctx.step_location(survivor),
         spec=copy.spec,
         container=copy.container,
-        kept=ctx.paths(survivor),
+        kept=ctx.run_paths(survivor),
         seed=copy.seed,
         end=reseed.log.last,
-        need=seed_size(survivor),
-        quarantine=quarantine_names(ctx, survivor),
+        need=max_seed_bytes(survivor),
+        quarantine=isolated_container_names(ctx, survivor),
         itself=itself,
         part=reseed.part,
     )
 
 
-def _isolated(ctx: PlanContext, part: str, seed: Seed, *, snapshots: bool, suffix: str = "") -> IsolatedCopy:
+def _build_isolated_copy(ctx: PlanContext, part: str, seed: Seed, *, snapshots: bool, suffix: str = "") -> IsolatedCopy:
     """Return a copy under the survivor's definition, without a network. With `snapshots`, it writes a .snap file at once."""
     survivor = ctx.survivor_node
-    name = ctx.paths(survivor).quarantine_name(ctx.instance_name(survivor) + suffix)
+    name = ctx.run_paths(survivor).isolated_container_name(ctx.instance_name(survivor) + suffix)
     spec = ctx.runtime(survivor).quarantined(
-        require_definition(ctx, survivor, require_instance(ctx, survivor)),
+        require_rewritable_definition(ctx, survivor, require_instance(ctx, survivor)),
         name=name,
-        data=ctx.paths(survivor).at(part),
+        data=ctx.run_paths(survivor).path_of(part),
         wal=None,
         run=ctx.run,
         force=False,
@@ -389,109 +407,114 @@ def _isolated(ctx: PlanContext, part: str, seed: Seed, *, snapshots: bool, suffi
     return IsolatedCopy(part, seed, spec, name)
 
 
-def _bump_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | None, ReseedSpec]:
+def _bump_revision_stage(ctx: PlanContext, reseed: ReseedSpec) -> tuple[Stage | None, ReseedSpec]:
     """Return the stage that raises the revision on a copy of the source, and the reseed from that copy."""
     survivor = ctx.survivor_node
-    padded = replace(Seed.of(reseed.log, reseed.log.node_id, reseed.term), padding=2, cut=True)
+    padded = replace(Seed.from_log(reseed.log, reseed.log.node_id, reseed.term), padding=2, cut=True)
     bump = BumpSeed(
-        *ctx.where(survivor),
-        applied=_isolated(ctx, "booted", padded, snapshots=True),
-        reference=_isolated(ctx, "partial", reseed.alone, snapshots=False, suffix="-reference"),
-        kept=ctx.paths(survivor),
+        *ctx.step_location(survivor),
+        applied=_build_isolated_copy(ctx, "booted", padded, snapshots=True),
+        reference=_build_isolated_copy(ctx, "partial", reseed.single_member_seed, snapshots=False, suffix="-reference"),
+        kept=ctx.run_paths(survivor),
         end=reseed.log.last,
-        need=seed_size(survivor),
-        bump=ctx.bump,
+        need=max_seed_bytes(survivor),
+        bump=ctx.revision_bump,
         part=reseed.part,
-        quarantine=existing_quarantines(ctx, survivor),
+        quarantine=existing_isolated_containers(ctx, survivor),
     )
-    log = replace(reseed.log, last=Position(padded.term, padded.end))
+    log = replace(reseed.log, last=Position(padded.term, padded.new_last_index))
     bumped = replace(reseed, part=BUMPED, log=log, term=reseed.term + CAMPAIGNS)
-    return stage(
+    return build_stage(
         "bump", _("Raise the revision on a copy on {survivor}", survivor=survivor.name), [[bump]], [survivor.name]
     ), bumped
 
 
-def _adopt_target(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
+def _install_target_data_steps(ctx: PlanContext, target: SeedTarget, reseed: ReseedSpec) -> list[Step]:
     """Put a target's staged data in place."""
-    return [_adopt(ctx, target.host, target.member, reseed.term, reseed.seed(target).end)]
+    return [
+        _install_staged_data_step(ctx, target.host, target.member, reseed.term, reseed.seed_for(target).new_last_index)
+    ]
 
 
-def _adopt(ctx: PlanContext, host: str, member: ClusterMember, term: int, index: int) -> Step:
+def _install_staged_data_step(ctx: PlanContext, host: str, member: ClusterMember, term: int, index: int) -> Step:
     """Return the step that checks a host's staged data and puts it in place."""
     node = ctx.survey.node(host)
     cluster = ctx.survivor_node.log.cluster_id if ctx.survivor_node.log is not None else 0
     return AdoptSeed(
-        *ctx.where(node),
+        *ctx.step_location(node),
         member_id=member.id,
         cluster_id=cluster,
         term=term,
         index=index,
-        quarantine=quarantine_names(ctx, node),
-        foreign_server=foreign_bootstrap(ctx.survey, node, ctx.survivor_node),
+        quarantine=isolated_container_names(ctx, node),
+        foreign_server=server_directory_with_foreign_ca(ctx.survey, node, ctx.survivor_node),
     )
 
 
-def _start_stages(
+def _start_members_stages(
     ctx: PlanContext, nodes: Sequence[NodeFacts], term: int, adopted: Sequence[str]
 ) -> list[Stage | None]:
     """Start every member and wait for a leader. Hosts in `adopted` may be running already."""
     hosts = [node.name for node in nodes]
-    lanes = [_ensure_started(ctx, node) if node.name in adopted else [_start_member(ctx, node)] for node in nodes]
+    lanes = [
+        _start_unless_running_steps(ctx, node) if node.name in adopted else [_start_member_step(ctx, node)]
+        for node in nodes
+    ]
     called = (
-        election_candidate(ctx.survey, ctx.survivor_node, term, hosts)
+        build_election_candidate(ctx.survey, ctx.survivor_node, term, hosts)
         if len(hosts) > 1
-        else sole_candidate(ctx.survey, ctx.survivor_node)
+        else build_sole_voter_candidate(ctx.survey, ctx.survivor_node)
     )
-    wait = AwaitQuorum(*ctx.where(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
+    wait = AwaitQuorum(*ctx.step_location(ctx.survivor_node), nodes=tuple(hosts), else_reset=False, candidate=called)
     return [
-        stage("start", _("Start etcd"), lanes, hosts),
-        stage("quorum", _("Wait for a leader"), [[wait]], hosts),
+        build_stage("start", _("Start etcd"), lanes, hosts),
+        build_stage("quorum", _("Wait for a leader"), [[wait]], hosts),
     ]
 
 
-def _ensure_started(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def _start_unless_running_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Start a node whose new data is already in place, unless it runs."""
     if own_container(ctx.survey, node) is not None:
-        return start_own_instance(ctx, node, waits_for="nothing")
-    current = named_container(ctx.survey, node)
-    runs = current is not None and current.made_by == ctx.run and current.state == "running"
-    return [*remove_leftovers(ctx, node), *([] if runs else [_start_new(ctx, node)])]
+        return plan_start_own_instance(ctx, node, waits_for="nothing")
+    current = container_with_proper_name(ctx.survey, node)
+    runs = current is not None and current.created_by_run == ctx.run and current.state == "running"
+    return [*plan_leftover_removal(ctx, node), *([] if runs else [_start_new_instance_step(ctx, node)])]
 
 
-def _start_new(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
+def _start_new_instance_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
     """Create and start an instance for a node that has none. It becomes the node's own when the run is closed."""
     name = ctx.instance_name(node)
     spec, replaced = _derived_definition(ctx, node)
     marked = ctx.runtime(node).plain(spec, name=name, run=ctx.run, role=Role.MEMBER)
-    reason = _("the node has no etcd {noun} of its own", noun=noun_for(ctx.survey, node))
-    return StartNew(*ctx.where(node), marked, name, fleet_restart_policy(ctx), reason, replaced, waits_for)
+    reason = _("the node has no etcd {noun} of its own", noun=instance_noun_for(ctx.survey, node))
+    return StartNew(*ctx.step_location(node), marked, name, fleet_restart_policy(ctx), reason, replaced, waits_for)
 
 
-def _start_member(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
+def _start_member_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
     """Start the node's own instance unchanged, or a new one if it has none."""
     if own_container(ctx.survey, node) is None:
-        return _start_new(ctx, node, waits_for)
+        return _start_new_instance_step(ctx, node, waits_for)
     own = require_instance(ctx, node)
-    policy, replaces = original_restart_policy(node, own), temporary_instance(ctx, node)
+    policy, replaces = original_restart_policy(node, own), temporary_instance_name(ctx, node)
     if own.network not in BUILTIN_NETWORKS:
         ctx.notes.append(
             _(
                 "{node}'s {instance} starts on its network {network}",
                 node=node.name,
-                instance=called(ctx.survey, node, own),
+                instance=describe_instance(ctx.survey, node, own),
                 network=own.network,
             )
         )
-    return StartOriginal(*ctx.where(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
+    return StartOriginal(*ctx.step_location(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
 
 
-def _later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
+def _select_later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:
     """Return the hosts outside `hosts` that can join later, and record why the rest are left out."""
     later = []
     for node in ctx.survey.nodes:
         if node.name in hosts or ctx.leave_out_if_absent(node):
             continue
-        if why := cannot_add(ctx, node, ctx.survivor_node):
+        if why := why_cannot_be_added(ctx, node, ctx.survivor_node):
             ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, why)
         else:
             later.append(node.name)

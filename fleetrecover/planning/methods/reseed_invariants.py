@@ -30,7 +30,7 @@ STARTS = (StartOriginal, StartNew)
 """The steps that start a member: from its own definition, or from one that was built for it."""
 
 
-def check_reseed(fleet: Fleet, stages: Sequence[Stage]) -> None:
+def check_reseed_invariants(fleet: Fleet, stages: Sequence[Stage]) -> None:
     """Check the invariants of a reseed. Raises FleetRecoverError, which means a bug in the planner.
 
     - All data is staged, and the copy verified, before any of it is adopted.
@@ -39,16 +39,16 @@ def check_reseed(fleet: Fleet, stages: Sequence[Stage]) -> None:
     """
     order = [step for part in stages for step in part.steps]
     serves = next((at for at, step in enumerate(order) if isinstance(step, AwaitQuorum)), len(order))
-    _check_start(fleet, order[:serves])
-    _check_followers(order[:serves], order[serves:])
+    _check_order_until_quorum(fleet, order[:serves])
+    _check_late_member_order(order[:serves], order[serves:])
 
 
-def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
+def _check_order_until_quorum(fleet: Fleet, steps: Sequence[Step]) -> None:
     """Check the steps up to the wait for a leader."""
     begun: set[type[Step]] = set()
     made: set[str] = set()
-    seeded = _nodes(order, SeedData)
-    for step in order:
+    seeded = _nodes_with_step_kinds(steps, SeedData)
+    for step in steps:
         if isinstance(step, SeedData | BootSeed | KeepData | Fence) and begun & {*STARTS}:
             raise FleetRecoverError(
                 _("invariant broken: {node}'s data would be touched after another was started", node=step.node)
@@ -78,7 +78,7 @@ def _check_start(fleet: Fleet, order: Sequence[Step]) -> None:
             begun.discard(BootSeed)  # it removes the booted copy
         begun.add(type(step))
         made |= {step.node} if isinstance(step, SeedData) else set()
-    if seeded and not seeded == _nodes(order, AdoptSeed) == _nodes(order, *STARTS):
+    if seeded and not seeded == _nodes_with_step_kinds(steps, AdoptSeed) == _nodes_with_step_kinds(steps, *STARTS):
         raise FleetRecoverError(_("invariant broken: some members would start with different data than the rest"))
 
 
@@ -88,18 +88,22 @@ def _isolated_definitions(step: Step) -> tuple[Definition, ...]:
     return (step.spec,) if isinstance(step, BootSeed | BumpBooted) else ()
 
 
-def _check_followers(before: Sequence[Step], after: Sequence[Step]) -> None:
+def _check_late_member_order(before: Sequence[Step], after: Sequence[Step]) -> None:
     """Check that a quorum starts first, and that each remaining member starts only after adopting its data."""
     seeds = [step for step in before if isinstance(step, SeedData)]
     if seeds and len({step.seed.node_id for step in seeds} & seeds[0].voters) < quorum(len(seeds[0].voters)):
         raise FleetRecoverError(_("invariant broken: fewer than a quorum would be started"))
-    for name in _nodes(after, SeedData, AdoptSeed, *STARTS):
+    for name in _nodes_with_step_kinds(after, SeedData, AdoptSeed, *STARTS):
         does = [type(step) for step in after if step.node == name]
-        if name in _nodes(before, *STARTS) or does[:-1] != [SeedData, AdoptSeed] or does[-1] not in STARTS:
+        if (
+            name in _nodes_with_step_kinds(before, *STARTS)
+            or does[:-1] != [SeedData, AdoptSeed]
+            or does[-1] not in STARTS
+        ):
             raise FleetRecoverError(
                 _("invariant broken: {name} would start later with different data than the rest", name=name)
             )
 
 
-def _nodes(steps: Sequence[Step], *kinds: type[Step]) -> set[str]:
+def _nodes_with_step_kinds(steps: Sequence[Step], *kinds: type[Step]) -> set[str]:
     return {step.node for step in steps if isinstance(step, kinds)}

@@ -21,28 +21,34 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster.certificates import files_missing
-from fleetrecover.cluster.distributions import missing_token, server_of
-from fleetrecover.cluster.instances import called, derived, noun_for, own_container, own_name
-from fleetrecover.cluster.members import ClusterMember, host_of_url, members_of, port_of_url
+from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, missing_token_advice
+from fleetrecover.cluster.instances import (
+    derive_member_definition,
+    describe_instance,
+    instance_noun_for,
+    own_container,
+    own_instance_name,
+)
+from fleetrecover.cluster.members import ClusterMember, host_of_url, members_of_configuration, port_of_url
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.placement import misplaced
-from fleetrecover.cluster.replica import Replica, rebootstrapped
-from fleetrecover.cluster.supervisors import units_of
-from fleetrecover.cluster.versions import version_of
+from fleetrecover.cluster.placement import find_misplaced_members
+from fleetrecover.cluster.replica import Replica, find_rebootstrapped_hosts
+from fleetrecover.cluster.supervisors import units_starting_etcd
+from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.commands import salvage
-from fleetrecover.diagnosis.rules.hosts import obstacle
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.etcd.seed import MARGIN, Seed
-from fleetrecover.etcd.stores import Differences, differences
+from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members
 from fleetrecover.facts import RESEED, Definition, NodeFacts, Role, Survey
-from fleetrecover.language import _, formatted, joined
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.join import cannot_add
+from fleetrecover.planning.join import why_cannot_be_added
 from fleetrecover.runtime import runtime_of
-from fleetrecover.util.text import version_numbers
+from fleetrecover.util.text import parse_version_numbers
 
 HIGHEST_TERM = 1 << 62
 """The highest usable term. Raft has 64 bits, but etcd's JSON is read with 63."""
@@ -87,19 +93,19 @@ class ReseedSpec:
     removed: tuple[ClusterMember, ...]
     part: str = "original"
 
-    def seed(self, heir: SeedTarget) -> Seed:
+    def seed_for(self, target: SeedTarget) -> Seed:
         """Return the log that a target gets."""
-        return Seed.of(self.log, heir.member.id, self.term, [member.id for member in self.removed])
+        return Seed.from_log(self.log, target.member.id, self.term, [member.id for member in self.removed])
 
     @property
-    def alone(self) -> Seed:
+    def single_member_seed(self) -> Seed:
         """The log of the disposable copy that is booted in isolation: one term later, with every other member removed."""
         others = [member for target in self.heirs if (member := target.member).id != self.log.node_id]
         gone = [member.id for member in (*self.removed, *others)]
-        return Seed.of(self.log, self.log.node_id, self.term + 1, gone)
+        return Seed.from_log(self.log, self.log.node_id, self.term + 1, gone)
 
     @property
-    def last(self) -> int:
+    def last_index(self) -> int:
         """The last index of every new log, which is also its commit index."""
         return self.log.last.index + len(self.removed)
 
@@ -114,71 +120,79 @@ class ReseedSpec:
         return tuple(target.host for target in self.heirs)
 
 
-def specify_reseed(
-    survey: Survey, wish: RecoverOptions, survivor: str, bump: int = 0, *, without: Collection[str] = ()
+def build_reseed_spec(
+    survey: Survey, options: RecoverOptions, survivor: str, bump: int = 0, *, excluded_hosts: Collection[str] = ()
 ) -> ReseedSpec | tuple[Refusal, ...]:
     """Return the reseed from that survivor, or every reason against it. `wish.dead` must be resolved to hosts and ids.
 
-    `bump` is by how much its revision is to be raised. The members on the hosts `without` are removed.
+    `bump` is by how much its revision is to be raised. The members on the hosts `excluded_hosts` are removed.
     """
     source = survey.node(survivor)
     if source.log is None:
         return (Refusal(survivor, "no-log", _("{survivor}'s WAL is unreadable", survivor=survivor)),)
     log = source.log
-    members = members_of(survey, log.configuration_at_end)
+    members = members_of_configuration(survey, log.configuration_at_end)
     targets = tuple(
         SeedTarget(member.host, member)
         for member in members
-        if member.host is not None and member.host not in without and _is_available(survey, wish, member)
+        if member.host is not None
+        and member.host not in excluded_hosts
+        and _is_reachable_and_not_dead(survey, options, member)
     )
     kept = {target.member.id for target in targets}
     removed = tuple(member for member in members if member.id not in kept)
     found = ReseedSpec(
-        survivor, log, new_term(survey), targets, removed, "original" if source.pair is None else salvage.PART
+        survivor, log, choose_new_term(survey), targets, removed, "original" if source.pair is None else salvage.PART
     )
     refused = (
-        *_fleet(survey, found),
-        *_data(survey, source, log),
-        *(why for target in targets for why in _host(survey, survey.node(target.host), target.member, source)),
-        *(Refusal(host, "left-out", why) for host, why in wish.confirmed_left_out if host in found.hosts),
-        *(_bump(survey, source, found) if bump else ()),
+        *_cluster_refusals(survey, found),
+        *_survivor_data_refusals(survey, source, log),
+        *(why for target in targets for why in _host_refusals(survey, survey.node(target.host), target.member, source)),
+        *(Refusal(host, "left-out", why) for host, why in options.confirmed_left_out if host in found.hosts),
+        *(_revision_bump_refusals(survey, source, found) if bump else ()),
     )
     return refused or found
 
 
-def reseed_of(ctx: PlanContext) -> ReseedSpec | tuple[Refusal, ...]:
+def reseed_spec_for_usable_hosts(ctx: PlanContext) -> ReseedSpec | tuple[Refusal, ...]:
     """Return the reseed of the hosts that can take part, or every reason against it.
 
     A host is dropped if it could not join by any method, or if no other method could recover this survivor.
     """
     survivor = ctx.survivor_node
-    found = specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump)
+    found = build_reseed_spec(ctx.survey, ctx.options, survivor.name, ctx.revision_bump)
     if isinstance(found, ReseedSpec):
         return found
-    has_no_choice = server_of(ctx.survey, survivor) is not None or bool(survivor.damage) or survivor.pair is not None
+    has_no_choice = (
+        k3s_or_rke2_server_of(ctx.survey, survivor) is not None or bool(survivor.damage) or survivor.pair is not None
+    )
     unfit = {each.host for each in found if each.host not in (None, survivor.name) and each.code not in _UNSAFE}
     without = [
         node.name
         for node in ctx.survey.nodes
-        if node.name in unfit and (has_no_choice or cannot_add(ctx, node, survivor))
+        if node.name in unfit and (has_no_choice or why_cannot_be_added(ctx, node, survivor))
     ]
-    return specify_reseed(ctx.survey, ctx.options, survivor.name, ctx.bump, without=without) if without else found
+    return (
+        build_reseed_spec(ctx.survey, ctx.options, survivor.name, ctx.revision_bump, excluded_hosts=without)
+        if without
+        else found
+    )
 
 
 _UNSAFE = ("cannot-fence", "fork", "no-place", "other-cluster", "other-member", "same-member", "unit", "wrong-host")
 """The refusals that doubt a host's data or its fence. Going on without that host would not answer them."""
 
 
-def _is_available(survey: Survey, options: RecoverOptions, member: ClusterMember) -> bool:
-    return member.host is not None and survey.node(member.host).accessible and not member.among(options.dead)
+def _is_reachable_and_not_dead(survey: Survey, options: RecoverOptions, member: ClusterMember) -> bool:
+    return member.host is not None and survey.node(member.host).is_accessible and not member.is_named_in(options.dead)
 
 
-def new_term(survey: Survey) -> int:
+def choose_new_term(survey: Survey) -> int:
     """Return a term far above any that a reachable disk or running etcd has seen, or that an earlier recovery began."""
     known: list[int | None] = []
     for node in survey.nodes:
         # Clients have seen that term, even if the run was undone or its data is given up.
-        known += [run_dir.reset_at.term for run_dir in node.keeps if run_dir.closed and run_dir.reset_at]
+        known += [run_dir.reset_proof.term for run_dir in node.run_dirs if run_dir.is_closed and run_dir.reset_proof]
         known += [node.log.hard_state.term, node.log.last.term] if node.log is not None else []
         known += [node.status.raft_term] if node.status is not None else []
         known += [node.db.term] if node.db is not None else []
@@ -188,22 +202,22 @@ def new_term(survey: Survey) -> int:
 # --- refusals: the cluster ---
 
 
-def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
-    if found.term > HIGHEST_TERM:
+def _cluster_refusals(survey: Survey, reseed: ReseedSpec) -> Iterator[Refusal]:
+    if reseed.term > HIGHEST_TERM:
         yield Refusal(
             None,
             "term-too-high",
-            _("the highest known term, {term}, leaves no room for a new term", term=found.term - MARGIN),
+            _("the highest known term, {term}, leaves no room for a new term", term=reseed.term - MARGIN),
         )
     # The targets are the only remaining members, so their number needs no check.
-    if found.log.node_id not in found.voters:
+    if reseed.log.node_id not in reseed.voters:
         yield Refusal(
-            found.survivor,
+            reseed.survivor,
             "not-a-voter",
-            _("{survivor} is not a voter in its own member list", survivor=found.survivor),
+            _("{survivor} is not a voter in its own member list", survivor=reseed.survivor),
         )
-    yield from _versions(survey, found)
-    wrong = misplaced(survey, [target.member for target in found.heirs])
+    yield from _version_refusals(survey, reseed)
+    wrong = find_misplaced_members(survey, [target.member for target in reseed.heirs])
     for one in wrong:
         text = _(
             "{host} has the data of a member whose peer URL is that of {names}",
@@ -211,14 +225,14 @@ def _fleet(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
             names=", ".join(one.named),
         )
         yield Refusal(one.host, "wrong-host", text)
-    yield from _duplicate_members(survey)
+    yield from _duplicate_member_refusals(survey)
 
 
-def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
+def _duplicate_member_refusals(survey: Survey) -> Iterator[Refusal]:
     """Refuse two hosts with one member's data: both would run as that member."""
-    ids = Counter(node.log.node_id for node in survey.nodes if node.accessible and node.log is not None)
+    ids = Counter(node.log.node_id for node in survey.nodes if node.is_accessible and node.log is not None)
     for node in survey.nodes:
-        if node.accessible and node.log is not None and ids[node.log.node_id] > 1:
+        if node.is_accessible and node.log is not None and ids[node.log.node_id] > 1:
             text = _(
                 "{node} and another host both have the data of member {node_id:x}",
                 node=node.name,
@@ -227,23 +241,23 @@ def _duplicate_members(survey: Survey) -> Iterator[Refusal]:
             yield Refusal(node.name, "same-member", text)
 
 
-def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
-    images = {host: own.image_id for host in found.hosts if (own := own_container(survey, survey.node(host)))}
+def _version_refusals(survey: Survey, reseed: ReseedSpec) -> Iterator[Refusal]:
+    images = {host: own.image_id for host in reseed.hosts if (own := own_container(survey, survey.node(host)))}
     # a host without a definition will run the survivor's image
     version_by_host = {
-        host: version_of(survey, survey.node(host if host in images else found.survivor)) for host in found.hosts
+        host: etcd_version_of(survey, survey.node(host if host in images else reseed.survivor)) for host in reseed.hosts
     }
-    minors = {version_numbers(version, 2) for version in version_by_host.values()}
-    if len(set(images.values())) != 1 and not _are_compatible(minors):
-        details = joined(
-            ", ", (formatted("{} {}", host, version or _("not known")) for host, version in version_by_host.items())
+    minors = {parse_version_numbers(version, 2) for version in version_by_host.values()}
+    if len(set(images.values())) != 1 and not _are_versions_compatible(minors):
+        details = join_text(
+            ", ", (format_text("{} {}", host, version or _("not known")) for host, version in version_by_host.items())
         )
         text = _("cannot confirm that all hosts run the same or adjacent etcd versions: {details}", details=details)
         yield Refusal(None, "versions-differ", text)
-    survivor = survey.node(found.survivor)
+    survivor = survey.node(reseed.survivor)
     stored = survivor.db.cluster_version if survivor.db is not None else ""
-    version = version_by_host.get(found.survivor) or stored or found.log.configuration_at_end.cluster_version
-    newest = max(version_numbers(version, 2), *minors)
+    version = version_by_host.get(reseed.survivor) or stored or reseed.log.configuration_at_end.cluster_version
+    newest = max(parse_version_numbers(version, 2), *minors)
     if newest not in TESTED_VERSIONS:
         tried = ", ".join(f"{major}.{minor}" for major, minor in TESTED_VERSIONS)
         yield Refusal(
@@ -256,10 +270,10 @@ def _versions(survey: Survey, found: ReseedSpec) -> Iterator[Refusal]:
             ),
         )
     elif newest >= FROM_DATABASE:
-        yield from _stores(survivor, found.log)
+        yield from _membership_mismatch_refusals(survivor, reseed.log)
 
 
-def _are_compatible(minors: Collection[tuple[int, ...]]) -> bool:
+def _are_versions_compatible(minors: Collection[tuple[int, ...]]) -> bool:
     """Return whether the versions can share a cluster during an upgrade: all known, and at most one minor version
     apart.
 
@@ -269,9 +283,9 @@ def _are_compatible(minors: Collection[tuple[int, ...]]) -> bool:
     return bool(oldest) and max(minors) <= (oldest[0], oldest[1] + 1)
 
 
-def _stores(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
+def _membership_mismatch_refusals(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     """Refuse if database and WAL list different members: the removals are computed from the WAL's list."""
-    wrong = differences(log, survivor.db) if survivor.db is not None else Differences()
+    wrong = diff_wal_and_db_members(log, survivor.db) if survivor.db is not None else Differences()
     details = {
         m.id: m.name or hex_id(m.id) for m in (*wrong.ghosts, *wrong.stale_learners, *wrong.missing, *wrong.moved)
     }
@@ -294,11 +308,11 @@ def _stores(survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
 # --- refusals: the survivor's data ---
 
 
-def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
+def _survivor_data_refusals(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
     name, db = survivor.name, survivor.db
     if db is None:
         yield Refusal(name, "no-database", _("{name}'s database cannot be read", name=name))
-    elif Replica.on_disk(survivor).applied_past_log:
+    elif Replica.from_node_disk(survivor).has_applied_past_log:
         text = _(
             "{name}'s database has applied entry {consistent_index}, but its WAL ends at {index}",
             name=name,
@@ -316,9 +330,9 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
         yield Refusal(
             name, "grafted", _("{name}'s WAL has entries of one history appended to those of another", name=name)
         )
-    wiped = rebootstrapped(survey)
+    wiped = find_rebootstrapped_hosts(survey)
     for node in survey.nodes:
-        if node is survivor or node.log is None or not node.accessible or node.name in wiped:
+        if node is survivor or node.log is None or not node.is_accessible or node.name in wiped:
             continue
         # Data from another cluster or a diverged log may hold acknowledged writes that the survivor lacks.
         if node.log.cluster_id != log.cluster_id:
@@ -339,29 +353,33 @@ def _data(survey: Survey, survivor: NodeFacts, log: Log) -> Iterator[Refusal]:
 # --- refusals: one host ---
 
 
-def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> Iterator[Refusal]:
+def _host_refusals(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> Iterator[Refusal]:
     name, data = node.name, node.data
-    yield from _definition(survey, node, member, survivor)
-    if (found := obstacle(survey, node, survivor)) is not None:
-        yield Refusal(name, "files" if files_missing(node) else found.code, found.message)
+    yield from _definition_refusals(survey, node, member, survivor)
+    if (found := first_host_obstacle_finding(survey, node, survivor)) is not None:
+        yield Refusal(name, "files" if list_tls_file_faults(node) else found.code, found.message)
     rt = runtime_of(survey.fleet, node.host)
     why = rt.cannot_fence(node.cli_version) if node.cli_version is not None else ""
     if why:
-        yield Refusal(name, "cannot-fence", formatted("{}: {}", name, why))
-    if units_of(survey, node):
+        yield Refusal(name, "cannot-fence", format_text("{}: {}", name, why))
+    if units_starting_etcd(survey, node):
         yield Refusal(
             name,
             "unit",
-            _("{name}: the unit {units} starts its etcd", name=name, units=next(iter(units_of(survey, node)))),
+            _(
+                "{name}: the unit {units} starts its etcd",
+                name=name,
+                units=next(iter(units_starting_etcd(survey, node))),
+            ),
         )
-    foreign = [c for c in node.theirs if c.armed and c.vanishes]
+    foreign = [c for c in node.own_containers if c.runs_or_autostarts and c.is_removed_on_stop]
     if foreign:
         yield Refusal(
             name,
             "cannot-fence",
             _("{name}: container {foreign} would be deleted when it stops", name=name, foreign=foreign[0].name),
         )
-    if node.log is not None and node.log.node_id != member.id and not Replica.of(node).is_empty:
+    if node.log is not None and node.log.node_id != member.id and not Replica.from_node(node).is_empty:
         text = _(
             "{name}'s data belongs to member {node_id:x}, but the host is member {member_id:x}",
             name=name,
@@ -380,20 +398,22 @@ def _host(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: Node
         yield Refusal(
             name, "scattered", _("{name}: in its data directory, {paths}", name=name, paths=", ".join(data.inner))
         )
-    if why := missing_token(survey, node, survivor):
+    if why := missing_token_advice(survey, node, survivor):
         yield Refusal(name, "no-token", why)
-    yield from _space(survey, node, survivor)
+    yield from _disk_space_refusals(survey, node, survivor)
 
 
-def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> Iterator[Refusal]:
+def _definition_refusals(
+    survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts
+) -> Iterator[Refusal]:
     """Refuse unless the host's own instance can start unchanged as that member, or a missing one can be derived."""
     own = own_container(survey, node)
     if own is None:
-        if why := _cannot_build(survey, node, member, survivor):
+        if why := _why_cannot_derive_definition(survey, node, member, survivor):
             text = _(
                 "{node} has no etcd {noun} of its own, and {reason}",
                 node=node.name,
-                noun=noun_for(survey, node),
+                noun=instance_noun_for(survey, node),
                 reason=why,
             )
             yield Refusal(node.name, "no-definition", text)
@@ -402,17 +422,21 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
         yield Refusal(
             node.name,
             "force-flag",
-            _("{node}: {instance} has --force-new-cluster", node=node.name, instance=called(survey, node, own)),
+            _(
+                "{node}: {instance} has --force-new-cluster",
+                node=node.name,
+                instance=describe_instance(survey, node, own),
+            ),
         )
     if own.spec is None or own.config is None or own.config.opaque:
         text = _(
             "{node}: {instance} cannot be reproduced: {spec_problem}",
             node=node.name,
-            instance=called(survey, node, own),
+            instance=describe_instance(survey, node, own),
             spec_problem=own.spec_problem or _("its command is not known"),
         )
         yield Refusal(node.name, "opaque", text)
-    elif own.peer_urls and not _endpoints(own.peer_urls) & _endpoints(member.peer_urls):
+    elif own.peer_urls and not _hosts_and_ports(own.peer_urls) & _hosts_and_ports(member.peer_urls):
         text = _(
             "{node}: {instance} advertises {own_peer_urls}, but its member is registered at {member_peer_urls}",
             node=node.name,
@@ -423,7 +447,7 @@ def _definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor
         yield Refusal(node.name, "wrong-address", text)
 
 
-def derive_definition(
+def derive_reseed_definition(
     survey: Survey, node: NodeFacts, survivor: NodeFacts, model: Definition
 ) -> tuple[Definition, tuple[str, ...]]:
     """Return a definition derived from the survivor's `model` for a member that has none, and the values that were
@@ -432,17 +456,20 @@ def derive_definition(
     Like a joiner's, it has `--initial-cluster-state=existing`, so it never bootstraps a new cluster on an empty disk.
     """
     assert survivor.log is not None
-    members, rt = members_of(survey, survivor.log.configuration_at_end), runtime_of(survey.fleet, node.host)
-    spec, replaced = derived(survey, members, node, model, survivor.hostname)
+    members, rt = (
+        members_of_configuration(survey, survivor.log.configuration_at_end),
+        runtime_of(survey.fleet, node.host),
+    )
+    spec, replaced = derive_member_definition(survey, members, node, model, survivor.hostname)
     mine = rt.config(spec).name
     cluster: dict[str, str] = {}
     for member in members:
         name = member.name if member.name not in ("", mine, *cluster) else hex_id(member.id)
         cluster[mine if member.host == node.name else name] = ",".join(member.peer_urls)
-    return rt.joiner(spec, name=own_name(survey, node), initial_cluster=cluster), replaced
+    return rt.joiner(spec, name=own_instance_name(survey, node), initial_cluster=cluster), replaced
 
 
-def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> str:
+def _why_cannot_derive_definition(survey: Survey, node: NodeFacts, member: ClusterMember, survivor: NodeFacts) -> str:
     """Return why the survivor's definition cannot be adapted for a member that has none; empty if it can."""
     model, rt = own_container(survey, survivor), runtime_of(survey.fleet, node.host)
     if model is None or model.spec is None or model.config is None or model.config.opaque:
@@ -454,11 +481,11 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     if left := [c.name for c in node.containers if c.role is not Role.QUARANTINE]:
         return _("an unfinished run left {left} there", left=left[0])
     try:
-        spec, __ = derive_definition(survey, node, survivor, model.spec)
+        spec, __ = derive_reseed_definition(survey, node, survivor, model.spec)
     except FleetRecoverError as error:
         return _("{survivor}'s definition cannot be adapted: {error}", survivor=survivor.name, error=error.message)
     config = rt.config(spec)
-    if not _endpoints(config.advertise_peer_urls) & _endpoints(member.peer_urls):
+    if not _hosts_and_ports(config.advertise_peer_urls) & _hosts_and_ports(member.peer_urls):
         return _(
             "a copy of {survivor}'s definition would not advertise its peer URL {peer_urls}",
             survivor=survivor.name,
@@ -473,7 +500,7 @@ def _cannot_build(survey: Survey, node: NodeFacts, member: ClusterMember, surviv
     return ""
 
 
-def _endpoints(urls: Sequence[str]) -> set[tuple[str, int]]:
+def _hosts_and_ports(urls: Sequence[str]) -> set[tuple[str, int]]:
     return {(host_of_url(url), port_of_url(url)) for url in urls}
 
 
@@ -482,14 +509,14 @@ def wal_bytes_used(log: Log) -> int:
     return (len(log.segments) - 1) * WAL_SEGMENT + log.tail.offset
 
 
-def seed_size(chief: NodeFacts) -> int:
+def max_seed_bytes(survivor: NodeFacts) -> int:
     """Return an upper bound in bytes for a copy of the survivor's data. Moving that data does not change it."""
-    database = chief.db.size if chief.db is not None else 0
-    segments = len(chief.log.segments) if chief.log is not None else 0
+    database = survivor.db.size if survivor.db is not None else 0
+    segments = len(survivor.log.segments) if survivor.log is not None else 0
     return database + DB_GROWTH + segments * WAL_SEGMENT
 
 
-def _bump(survey: Survey, survivor: NodeFacts, reseed: ReseedSpec) -> Iterator[Refusal]:
+def _revision_bump_refusals(survey: Survey, survivor: NodeFacts, reseed: ReseedSpec) -> Iterator[Refusal]:
     """Refuse if the bumped source for several hosts cannot be staged; see `steps.BumpSeed`."""
     if len(reseed.heirs) == 1 or survivor.data is None:
         return
@@ -499,21 +526,27 @@ def _bump(survey: Survey, survivor: NodeFacts, reseed: ReseedSpec) -> Iterator[R
             survivor=survivor.name,
         )
         yield Refusal(survivor.name, "sole-voter", text)
-    if not any(_space(survey, survivor, survivor)):  # otherwise it is refused already
-        yield from _space(survey, survivor, survivor, more_copies=1)
+    if not any(_disk_space_refusals(survey, survivor, survivor)):  # otherwise it is refused already
+        yield from _disk_space_refusals(survey, survivor, survivor, more_copies=1)
 
 
-def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: int = 0) -> Iterator[Refusal]:
+def _disk_space_refusals(
+    survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: int = 0
+) -> Iterator[Refusal]:
     """Refuse if the new data does not fit beside the old. The survivor boots a second copy; k3s and RKE2 make one at
     start-up.
     """
     assert node.data is not None
-    copies = more_copies + (2 if node is survivor or server_of(survey, node) else 1)
+    copies = more_copies + (2 if node is survivor or k3s_or_rke2_server_of(survey, node) else 1)
     copies += node is survivor and survivor.pair is not None  # the assembled pair
-    wanted = seed_size(survivor) * copies + WAL_SEGMENT
-    run_dirs = [run_dir for run_dir in node.open_keeps() if run_dir.pin is not None and run_dir.pin.method == RESEED]
+    wanted = max_seed_bytes(survivor) * copies + WAL_SEGMENT
+    run_dirs = [
+        run_dir
+        for run_dir in node.open_run_dirs()
+        if run_dir.manifest is not None and run_dir.manifest.method == RESEED
+    ]
     # Data from an earlier attempt is either reused or deleted, so its space counts as free.
-    made = sum((each.partial or each.work) + each.booted + each.bumped for each in run_dirs) * seed_size(survivor)
+    made = sum((each.partial or each.work) + each.booted + each.bumped for each in run_dirs) * max_seed_bytes(survivor)
     if node.data.free + made < wanted:
         short = _(
             "{node}: {wanted:,.0f} MB are needed next to its data, only {free:,.0f} MB are free",
@@ -524,6 +557,6 @@ def _space(survey: Survey, node: NodeFacts, survivor: NodeFacts, more_copies: in
         yield Refusal(node.name, "no-space", short)
 
 
-def join_reasons(refusals: Sequence[Refusal]) -> str:
+def join_refusal_reasons(refusals: Sequence[Refusal]) -> str:
     """Join the distinct reasons into one sentence."""
-    return joined("; ", dict.fromkeys(each.reason for each in refusals))
+    return join_text("; ", dict.fromkeys(each.reason for each in refusals))

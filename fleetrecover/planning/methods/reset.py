@@ -14,36 +14,47 @@ import posixpath
 from collections.abc import Mapping
 from dataclasses import replace
 
-from fleetrecover.cluster.alarms import NOSPACE, alarms_of
+from fleetrecover.cluster.alarms import NOSPACE, raised_alarm_kinds
 from fleetrecover.cluster.interrupted import post_reset_membership
-from fleetrecover.cluster.members import ClusterMember, members_of
-from fleetrecover.cluster.placement import changes, misplaced
-from fleetrecover.cluster.versions import hashes_compacted, version_of
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration
+from fleetrecover.cluster.placement import find_misplaced_members, plan_peer_url_changes
+from fleetrecover.cluster.versions import can_hash_at_compact_revision, etcd_version_of
 from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.wal import raise_commit
+from fleetrecover.etcd.wal import build_commit_advance_record
 from fleetrecover.facts import Definition, NodeFacts, RunDir
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 from fleetrecover.model import Fleet
 from fleetrecover.planning import election
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import require_movable_data
 from fleetrecover.planning.fencing import (
-    fence,
-    fencing_order,
-    quarantine_names,
-    remove_leftovers,
-    stop_rolling_snapshots,
+    isolated_container_names,
+    nodes_in_fencing_order,
+    plan_fence,
+    plan_leftover_removal,
+    plan_stop_rolling_snapshots,
 )
-from fleetrecover.planning.instances import require_definition, require_instance, start_own_instance
-from fleetrecover.planning.join import hand_over_stage, join_stage, prepare_joiner, select_joiners, update_peer_urls
-from fleetrecover.planning.left_out import back_up_left_out
-from fleetrecover.planning.methods.reseed_preflight import HIGHEST_TERM, new_term
+from fleetrecover.planning.instances import plan_start_own_instance, require_instance, require_rewritable_definition
+from fleetrecover.planning.join import (
+    join_stage,
+    plan_joiner_preparation,
+    select_joiners,
+    switch_to_own_instances_stage,
+    update_peer_urls_step,
+)
+from fleetrecover.planning.left_out import plan_left_out_backups
+from fleetrecover.planning.methods.reseed_preflight import HIGHEST_TERM, choose_new_term
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
-from fleetrecover.planning.space import back_up_to_work_dir, copy_size, probe_reflink, uses_work_dir
+from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
+from fleetrecover.planning.space import (
+    needs_work_dir_backup,
+    plan_reflink_probe,
+    size_working_copy,
+    work_dir_backup_step,
+)
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (
     AddMember,
@@ -58,7 +69,7 @@ from fleetrecover.steps import (
     StartOriginal,
     StartRebuilt,
     Step,
-    stage,
+    build_stage,
 )
 
 _LONG_REPLAY = 1000  # entries
@@ -67,12 +78,12 @@ _LONG_REPLAY = 1000  # entries
 def refusals(ctx: PlanContext) -> list[Refused]:
     """Return why the cluster cannot be reset. Only the survivor matters: a host that cannot join is left out."""
     survivor = ctx.survivor_node
-    if ctx.is_adopted(survivor):
+    if ctx.has_installed_data(survivor):
         return []
     try:
-        if fence(ctx, survivor):
-            probe_reflink(ctx, survivor)
-        reset_steps(ctx, survivor, ctx.run_dir(survivor), ctx.paths(survivor), ctx.data_dir(survivor))
+        if plan_fence(ctx, survivor):
+            plan_reflink_probe(ctx, survivor)
+        reset_steps(ctx, survivor, ctx.run_dir(survivor), ctx.run_paths(survivor), ctx.data_dir(survivor))
     except Refused as refused:
         return [refused]
     return []
@@ -83,33 +94,34 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
     survivor = ctx.survivor_node
     name = survivor.name
     fence_lanes: list[list[Step]] = []
-    for node in fencing_order(ctx):
-        fences = [] if node.name == name and ctx.is_adopted(node) else fence(ctx, node)
+    for node in nodes_in_fencing_order(ctx):
+        fences = [] if node.name == name and ctx.has_installed_data(node) else plan_fence(ctx, node)
         # The probe only helps while the survivor has not been stopped yet.
-        probing = probe_reflink(ctx, node) if fences and node.name == name else []
-        opening = [*close_stale_runs(ctx, node), *open_run(ctx, node, name)]
+        probing = plan_reflink_probe(ctx, node) if fences and node.name == name else []
+        opening = [*plan_close_stale_runs(ctx, node), *plan_open_run(ctx, node, name)]
         fence_lanes.append(
-            [*opening, *remove_leftovers(ctx, node), *probing, *stop_rolling_snapshots(ctx, node), *fences]
+            [*opening, *plan_leftover_removal(ctx, node), *probing, *plan_stop_rolling_snapshots(ctx, node), *fences]
         )
     _note_new_addresses(ctx)
-    pending = _pending_voters(ctx, survivor)
+    pending = _voters_added_since_reset(ctx, survivor)
     joiners = sorted(select_joiners(ctx, name), key=lambda node: node.name not in pending)
-    reset_lanes = [_survivor_lane(ctx, survivor, alone=not pending)]
+    reset_lanes = [_reset_and_start_steps(ctx, survivor, alone=not pending)]
     reset_lanes += [
-        prepare_joiner(ctx, node, survivor, keeps_data=holds_voter_data(ctx, node, pending)) for node in joiners
+        plan_joiner_preparation(ctx, node, survivor, retains_data=holds_voter_data(ctx, node, pending))
+        for node in joiners
     ]
     # A voter that has joined since the reset holds the new cluster's data, and the survivor needs it for its quorum.
-    reset_lanes += [lane for host, lane in back_up_left_out(ctx).items() if host not in pending]
+    reset_lanes += [lane for host, lane in plan_left_out_backups(ctx).items() if host not in pending]
     planned: list[Stage | None] = [
-        stage("fence", _("Stop and fence etcd"), fence_lanes, essential=[n.name for n in ctx.reachable]),
-        stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),
-        None if pending else correct_survivor_url(ctx, survivor),
+        build_stage("fence", _("Stop and fence etcd"), fence_lanes, essential=[n.name for n in ctx.reachable_nodes]),
+        build_stage("reset", _("Reset a copy on {name}, prepare the rest", name=name), reset_lanes, essential=[name]),
+        None if pending else update_survivor_url_stage(ctx, survivor),
     ]
     planned += [
         join_stage(ctx, node, survivor, pending.get(node.name), voters=1 + joined)
         for joined, node in enumerate(joiners)
     ]
-    planned.append(hand_over_stage(ctx, [(node, True) for node in joiners], survivor))
+    planned.append(switch_to_own_instances_stage(ctx, [(node, True) for node in joiners], survivor))
     return planned, [node.name for node in joiners]
 
 
@@ -144,36 +156,41 @@ def check(plan: Plan, fleet: Fleet) -> None:
 
 def _note_new_addresses(ctx: PlanContext) -> None:
     """Name the members that the rebuilt cluster will know by other peer URLs."""
-    moved = [each for each in misplaced(ctx.survey, ctx.members) if each.wanted]
+    moved = [each for each in find_misplaced_members(ctx.survey, ctx.members) if each.wanted]
     if not moved:
         return
     details = (
-        _("{node} at {new}, not {old}", node=each.host, new=", ".join(each.wanted), old=", ".join(each.seat.peer_urls))
+        _(
+            "{node} at {new}, not {old}",
+            node=each.host,
+            new=", ".join(each.wanted),
+            old=", ".join(each.member.peer_urls),
+        )
         for each in moved
     )
     ctx.notes.append(
         _(
             "the member list has old peer addresses, and gets those that etcd advertises: {details}",
-            details=joined("; ", details),
+            details=join_text("; ", details),
         )
     )
 
 
-def correct_survivor_url(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
+def update_survivor_url_stage(ctx: PlanContext, survivor: NodeFacts) -> Stage | None:
     """Give the survivor its host's peer URL while it is the only member, before a joiner learns a wrong one."""
     if survivor.log is None:
         return None
-    known = members_of(ctx.survey, survivor.log.configuration_at_end)
+    known = members_of_configuration(ctx.survey, survivor.log.configuration_at_end)
     alone = [member for member in known if member.id == survivor.log.node_id]
-    wrong = misplaced(ctx.survey, alone, sole=(survivor.name,))
-    made, __ = changes(wrong, alone)
-    steps = [update_peer_urls(ctx, survivor, change.seat, change.peer_urls, detour=False) for change in made]
-    return stage(
+    wrong = find_misplaced_members(ctx.survey, alone, sole_member_hosts=(survivor.name,))
+    made, __ = plan_peer_url_changes(wrong, alone)
+    steps = [update_peer_urls_step(ctx, survivor, change.member, change.peer_urls, detour=False) for change in made]
+    return build_stage(
         "place", _("Update the peer URL of {survivor}", survivor=survivor.name), [steps], essential=[survivor.name]
     )
 
 
-def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, ClusterMember]:
+def _voters_added_since_reset(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, ClusterMember]:
     """Return the voters added since the reset that the survivor now needs for quorum, by host.
 
     After a power cut the survivor waits for them; before etcd 3.4 even for one that never started. The diagnosis has
@@ -186,80 +203,84 @@ def _pending_voters(ctx: PlanContext, survivor: NodeFacts) -> Mapping[str, Clust
 def holds_voter_data(ctx: PlanContext, node: NodeFacts, pending: Mapping[str, ClusterMember]) -> bool:
     """Return whether the node has the data of a pending voter. That data is started, not discarded."""
     member = pending.get(node.name)
-    return member is not None and node.has_member and node.log is not None and node.log.node_id == member.id
+    return member is not None and node.has_member_data and node.log is not None and node.log.node_id == member.id
 
 
-def _survivor_lane(ctx: PlanContext, node: NodeFacts, *, alone: bool = True) -> list[Step]:
+def _reset_and_start_steps(ctx: PlanContext, node: NodeFacts, *, alone: bool = True) -> list[Step]:
     """Reset and start the survivor. Unless it is `alone`, it cannot become healthy before another voter starts."""
-    run_dir, paths, data = ctx.run_dir(node), ctx.paths(node), ctx.data_dir(node)
+    run_dir, paths, data = ctx.run_dir(node), ctx.run_paths(node), ctx.data_dir(node)
     steps: list[Step] = []
-    if not ctx.is_adopted(node):
+    if not ctx.has_installed_data(node):
         steps += reset_steps(ctx, node, run_dir, paths, data)
     if not alone:
-        return steps + start_own_instance(ctx, node, waits_for="nothing")
-    return steps + start_own_instance(ctx, node, called=election.sole_candidate(ctx.survey, node))
+        return steps + plan_start_own_instance(ctx, node, waits_for="nothing")
+    return steps + plan_start_own_instance(ctx, node, candidate=election.build_sole_voter_candidate(ctx.survey, node))
 
 
 def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths: RunPaths, data: str) -> list[Step]:
     """Return the remaining steps until the verified copy is in place on the survivor. Raises Refused or Unsupported."""
     own = require_instance(ctx, node)
-    spec = require_definition(ctx, node, own)
+    spec = require_rewritable_definition(ctx, node, own)
     if node.log is None:
         raise Refused(_("{node}: cannot reset, because its WAL is unreadable", node=node.name))
-    has_member = node.has_member
+    has_member = node.has_member_data
     kept = run_dir is not None and run_dir.original
     steps: list[Step] = []
     require_movable_data(ctx, node)
-    if uses_work_dir(ctx, node, run_dir):
-        steps.append(back_up_to_work_dir(ctx, node, run_dir, paths, data))
+    if needs_work_dir_backup(ctx, node, run_dir):
+        steps.append(work_dir_backup_step(ctx, node, run_dir, paths, data))
     elif not kept:
         steps.append(KeepData(node.name, paths, data))
     elif has_member:
-        steps.append(KeepData(node.name, paths, data, part=discard_name(ctx, node)))
+        steps.append(KeepData(node.name, paths, data, part=unused_discard_dir_name(ctx, node)))
     proven = run_dir is not None and run_dir.reset and run_dir.proof is not None
     if not proven:
-        isolated = _isolated_reset(ctx, node, node.log, spec, paths, data)
+        isolated = _isolated_reset_step(ctx, node, node.log, spec, paths, data)
         # A copy that was booted but not verified may be half reset, so it is made again from the backup.
         if not (run_dir is not None and run_dir.work and not run_dir.booted):
             if not any(isinstance(step, KeepElsewhere) for step in steps):
-                need, reflink = copy_size(ctx, node)
+                need, reflink = size_working_copy(ctx, node)
                 first = "" if paths.wal else node.log.segments[0]  # a separate WAL directory is copied whole
-                steps.append(CopyData(node.name, paths, data, need, reflink, quarantine_names(ctx, node), first))
+                steps.append(
+                    CopyData(node.name, paths, data, need, reflink, isolated_container_names(ctx, node), first)
+                )
             last, term = node.log.last, isolated.term
-            steps.append(RaiseCommit(node.name, paths, data, raise_commit(node.log, term), last.term, last.index))
+            steps.append(
+                RaiseCommit(node.name, paths, data, build_commit_advance_record(node.log, term), last.term, last.index)
+            )
         else:  # the term that an earlier attempt gave the copy is not known
             isolated = replace(isolated, term=0)
         steps.append(isolated)
     # An interruption right after the verification leaves the isolated container behind.
-    steps.append(Adopt(node.name, paths, data, quarantine_names(ctx, node)))
+    steps.append(Adopt(node.name, paths, data, isolated_container_names(ctx, node)))
     return steps
 
 
-def _raised_term(ctx: PlanContext) -> int:
+def _choose_reset_term(ctx: PlanContext) -> int:
     """Return the term in which the reset cluster begins, or 0 if there is no room to raise it.
 
     The lost members may have held elections, and a client such as Patroni rejects a lower term than it has seen.
     """
-    term = new_term(ctx.survey)
+    term = choose_new_term(ctx.survey)
     return term if term <= HIGHEST_TERM else 0
 
 
-def _isolated_reset(
+def _isolated_reset_step(
     ctx: PlanContext, node: NodeFacts, log: Log, spec: Definition, paths: RunPaths, data: str
 ) -> Quarantine:
     """Return the step that runs --force-new-cluster on the copy in an isolated container."""
-    name = paths.quarantine_name(ctx.instance_name(node))
+    name = paths.isolated_container_name(ctx.instance_name(node))
     shaped = ctx.runtime(node).quarantined(
         spec,
         name=name,
-        data=paths.at("booted"),
-        wal=posixpath.join(paths.at("booted"), "member", "wal") if paths.wal else None,
+        data=paths.path_of("booted"),
+        wal=posixpath.join(paths.path_of("booted"), "member", "wal") if paths.wal else None,
         run=ctx.run,
-        extra={"snapshot-count": str(_snapshot_count(log))},
+        extra={"snapshot-count": str(_choose_snapshot_count(log))},
     )
     revision = node.db.revision if node.db is not None else 0
     large = node.db is not None and node.db.size > WITH_VALUES  # a second boot and two listings would take seconds
-    lists_keys = not hashes_compacted(version_of(ctx.survey, node))
+    lists_keys = not can_hash_at_compact_revision(etcd_version_of(ctx.survey, node))
     # The final verification may lack the permission to list every key.
     comparable = not (lists_keys and node.db is not None and node.db.auth_enabled)
     return Quarantine(
@@ -271,16 +292,16 @@ def _isolated_reset(
         log.node_id,
         revision,
         log.last.term,
-        ctx.bump,
-        NOSPACE in alarms_of([node]),
-        bool(ctx.bump) and large and comparable,
+        ctx.revision_bump,
+        NOSPACE in raised_alarm_kinds([node]),
+        bool(ctx.revision_bump) and large and comparable,
         lists_keys,
         last=log.last.index,
-        term=_raised_term(ctx),
+        term=_choose_reset_term(ctx),
     )
 
 
-def _snapshot_count(log: Log) -> int:
+def _choose_snapshot_count(log: Log) -> int:
     """Return the --snapshot-count at which the isolated etcd writes a `.snap` file once it is past the end of the log.
 
     The next start then replays nothing, and campaigns at once, because that file lists only one member. A count of 1

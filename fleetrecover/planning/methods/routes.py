@@ -7,22 +7,26 @@ from urllib.parse import urlsplit
 from fleetrecover.commands.peer_copy import PeerRoute
 from fleetrecover.facts import NodeFacts
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.election import peer_endpoint
+from fleetrecover.planning.election import peer_url_and_tls_files
 from fleetrecover.planning.methods.estimates import BULK
 from fleetrecover.planning.methods.reseed_preflight import wal_bytes_used
 
 
-def data_size(node: NodeFacts) -> int:
+def database_and_wal_bytes(node: NodeFacts) -> int:
     """Return the bytes of a node's database and of the WAL that a start reads."""
     return (node.db.size if node.db is not None else 0) + (wal_bytes_used(node.log) if node.log is not None else 0)
 
 
-def peer_route(ctx: PlanContext, node: NodeFacts) -> PeerRoute | None:
+def find_direct_copy_route(ctx: PlanContext, node: NodeFacts) -> PeerRoute | None:
     """Return the route from the survivor to the node's peer port; None if the data has to pass through the workstation."""
     survivor = ctx.survivor_node
-    if node is survivor or data_size(survivor) < BULK or {node.name, survivor.name} & ctx.link.without_openssl:
+    if (
+        node is survivor
+        or database_and_wal_bytes(survivor) < BULK
+        or {node.name, survivor.name} & ctx.link.without_openssl
+    ):
         return None
-    sender, receiver = peer_endpoint(ctx.survey, survivor), peer_endpoint(ctx.survey, node)
+    sender, receiver = peer_url_and_tls_files(ctx.survey, survivor), peer_url_and_tls_files(ctx.survey, node)
     if sender is None or receiver is None:
         return None
     url = urlsplit(receiver[0])

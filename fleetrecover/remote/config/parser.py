@@ -24,9 +24,9 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.remote.config.resolve import Query, Resolved
-from fleetrecover.remote.config.tokens import Tokens, home, login, without_tilde
+from fleetrecover.remote.config.tokens import Tokens, expand_tilde_path, find_home_directory, find_login_name
 from fleetrecover.util.files import read_bytes
-from fleetrecover.util.text import is_address
+from fleetrecover.util.text import is_ip_address
 
 SYSTEM = Path("/etc/ssh/ssh_config")
 DEFAULTS = tuple(f"~/.ssh/id_{kind}" for kind in ("rsa", "ecdsa", "ecdsa_sk", "ed25519", "ed25519_sk", "xmss", "dsa"))
@@ -69,40 +69,40 @@ _RAW = frozenset(("proxycommand", "localcommand", "remotecommand", "knownhostsco
 _JUMP = re.compile(r"[A-Za-z0-9._@:\[\]/,%-]+")
 
 
-def read(config: str | None, query: Query, system: Path = SYSTEM) -> Resolved:
+def resolve_from_files(config: str | None, query: Query, system: Path = SYSTEM) -> Resolved:
     """Resolve one destination from the files alone. InputError, by file and line, for what is not supported."""
     reading = _Reading(query)
-    reading.all_files(config, system)
+    reading.read_config_files(config, system)
     if reading.wants_final:
-        reading.host = reading.connected_to()
+        reading.host = reading.resolve_hostname()
         # ssh holds on to the name of the first pass; a HostName of the second comes too late
         reading.values["hostname"] = (reading.host.replace("%", "%%"),)
         reading.final = True
-        reading.all_files(config, system)
-    return reading.resolved()
+        reading.read_config_files(config, system)
+    return reading.to_resolved()
 
 
-def alike(config: str | None, system: Path = SYSTEM) -> bool:
+def is_same_for_all_hosts(config: str | None, system: Path = SYSTEM) -> bool:
     """Return whether these files certainly configure every host alike, so that ssh(1) can be queried only once."""
-    user = home() / ".ssh"
+    user = find_home_directory() / ".ssh"
     files = [(user / "config", user), (system, system.parent)] if config is None else [(Path(config), user)]
     try:
-        return (config or "").lower() == "none" or all(_alike(file, base, 0) for file, base in files)
+        return (config or "").lower() == "none" or all(_is_host_independent(file, base, 0) for file, base in files)
     except InputError:
         return False  # ssh(1) reports the error better
 
 
-def _alike(file: Path, base: Path, depth: int) -> bool:
-    for place, keyword, raw in _lines(file, must_exist=False):
+def _is_host_independent(file: Path, base: Path, depth: int) -> bool:
+    for place, keyword, raw in _read_config_lines(file, must_exist=False):
         if "%" in raw or "$" in raw or keyword == "match" or keyword.startswith(("canonical", "proxy")) or depth > 1:
             return False
-        words = _split(raw, place)
+        words = _split_arguments(raw, place)
         # A shared answer gets each host's own name as its HostName.
         if keyword == "hostname" or (keyword == "host" and words != ["*"]):
             return False
-        included = [base / without_tilde(word, "Include") for word in words] if keyword == "include" else []
+        included = [base / expand_tilde_path(word, "Include") for word in words] if keyword == "include" else []
         if not all(
-            _alike(each, base, depth + 1)
+            _is_host_independent(each, base, depth + 1)
             for path in included
             for each in Path(path.anchor).glob(str(path.relative_to(path.anchor)))
         ):
@@ -115,7 +115,7 @@ class _Place:
     path: Path
     line: int
 
-    def error(self, what: str) -> InputError:
+    def build_error(self, what: str) -> InputError:
         return InputError(
             _("{path}, line {number}: {error}", path=self.path, number=self.line, error=what),
             hint=_(
@@ -144,25 +144,25 @@ class _Reading:
         if self.query.jump == "none":
             self.values["proxycommand"] = ("none",)
 
-    def all_files(self, config: str | None, system: Path) -> None:
+    def read_config_files(self, config: str | None, system: Path) -> None:
         """Read the file that is named, or the user's and the system's."""
         if config is not None:
             if config.lower() != "none":
-                self._file(Path(config), 0, must_exist=True, base=home() / ".ssh")
+                self._read_file(Path(config), 0, must_exist=True, base=find_home_directory() / ".ssh")
             return
-        self._file(home() / ".ssh" / "config", 0, base=home() / ".ssh", check=True)
-        self._file(system, 0, base=system.parent)
+        self._read_file(find_home_directory() / ".ssh" / "config", 0, base=find_home_directory() / ".ssh", check=True)
+        self._read_file(system, 0, base=system.parent)
 
-    def connected_to(self) -> str:
+    def resolve_hostname(self) -> str:
         """Return the name that is connected to, as HostName has it."""
-        given = self.query.host if is_address(self.query.host) else self.query.host.lower()
+        given = self.query.host if is_ip_address(self.query.host) else self.query.host.lower()
         name = self.values.get("hostname", ("%h",))[0]
         name = re.sub(r"%(.)", lambda match: {"%": "%", "h": given}[match[1]], name)
-        return name if is_address(name) else name.lower()
+        return name if is_ip_address(name) else name.lower()
 
-    def resolved(self) -> Resolved:
+    def to_resolved(self) -> Resolved:
         """Return the settings as `ssh -G` prints them."""
-        host, user = self.connected_to(), self.values.get("user", (login(),))[0]
+        host, user = self.resolve_hostname(), self.values.get("user", (find_login_name(),))[0]
         found = {"port": ("22",), **self.values, "hostname": (host,), "user": (user,)}
         if "hostkeyalias" in found:
             found["hostkeyalias"] = (found["hostkeyalias"][0].lower(),)
@@ -174,10 +174,12 @@ class _Reading:
             known_as=found.get("hostkeyalias", (self.query.host,))[0],
         )
         hosts = found.get("userknownhostsfile", _USER_HOSTS)
-        found["userknownhostsfile"] = tuple(_unless_none(path, tokens, "UserKnownHostsFile") for path in hosts)
+        found["userknownhostsfile"] = tuple(
+            _expand_path_unless_none(path, tokens, "UserKnownHostsFile") for path in hosts
+        )
         hosts = found.get("globalknownhostsfile", _GLOBAL_HOSTS)
         found["globalknownhostsfile"] = tuple(
-            path if path.lower() == "none" else str(without_tilde(path, "GlobalKnownHostsFile")) for path in hosts
+            path if path.lower() == "none" else str(expand_tilde_path(path, "GlobalKnownHostsFile")) for path in hosts
         )
         agent = found.get("identityagent", ("",))[0]
         if agent not in ("", "none", "SSH_AUTH_SOCK") and not re.match(r"\$[^{]", agent):
@@ -185,7 +187,7 @@ class _Reading:
         found.setdefault("identityfile", DEFAULTS)
         return Resolved(found, defaults=DEFAULTS)
 
-    def _file(
+    def _read_file(
         self,
         path: Path,
         depth: int,
@@ -197,130 +199,136 @@ class _Reading:
     ) -> None:
         self.active = not never
         if check or depth:
-            _refuse_foreign(path)
-        for place, keyword, raw in _lines(path, must_exist=must_exist):
-            words = _split(raw, place)
+            _refuse_unsafe_permissions(path)
+        for place, keyword, raw in _read_config_lines(path, must_exist=must_exist):
+            words = _split_arguments(raw, place)
             if keyword == "host":
                 self.active = self._host_matches(words, place) and not never
             elif keyword == "match":
-                self.active = self._match(raw, place, dead=never) and not never
+                self.active = self._evaluate_match_line(raw, place, is_inactive=never) and not never
             elif keyword == "include":
-                self._include(words, place, depth, base)
+                self._read_included_files(words, place, depth, base)
             else:
-                self._take(keyword, raw, words, place)
+                self._apply_setting(keyword, raw, words, place)
 
-    def _include(self, words: list[str], place: _Place, depth: int, base: Path) -> None:
+    def _read_included_files(self, words: list[str], place: _Place, depth: int, base: Path) -> None:
         """Read the files in place; whatever Host lines they have end with them."""
         if depth >= _DEEPEST:
-            raise place.error(
+            raise place.build_error(
                 _("Include is nested more than {deepest} deep. Look for a file that includes itself", deepest=_DEEPEST)
             )
         if not words:
-            raise place.error(_("Include without a file"))
+            raise place.build_error(_("Include without a file"))
         before = self.active
         for word in words:
             if "%" in word or "$" in word:
-                raise place.error(_("Include {word}: tokens and variables are not supported", word=word))
-            path = without_tilde(word, "Include")
+                raise place.build_error(_("Include {word}: tokens and variables are not supported", word=word))
+            path = expand_tilde_path(word, "Include")
             path = path if path.is_absolute() else base / path
             for each in sorted(Path(path.anchor).glob(str(path.relative_to(path.anchor)))):
-                self._file(each, depth + 1, base=base, never=not before)
+                self._read_file(each, depth + 1, base=base, never=not before)
                 self.active = before
 
-    def _take(self, keyword: str, raw: str, words: list[str], place: _Place) -> None:
+    def _apply_setting(self, keyword: str, raw: str, words: list[str], place: _Place) -> None:
         if keyword in _REFUSED:
             if keyword.startswith("canonical") and [w.lower() for w in words] in (["no"], ["false"]):
                 return
-            raise place.error(_("{keyword} is not supported", keyword=keyword))
+            raise place.build_error(_("{keyword} is not supported", keyword=keyword))
         if keyword in _IGNORED:
             return
         if keyword in _RAW:
-            self._take_raw(keyword, raw, place)
+            self._apply_raw_setting(keyword, raw, place)
         elif keyword in _SINGLE | _FLAGS:
             if len(words) != 1 or not words[0]:
-                raise place.error(_("{keyword} takes one value, and has {count}", keyword=keyword, count=len(words)))
-            self._set(keyword, (_checked(keyword, words[0], place),))
+                raise place.build_error(
+                    _("{keyword} takes one value, and has {count}", keyword=keyword, count=len(words))
+                )
+            self._set_if_unset(keyword, (_validate_setting(keyword, words[0], place),))
         elif keyword in _ADDING:
             if len(words) != 1 or not words[0]:
-                raise place.error(_("{keyword} takes one path, and has {count}", keyword=keyword, count=len(words)))
+                raise place.build_error(
+                    _("{keyword} takes one path, and has {count}", keyword=keyword, count=len(words))
+                )
             if self.active and words[0] not in self.values.get(keyword, ()):
                 self.values[keyword] = (*self.values.get(keyword, ()), words[0])
         elif keyword in _PATHS:
             if not words or not all(words) or ("none" in (w.lower() for w in words) and len(words) > 1):
-                raise place.error(_("{keyword} needs one or more non-empty paths, or `none` alone", keyword=keyword))
-            self._set(keyword, tuple(words))
+                raise place.build_error(
+                    _("{keyword} needs one or more non-empty paths, or `none` alone", keyword=keyword)
+                )
+            self._set_if_unset(keyword, tuple(words))
         else:
-            raise place.error(_("{keyword} is not a known keyword", keyword=keyword))
+            raise place.build_error(_("{keyword} is not a known keyword", keyword=keyword))
 
-    def _take_raw(self, keyword: str, raw: str, place: _Place) -> None:
+    def _apply_raw_setting(self, keyword: str, raw: str, place: _Place) -> None:
         value = raw.lstrip(" \t\r=")
         if keyword == "proxyjump":
             if not _JUMP.fullmatch(value):
-                raise place.error(_("ProxyJump {value!r} is not of the form user@host:port", value=value))
+                raise place.build_error(_("ProxyJump {value!r} is not of the form user@host:port", value=value))
             if "proxycommand" not in self.values:
-                self._set(keyword, (value,))
+                self._set_if_unset(keyword, (value,))
         elif self.values.get("proxyjump", ("none",))[0].lower() == "none":
-            self._set(keyword, (value,))
+            self._set_if_unset(keyword, (value,))
 
-    def _set(self, keyword: str, value: tuple[str, ...]) -> None:
+    def _set_if_unset(self, keyword: str, value: tuple[str, ...]) -> None:
         if self.active and keyword not in self.values:
             self.values[keyword] = value
 
     def _host_matches(self, words: list[str], place: _Place) -> bool:
         if not words or not all(words):
-            raise place.error(_("Host without a pattern, or with an empty one"))
+            raise place.build_error(_("Host without a pattern, or with an empty one"))
         matched = False
         for word in words:
             negated = word.startswith("!")
-            if _match(word.removeprefix("!"), self.host):
+            if _matches_wildcard(word.removeprefix("!"), self.host):
                 if negated:
                     return False
                 matched = True
         return matched
 
-    def _match(self, raw: str, place: _Place, *, dead: bool) -> bool:
+    def _evaluate_match_line(self, raw: str, place: _Place, *, is_inactive: bool) -> bool:
         """Evaluate a Match line: all of its criteria must hold."""
         result, criteria = True, 0
         rest = raw
         while rest:
-            name, rest = _delimited(rest, place)
+            name, rest = _split_next_word(rest, place)
             if not name or name.startswith("#"):
                 break
             negated, name = name.startswith("!"), name.removeprefix("!").lower()
             if name == "all":
-                following = _delimited(rest, place)[0] if rest else ""
+                following = _split_next_word(rest, place)[0] if rest else ""
                 if criteria > 1 or (following and not following.startswith("#")):
-                    raise place.error(_("Match all cannot be combined with other criteria"))
+                    raise place.build_error(_("Match all cannot be combined with other criteria"))
                 return result and not negated
             criteria += 1
             if name in ("canonical", "final"):
                 self.wants_final = self.wants_final or name == "final"
                 holds = self.final
             else:
-                argument, rest = _delimited(rest, place) if rest else ("", "")
+                argument, rest = _split_next_word(rest, place) if rest else ("", "")
                 if not argument or argument.startswith("#"):
-                    raise place.error(_("Match {name} without a pattern", name=name))
-                if name == "exec" and (dead or not result):
+                    raise place.build_error(_("Match {name} without a pattern", name=name))
+                if name == "exec" and (is_inactive or not result):
                     continue
-                holds = self._criterion(name, argument, place)
+                holds = self._evaluate_criterion(name, argument, place)
             result = result and holds is not negated
         if not criteria:
-            raise place.error(_("Match without a criterion"))
+            raise place.build_error(_("Match without a criterion"))
         return result
 
-    def _criterion(self, name: str, argument: str, place: _Place) -> bool:
-        user = self.values.get("user", (login(),))[0]
+    def _evaluate_criterion(self, name: str, argument: str, place: _Place) -> bool:
+        user = self.values.get("user", (find_login_name(),))[0]
         if name == "host":
-            return _match_list(argument.lower(), self._host_now(place).lower())
+            return _matches_pattern_list(argument.lower(), self._hostname_for_match(place).lower())
         if name == "originalhost":
-            return _match_list(argument.lower(), self.query.host.lower())
+            return _matches_pattern_list(argument.lower(), self.query.host.lower())
         if name == "user":
-            return _match_list(argument, user)
+            return _matches_pattern_list(argument, user)
         if name == "localuser":
-            return _match_list(argument, login())
-        raise place.error(_("Match {name} is not supported", name=name))
+            return _matches_pattern_list(argument, find_login_name())
+        raise place.build_error(_("Match {name} is not supported", name=name))
 
-    def _host_now(self, place: _Place) -> str:
+    def _hostname_for_match(self, place: _Place) -> str:
         """Return the name that `Match host` tests: HostName, if a line above has set it."""
         if "hostname" not in self.values:
             return self.host
@@ -328,7 +336,7 @@ class _Reading:
         return re.sub(r"%(.)", lambda match: {"%": "%", "h": host}[match[1]], self.values["hostname"][0])
 
 
-def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]:
+def _read_config_lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]:
     """Yield place, keyword (lower case) and the rest of each line that is neither empty nor a comment."""
     try:
         text = read_bytes(path, bounds.SOURCE_FILE).decode("utf-8", "surrogateescape")
@@ -350,13 +358,13 @@ def _lines(path: Path, *, must_exist: bool) -> Iterator[tuple[_Place, str, str]]
             continue
         match = _LINE.fullmatch(line.rstrip(" \t\r\f"))
         if match is None or "\0" in line:
-            raise place.error(_("{shown!r} is not a keyword and its value", shown=shown))
+            raise place.build_error(_("{shown!r} is not a keyword and its value", shown=shown))
         if not match["rest"] or not match["gap"]:
-            raise place.error(_("{keyword} has no value", keyword=match["keyword"]))
+            raise place.build_error(_("{keyword} has no value", keyword=match["keyword"]))
         yield place, match["keyword"].lower(), match["rest"]
 
 
-def _refuse_foreign(path: Path) -> None:
+def _refuse_unsafe_permissions(path: Path) -> None:
     """Raise InputError for a file that anyone but the user and root can write, as ssh does."""
     try:
         found = path.stat()
@@ -372,7 +380,7 @@ def _refuse_foreign(path: Path) -> None:
         )
 
 
-def _split(text: str, place: _Place) -> list[str]:
+def _split_arguments(text: str, place: _Place) -> list[str]:
     """Take the arguments of a line apart, up to a comment (argv_split)."""
     words: list[str] = []
     at = 0
@@ -398,59 +406,59 @@ def _split(text: str, place: _Place) -> list[str]:
                 word += letter
             at += 1
         if quote:
-            raise place.error(_("a quote is not closed"))
+            raise place.build_error(_("a quote is not closed"))
         words.append(word)
     return words
 
 
-def _delimited(text: str, place: _Place) -> tuple[str, str]:
+def _split_next_word(text: str, place: _Place) -> tuple[str, str]:
     """Return the next word of a Match line, which may end with one `=` or be double-quoted (strdelim)."""
     text = text.lstrip(" \t\r")
     if text.startswith('"'):
         word, closed, rest = text[1:].partition('"')
         if not closed:
-            raise place.error(_("a quote is not closed"))
+            raise place.build_error(_("a quote is not closed"))
         return word, rest.lstrip(" \t\r")
     match = re.match(r'([^ \t\r="]*)([ \t\r]*=?[ \t\r]*)', text)
     assert match is not None
     rest = text[match.end() :]
     if not match[1] or (not match[2] and rest):
-        raise place.error(_("{text!r} is not supported", text=text))
+        raise place.build_error(_("{text!r} is not supported", text=text))
     return match[1], rest
 
 
-def _checked(keyword: str, value: str, place: _Place) -> str:
+def _validate_setting(keyword: str, value: str, place: _Place) -> str:
     if keyword == "port":
         if not value.isascii() or not value.isdigit() or not 1 <= int(value) <= 65535:
-            raise place.error(_("Port {value!r} is not a port", value=value))
+            raise place.build_error(_("Port {value!r} is not a port", value=value))
         return str(int(value))
     if keyword == "addressfamily" and value.lower() not in ("any", "inet", "inet6"):
-        raise place.error(_("AddressFamily {value!r} is not any, inet or inet6", value=value))
+        raise place.build_error(_("AddressFamily {value!r} is not any, inet or inet6", value=value))
     if keyword in _FLAGS and value.lower() not in ("yes", "no", "true", "false"):
-        raise place.error(_("{keyword} {value!r} is not yes or no", keyword=keyword, value=value))
+        raise place.build_error(_("{keyword} {value!r} is not yes or no", keyword=keyword, value=value))
     if keyword == "hostname" and re.search(r"%(?![%h])", value):
-        raise place.error(_("HostName {value!r} has an unsupported % token", value=value))
+        raise place.build_error(_("HostName {value!r} has an unsupported % token", value=value))
     if keyword in _FLAGS:
         return "yes" if value.lower() in ("yes", "true") else "no"
     return value.lower() if keyword == "addressfamily" else value
 
 
-def _unless_none(path: str, tokens: Tokens, keyword: str) -> str:
+def _expand_path_unless_none(path: str, tokens: Tokens, keyword: str) -> str:
     return path if path.lower() == "none" else str(tokens.path(path, keyword))
 
 
-def _match(pattern: str, text: str) -> bool:
+def _matches_wildcard(pattern: str, text: str) -> bool:
     """Match `*` and `?`, nothing else (match_pattern)."""
     glob: Mapping[str, str] = {"*": ".*", "?": "."}
     return re.fullmatch("".join(glob.get(c, re.escape(c)) for c in pattern), text, re.DOTALL) is not None
 
 
-def _match_list(patterns: str, text: str) -> bool:
+def _matches_pattern_list(patterns: str, text: str) -> bool:
     """Match one of several patterns with commas between; `!` in front excludes (match_pattern_list)."""
     matched = False
     for pattern in patterns.split(","):
         negated = pattern.startswith("!")
-        if _match(pattern.removeprefix("!"), text):
+        if _matches_wildcard(pattern.removeprefix("!"), text):
             if negated:
                 return False
             matched = True

@@ -24,7 +24,7 @@ from pathlib import Path
 
 from fleetrecover import limits
 from fleetrecover.errors import InputError
-from fleetrecover.language import _, joined
+from fleetrecover.language import _, join_text
 
 ENVIRONMENT = "FLEETRECOVER_SSH_CONFIG"
 """Names the user's ssh configuration, which is then read alone, as with `ssh -F`."""
@@ -44,12 +44,12 @@ class NoDump(Exception):
     """The client is too old for `ssh -G` (before 6.8)."""
 
 
-def find_client() -> str:
+def find_ssh_client() -> str:
     """Return the path of `ssh`, or "" if there is none."""
     return shutil.which("ssh") or ""
 
 
-def configured() -> str | None:
+def find_configured_ssh_config() -> str | None:
     """Return what $FLEETRECOVER_SSH_CONFIG names, None where it is not set: the user's and the system's files."""
     named = os.environ.get(ENVIRONMENT)
     return os.path.expanduser(named) if named else None  # noqa: PTH111  # raises nothing for a home of nobody
@@ -67,7 +67,7 @@ class Query:
     port: int | None = None
     jump: str | None = None
 
-    def words(self) -> list[str]:
+    def to_ssh_arguments(self) -> list[str]:
         """Return the words after `ssh`, the host last."""
         user = ["-l", self.user] if self.user is not None else []
         port = ["-p", str(self.port)] if self.port is not None else []
@@ -83,39 +83,47 @@ class Resolved:
     values: Mapping[str, tuple[str, ...]]
     defaults: tuple[str, ...] = field(default=())
 
-    def one(self, keyword: str) -> str | None:
+    def first_value(self, keyword: str) -> str | None:
         """Return a keyword's value; None where it has none, or says none."""
         value = next(iter(self.values.get(keyword, ())), None)
         return None if value is None or value.lower() == "none" else value
 
-    def all(self, keyword: str) -> tuple[str, ...]:
+    def all_values(self, keyword: str) -> tuple[str, ...]:
         """Return all values but `none`."""
         return tuple(value for value in self.values.get(keyword, ()) if value.lower() != "none")
 
-    def yes(self, keyword: str) -> bool:
+    def is_enabled(self, keyword: str) -> bool:
         """Whether a flag is set."""
-        return (self.one(keyword) or "no").lower() in ("yes", "true")
+        return (self.first_value(keyword) or "no").lower() in ("yes", "true")
 
 
-def ask_client(client: str, config: str | None, query: Query) -> Resolved:
+def query_ssh_config(client: str, config: str | None, query: Query) -> Resolved:
     """Ask `ssh -G`. InputError, with the file and line as ssh says them, where the configuration is wrong."""
     # %C is the one token that only ssh can compute: what goes into it depends on its version.
-    argv = [client, *(["-F", config] if config is not None else []), "-T", "-G", "-o", "ControlPath=%C", *query.words()]
-    code, out, err = _run(argv, query.host)
+    argv = [
+        client,
+        *(["-F", config] if config is not None else []),
+        "-T",
+        "-G",
+        "-o",
+        "ControlPath=%C",
+        *query.to_ssh_arguments(),
+    ]
+    code, out, err = _run_ssh_config_dump(argv, query.host)
     if code != 0 or not out:
-        raise _refused(query.host, config, err, code)
-    return Resolved(parse_dump(out))
+        raise _rejected_config_error(query.host, config, err, code)
+    return Resolved(parse_ssh_config_dump(out))
 
 
-def ask_defaults(client: str) -> tuple[str, ...]:
+def query_default_identities(client: str) -> tuple[str, ...]:
     """Return the keys that this client tries where none is configured, as it writes them."""
-    code, out, _ = _run([client, "-F", "none", "-T", "-G", "--", "default"], "default")
+    code, out, _ = _run_ssh_config_dump([client, "-F", "none", "-T", "-G", "--", "default"], "default")
     if code != 0 or not out:  # before 7.9, -F none was a file's name
-        _, out, _ = _run([client, "-F", "/dev/null", "-T", "-G", "--", "default"], "default")
-    return parse_dump(out).get("identityfile", ())
+        _, out, _ = _run_ssh_config_dump([client, "-F", "/dev/null", "-T", "-G", "--", "default"], "default")
+    return parse_ssh_config_dump(out).get("identityfile", ())
 
 
-def parse_dump(text: str) -> dict[str, tuple[str, ...]]:
+def parse_ssh_config_dump(text: str) -> dict[str, tuple[str, ...]]:
     """Turn what `ssh -G` prints into keyword → values; the lists of paths are taken apart."""
     found: dict[str, list[str]] = {}
     for line in text.splitlines():
@@ -144,7 +152,7 @@ def split_paths(text: str) -> list[str]:
     return [path for path in paths if path]
 
 
-def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
+def _run_ssh_config_dump(argv: Sequence[str], host: str) -> tuple[int, str, str]:
     try:
         process = subprocess.Popen(
             argv,
@@ -163,7 +171,7 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
         with suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
         process.communicate()
-        config = configured()
+        config = find_configured_ssh_config()
         where = f"-F {shlex.quote(config)} " if config else ""
         raise InputError(
             _("{host}: `ssh -G` timed out after {ssh_config:g} s", host=host, ssh_config=limits.SSH_CONFIG),
@@ -176,11 +184,11 @@ def _run(argv: Sequence[str], host: str) -> tuple[int, str, str]:
     return process.returncode, out.decode("utf-8", "surrogateescape"), err.decode("utf-8", "replace")
 
 
-def _refused(host: str, config: str | None, reason: str, code: int) -> Exception:
+def _rejected_config_error(host: str, config: str | None, reason: str, code: int) -> Exception:
     lines = [line.strip() for line in reason.splitlines() if line.strip() and not line.startswith(_NOISE)]
     if any(_NO_DUMP.search(line) for line in lines):
         return NoDump()
-    shown = joined("; ", lines[:6]) or _("exit code {code}, no error output", code=code)
+    shown = join_text("; ", lines[:6]) or _("exit code {code}, no error output", code=code)
     where = f"-F {shlex.quote(config)} " if config else ""
     kind = JumpLoop if any("jumphost loop" in line for line in lines) else InputError
     return kind(

@@ -27,14 +27,14 @@ from fleetrecover.remote.config.resolve import (
     NoDump,
     Query,
     Resolved,
-    ask_client,
-    ask_defaults,
-    configured,
-    find_client,
+    find_configured_ssh_config,
+    find_ssh_client,
+    query_default_identities,
+    query_ssh_config,
 )
-from fleetrecover.remote.config.tokens import Tokens, without_tilde
+from fleetrecover.remote.config.tokens import Tokens, expand_tilde_path
 from fleetrecover.remote.credentials import Account, SecretKind
-from fleetrecover.util._secrets import remember
+from fleetrecover.util._secrets import register_secrets
 
 DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
@@ -54,7 +54,7 @@ V = TypeVar("V")
 class Target:
     """The resolved settings for one SSH server.
 
-    `label` names it in messages. `known_as` and `known_port` are looked up in known_hosts (HostKeyAlias has no port).
+    `label` names it in messages. `known_as` and `known_hosts_port` are looked up in known_hosts (HostKeyAlias has no port).
     `keys` are private keys, or public keys whose private half is in the agent; without `only_keys` the agent's other
     keys are offered too. `must_load` means that the keys come from the inventory, so an unusable one is an error.
     `own_keys` and `own_known_hosts` mean that the inventory adds to the ssh configuration. `agent` is the agent's
@@ -96,9 +96,9 @@ class Target:
         return limits.SESSION * self.login_timeout / limits.CONNECT
 
     @property
-    def stretch(self) -> float:
+    def timeout_factor(self) -> float:
         """The factor for the timeouts of its commands."""
-        return limits.stretch_for(self.login_timeout)
+        return limits.timeout_factor_for(self.login_timeout)
 
     @property
     def is_tunnelled(self) -> bool:
@@ -122,12 +122,12 @@ class Target:
         return replace(self.account, kind=SecretKind.SUDO)
 
     @property
-    def place(self) -> str:
+    def ssh_destination(self) -> str:
         """What a person would type after `ssh`."""
         return f"{self.user}@{self.address}" + (_(" port {port}", port=self.port) if self.port != DEFAULT_PORT else "")
 
     @property
-    def known_port(self) -> int:
+    def known_hosts_port(self) -> int:
         """The port under which it is listed in known_hosts."""
         return DEFAULT_PORT if self.alias else self.port
 
@@ -145,7 +145,7 @@ class Once(Generic[K, V]):
         self._each: dict[K, threading.Lock] = {}
         self._made: dict[K, V | Exception] = {}
 
-    def get(self, key: K, make: Callable[[], V]) -> V:
+    def get_or_compute(self, key: K, make: Callable[[], V]) -> V:
         """Return the value of a key, made now if there is none yet."""
         with self._lock:
             own = self._each.setdefault(key, threading.Lock())
@@ -170,84 +170,88 @@ class TargetResolver:
     """
 
     fleet: Fleet
-    config: str | None = field(default_factory=configured)
-    client: str = field(default_factory=find_client)
+    config: str | None = field(default_factory=find_configured_ssh_config)
+    client: str = field(default_factory=find_ssh_client)
     _targets: Once[Host, Target] = field(default_factory=Once, init=False, repr=False)
     _answers: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
     _defaults: Once[str, tuple[str, ...]] = field(default_factory=Once, init=False, repr=False)
     _alike: Once[str | None, bool] = field(default_factory=Once, init=False, repr=False)
     _shared: Once[Query, Resolved] = field(default_factory=Once, init=False, repr=False)
 
-    def target(self, host: Host) -> Target:
+    def resolve_target(self, host: Host) -> Target:
         """Return a host's cached connection settings. Raises InputError if the configuration is invalid."""
-        return self._targets.get(host, lambda: self._decide(host))
+        return self._targets.get_or_compute(host, lambda: self._resolve_inventory_host(host))
 
-    def _decide(self, host: Host) -> Target:
+    def _resolve_inventory_host(self, host: Host) -> Target:
         ssh = self.fleet.ssh
         gateway = host.gateway if host.gateway is not None else ssh.gateway
         if gateway is not None:
-            gateway = _checked_gateway(gateway)
+            gateway = _normalize_gateway(gateway)
         query = Query(host.address, host.user or ssh.user, host.port or ssh.port, gateway)
         key = host.key or ssh.key
-        return self._target(host.name, query, key, _GatewayKey(host.gateway_key or ssh.gateway_key, key), 0)
+        return self._build_target(host.name, query, key, _GatewayKey(host.gateway_key or ssh.gateway_key, key), 0)
 
-    def _target(self, label: str, query: Query, key: Path | None, gateway_key: _GatewayKey, hops: int) -> Target:
+    def _build_target(self, label: str, query: Query, key: Path | None, gateway_key: _GatewayKey, hops: int) -> Target:
         if hops > _MAX_HOPS:
             raise InputError(
                 _("{label}: more than {max_hops} jump hosts in a row", label=label, max_hops=_MAX_HOPS),
                 hint=_("look for a ProxyJump that leads back to itself in the ssh configuration"),
             )
-        found = self._resolve(query)
-        address = found.one("hostname") or query.host
-        port, user = int(found.one("port") or DEFAULT_PORT), found.one("user") or ""
-        alias, jump = found.one("hostkeyalias"), found.one("proxyjump")
+        found = self._resolve_config_cached(query)
+        address = found.first_value("hostname") or query.host
+        port, user = int(found.first_value("port") or DEFAULT_PORT), found.first_value("user") or ""
+        alias, jump = found.first_value("hostkeyalias"), found.first_value("proxyjump")
         tokens = Tokens(
             host=address,
             original=query.host,
             port=port,
             user=user,
             known_as=alias or query.host,
-            digest=found.one("controlpath") or "",
+            digest=found.first_value("controlpath") or "",
             jump=jump or "",
         )
-        command = found.one("proxycommand") if jump is None else None
+        command = found.first_value("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.runtime._definitions import passwords_in  # noqa: PLC0415 - rarely needed
+            from fleetrecover.runtime._definitions import find_script_passwords  # noqa: PLC0415 - rarely needed
 
-            remember(*passwords_in(tokens.command(command)))  # its shell may quote it in an error
+            register_secrets(
+                *find_script_passwords(tokens.expand_proxy_command(command))
+            )  # its shell may quote it in an error
         timeout = self.fleet.ssh.connect_timeout
         if timeout == limits.CONNECT:
-            timeout = max(_seconds(found.one("connecttimeout") or "") or timeout, limits.LEAST_SILENCE)
+            timeout = max(
+                _parse_ssh_duration(found.first_value("connecttimeout") or "") or timeout, limits.LEAST_SILENCE
+            )
         return Target(
             label=label,
             address=address,
             port=port,
             user=user,
             known_as=alias or address,
-            known_hosts=self._known_hosts(found),
-            keys=(key,) if key else self._keys(found, tokens),
-            only_keys=key is not None or found.yes("identitiesonly"),
+            known_hosts=self._list_known_hosts_files(found),
+            keys=(key,) if key else self._list_identity_files(found, tokens),
+            only_keys=key is not None or found.is_enabled("identitiesonly"),
             must_load=key is not None,
             own_keys=key is not None,
             own_known_hosts=self.fleet.ssh.known_hosts is not None,
-            certificates=tuple(tokens.path(p, "CertificateFile") for p in found.all("certificatefile")),
-            agent=_agent(found),
-            gateway=self._gateway(jump, gateway_key, hops) if jump else None,
-            proxy_command=tokens.command(command) if command else None,
-            family=_FAMILIES.get((found.one("addressfamily") or "").lower(), socket.AF_UNSPEC),
-            bind_address=found.one("bindaddress"),
+            certificates=tuple(tokens.path(p, "CertificateFile") for p in found.all_values("certificatefile")),
+            agent=_find_agent_socket(found),
+            gateway=self._build_gateway_target(jump, gateway_key, hops) if jump else None,
+            proxy_command=tokens.expand_proxy_command(command) if command else None,
+            family=_FAMILIES.get((found.first_value("addressfamily") or "").lower(), socket.AF_UNSPEC),
+            bind_address=found.first_value("bindaddress"),
             alias=alias,
             asked=query,
-            beyond_us=tuple(_beyond_us(found)),
-            undone=tuple(_undone(found)),
-            batch_mode=found.yes("batchmode"),
-            hash_known_hosts=found.yes("hashknownhosts"),
+            beyond_us=tuple(_list_openssh_only_settings(found)),
+            undone=tuple(_interactive_option_overrides(found)),
+            batch_mode=found.is_enabled("batchmode"),
+            hash_known_hosts=found.is_enabled("hashknownhosts"),
             is_gateway=hops > 0,
             connect_timeout=timeout,
             login_timeout=max(timeout, self.fleet.ssh.connect_timeout),  # a short ConnectTimeout ends no login in ssh
         )
 
-    def _gateway(self, spec: str, key: _GatewayKey, hops: int) -> Target:
+    def _build_gateway_target(self, spec: str, key: _GatewayKey, hops: int) -> Target:
         """Turn `[user@]host[:port][,…]` into a target; the last one named is the nearest to the host.
 
         As with ssh(1), each jump host is resolved by itself: what is given for the host does not count for it.
@@ -257,59 +261,60 @@ class TargetResolver:
         address = match["bracketed"] or match["host"]
         port = int(match["port"]) if match["port"] else None
         query = Query(address, match["user"], port, before or None)
-        gateway = self._target(_("gateway {address}", address=address), query, key.own, key, hops + 1)
+        gateway = self._build_target(_("gateway {address}", address=address), query, key.own, key, hops + 1)
         if key.own is None and key.hosts is not None and key.hosts not in gateway.keys:
             # [ssh] key is for the hosts; a gateway is tried with its own keys first.
             gateway = replace(gateway, keys=(*gateway.keys, key.hosts), own_keys=True)
         return gateway
 
-    def _resolve(self, query: Query) -> Resolved:
+    def _resolve_config_cached(self, query: Query) -> Resolved:
         try:
-            return self._answers.get(query, lambda: self._ask(query))
+            return self._answers.get_or_compute(query, lambda: self._resolve_config_uncached(query))
         except JumpLoop:
             # A ProxyJump under `Host *` applies to the jump host itself, too; ssh(1) gives up there, we leave it out.
             alone = replace(query, jump="none")
-            return self._answers.get(alone, lambda: self._ask(alone))
+            return self._answers.get_or_compute(alone, lambda: self._resolve_config_uncached(alone))
 
-    def _ask(self, query: Query) -> Resolved:
-        return _without_own_jump(self._read(query), query)
+    def _resolve_config_uncached(self, query: Query) -> Resolved:
+        return _drop_jump_to_self(self._read_ssh_config(query), query)
 
-    def _read(self, query: Query) -> Resolved:
+    def _read_ssh_config(self, query: Query) -> Resolved:
         if self.client:
             # A client from before 6.8 cannot say what it makes of its configuration: then the files are read here.
             with suppress(NoDump):
                 return replace(
-                    self._told(query), defaults=self._defaults.get(self.client, lambda: ask_defaults(self.client))
+                    self._query_ssh_client(query),
+                    defaults=self._defaults.get_or_compute(self.client, lambda: query_default_identities(self.client)),
                 )
-        return parser.read(self.config, query)
+        return parser.resolve_from_files(self.config, query)
 
-    def _told(self, query: Query) -> Resolved:
+    def _query_ssh_client(self, query: Query) -> Resolved:
         """Query ssh(1), only once for all hosts if its configuration has no host-specific settings."""
         plain = query.jump is None and _PLAIN.fullmatch(query.host) is not None
-        if not plain or not self._alike.get(self.config, lambda: parser.alike(self.config)):
-            return ask_client(self.client, self.config, query)
+        if not plain or not self._alike.get_or_compute(self.config, lambda: parser.is_same_for_all_hosts(self.config)):
+            return query_ssh_config(self.client, self.config, query)
         one = replace(query, host="host")
         try:
-            found = self._shared.get(one, lambda: ask_client(self.client, self.config, one))
+            found = self._shared.get_or_compute(one, lambda: query_ssh_config(self.client, self.config, one))
         except InputError:
-            return ask_client(self.client, self.config, query)  # which names the host
+            return query_ssh_config(self.client, self.config, query)  # which names the host
         values = {key: value for key, value in found.values.items() if key not in ("host", "controlpath")}
         return replace(found, values={**values, "hostname": (query.host,)})
 
-    def _keys(self, found: Resolved, tokens: Tokens) -> tuple[Path, ...]:
+    def _list_identity_files(self, found: Resolved, tokens: Tokens) -> tuple[Path, ...]:
         """Return the keys that are configured, else the default ones that exist."""
         if found.values.get("identityfile", ()) == found.defaults:
-            default = (without_tilde(p, "IdentityFile") for p in found.defaults)
+            default = (expand_tilde_path(p, "IdentityFile") for p in found.defaults)
             return tuple(path for path in default if path.exists())
-        return tuple(dict.fromkeys(tokens.path(p, "IdentityFile") for p in found.all("identityfile")))
+        return tuple(dict.fromkeys(tokens.path(p, "IdentityFile") for p in found.all_values("identityfile")))
 
-    def _known_hosts(self, found: Resolved) -> tuple[Path, ...]:
+    def _list_known_hosts_files(self, found: Resolved) -> tuple[Path, ...]:
         if self.fleet.ssh.known_hosts:
             return (self.fleet.ssh.known_hosts,)
         return tuple(
-            without_tilde(path, keyword)
+            expand_tilde_path(path, keyword)
             for keyword in ("userknownhostsfile", "globalknownhostsfile")
-            for path in found.all(keyword)
+            for path in found.all_values(keyword)
         )
 
 
@@ -321,14 +326,14 @@ class _GatewayKey:
     hosts: Path | None
 
 
-def _without_own_jump(found: Resolved, query: Query) -> Resolved:
+def _drop_jump_to_self(found: Resolved, query: Query) -> Resolved:
     """Leave out a ProxyJump, of `Host *`, that leads to the very host; ssh(1) refuses it, or goes round for ever."""
-    jump = found.one("proxyjump")
+    jump = found.first_value("proxyjump")
     if jump is None or query.jump is not None or "," in jump:
         return found
     match = _parse_gateway(jump)
-    own = (query.host, found.one("hostname"))
-    if (match["bracketed"] or match["host"]) not in own or match["port"] not in (None, found.one("port")):
+    own = (query.host, found.first_value("hostname"))
+    if (match["bracketed"] or match["host"]) not in own or match["port"] not in (None, found.first_value("port")):
         return found
     return replace(found, values={k: v for k, v in found.values.items() if k != "proxyjump"})
 
@@ -349,24 +354,24 @@ def _parse_gateway(spec: str) -> re.Match[str]:
     return match
 
 
-def _checked_gateway(spec: str) -> str:
+def _normalize_gateway(spec: str) -> str:
     """Return the inventory's gateway as ssh takes it."""
     if spec.lower() == "none":
         return "none"
     return ",".join(_parse_gateway(each)[0] for each in spec.split(","))
 
 
-def _seconds(text: str) -> float:
+def _parse_ssh_duration(text: str) -> float:
     """Return a time of ssh_config(5) in seconds.
 
-    >>> _seconds("45"), _seconds("1m30s"), _seconds("")
+    >>> _parse_ssh_duration("45"), _parse_ssh_duration("1m30s"), _parse_ssh_duration("")
     (45.0, 90.0, 0.0)
     """
     parts = re.findall(r"(\d{1,9})([smhdw]?)", text.lower())
     return float(sum(int(number) * _SECONDS[unit] for number, unit in parts))
 
 
-def _agent(found: Resolved) -> str | None:
+def _find_agent_socket(found: Resolved) -> str | None:
     """Return the agent's socket. As ssh does: $SSH_AUTH_SOCK, unless IdentityAgent says otherwise."""
     configured = next(iter(found.values.get("identityagent", ())), AGENT)
     if configured.lower() == "none":
@@ -378,21 +383,21 @@ def _agent(found: Resolved) -> str | None:
     return configured
 
 
-def _undone(found: Resolved) -> Iterator[str]:
+def _interactive_option_overrides(found: Resolved) -> Iterator[str]:
     """Yield options that disable interactive settings, only if those are set, since old clients reject the options."""
-    if found.one("remotecommand") is not None:
+    if found.first_value("remotecommand") is not None:
         yield "RemoteCommand=none"
-    if found.yes("forkafterauthentication"):
+    if found.is_enabled("forkafterauthentication"):
         yield "ForkAfterAuthentication=no"
 
 
-def _beyond_us(found: Resolved) -> Iterator[str]:
+def _list_openssh_only_settings(found: Resolved) -> Iterator[str]:
     """Yield the settings that only ssh(1) supports."""
     for keyword, name in (("bindinterface", "BindInterface"), ("proxyusefdpass", "ProxyUseFdpass")):
-        value = found.one(keyword)
+        value = found.first_value(keyword)
         if value is not None and value.lower() != "no":
             yield f"{name} {value}"
     for keyword, name in (("pkcs11provider", "PKCS11Provider"), ("knownhostscommand", "KnownHostsCommand")):
-        value = found.one(keyword)
+        value = found.first_value(keyword)
         if value is not None:
             yield f"{name} {value}"

@@ -23,7 +23,7 @@ _PERCENT = re.compile(r"%(?P<token>.?)", re.DOTALL)
 _BOTH = re.compile(_PERCENT.pattern + r"|\$\{(?P<name>[^}]*)(?P<end>\}?)", re.DOTALL)
 
 
-def home() -> Path:
+def find_home_directory() -> Path:
     """Return the home directory as ssh(1) knows it: from the password database, whatever $HOME says."""
     try:
         return Path(pwd.getpwuid(os.getuid()).pw_dir)
@@ -31,7 +31,7 @@ def home() -> Path:
         return Path("~").expanduser()
 
 
-def login() -> str:
+def find_login_name() -> str:
     """Return our own login name as ssh(1) knows it: from the password database, whatever $USER says."""
     try:
         return pwd.getpwuid(os.getuid()).pw_name
@@ -57,18 +57,18 @@ class Tokens:
 
     def path(self, text: str, keyword: str) -> Path:
         """Expand the path of a key or certificate: ~, then tokens and variables. InputError names what is unknown."""
-        return Path(self._expand(_without_tilde(text, keyword), _FILE_TOKENS, keyword, variables=True))
+        return Path(self._expand(_expand_tilde(text, keyword), _FILE_TOKENS, keyword, variables=True))
 
-    def command(self, text: str) -> str:
+    def expand_proxy_command(self, text: str) -> str:
         """Expand a ProxyCommand. Variables are left alone: a shell runs it."""
         return self._expand(text, _PROXY_TOKENS, "ProxyCommand", variables=False)
 
-    def _values(self) -> Mapping[str, str]:
+    def _build_token_values(self) -> Mapping[str, str]:
         name = socket.gethostname()
         return {
             "C": self.digest,
             "L": name.split(".")[0],
-            "d": str(home()),
+            "d": str(find_home_directory()),
             "h": self.host,
             "i": str(os.getuid()),
             "k": self.known_as,
@@ -76,38 +76,40 @@ class Tokens:
             "n": self.original,
             "p": str(self.port),
             "r": self.user,
-            "u": login(),
+            "u": find_login_name(),
             "j": self.jump,
         }
 
     def _expand(self, text: str, allowed: str, keyword: str, *, variables: bool) -> str:
         """Expand in one pass, as ssh does: the value of a token or variable is not expanded again."""
-        values = self._values() if "%" in text else {}
+        values = self._build_token_values() if "%" in text else {}
 
-        def one(match: re.Match[str]) -> str:
+        def expand_match(match: re.Match[str]) -> str:
             if match[0].startswith("$"):
                 if not match["end"] or match["name"] not in os.environ:
-                    raise _bad(self.original, keyword, text, _("the variable {match} is not set", match=match[0]))
+                    raise _expansion_error(
+                        self.original, keyword, text, _("the variable {match} is not set", match=match[0])
+                    )
                 return os.environ[match["name"]]
             letter = match["token"]
             if letter == "%":
                 return "%"
             if not letter or letter not in allowed or (letter == "C" and not self.digest):
-                raise _bad(
+                raise _expansion_error(
                     self.original, keyword, text, _("%{letter} is not a valid token for this keyword", letter=letter)
                 )
             return values[letter]
 
-        return (_BOTH if variables else _PERCENT).sub(one, text)
+        return (_BOTH if variables else _PERCENT).sub(expand_match, text)
 
 
-def _without_tilde(text: str, keyword: str) -> str:
+def _expand_tilde(text: str, keyword: str) -> str:
     """Expand ~ and ~user as ssh does, with the password database."""
     if not text.startswith("~"):
         return text
     user, slash, rest = text[1:].partition("/")
     if not user:
-        return str(home()) + slash + rest
+        return str(find_home_directory()) + slash + rest
     try:
         return pwd.getpwnam(user).pw_dir + slash + rest
     except KeyError:
@@ -122,12 +124,12 @@ def _without_tilde(text: str, keyword: str) -> str:
         ) from None
 
 
-def without_tilde(text: str, keyword: str) -> Path:
+def expand_tilde_path(text: str, keyword: str) -> Path:
     """Expand ~ alone, where ssh has expanded the tokens already, or takes none."""
-    return Path(_without_tilde(text, keyword))
+    return Path(_expand_tilde(text, keyword))
 
 
-def _bad(host: str, keyword: str, text: str, why: str) -> InputError:
+def _expansion_error(host: str, keyword: str, text: str, why: str) -> InputError:
     return InputError(
         _(
             "{host}: {keyword} {text} in the ssh configuration: {reason}",

@@ -23,7 +23,7 @@ VPN = 2_500_000
 def peer_tls(monkeypatch):
     """The fake hosts have no certificates."""
     files = CertificateFiles("/c", "/k", "/ca")
-    monkeypatch.setattr(routes, "peer_endpoint", lambda _, node: (f"https://{node.host.address}:2380", files))
+    monkeypatch.setattr(routes, "peer_url_and_tls_files", lambda _, node: (f"https://{node.host.address}:2380", files))
 
 
 def plan_for(megabytes, link, **options):
