@@ -23,7 +23,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from fleetrecover.lab import Lab, rke
-from fleetrecover.lab.client import encode
+from fleetrecover.lab.client import encode_base64
 from fleetrecover.lab.damage import tear_database
 from tests.etcd.writers import bytes_field, lease
 
@@ -45,12 +45,12 @@ Outage = tuple[dict[str, str], str]
 @contextmanager
 def etcd_flags(*more: str) -> Iterator[None]:
     """Add flags to the etcd containers that the lab creates inside the context."""
-    flags = rke.etcd_flags
-    rke.etcd_flags = lambda *of, **how: [*flags(*of, **how), *more]
+    flags = rke.build_rke_etcd_flags
+    rke.build_rke_etcd_flags = lambda *of, **how: [*flags(*of, **how), *more]
     try:
         yield
     finally:
-        rke.etcd_flags = flags
+        rke.build_rke_etcd_flags = flags
 
 
 def _put(number: int) -> dict[str, object]:
@@ -59,7 +59,7 @@ def _put(number: int) -> dict[str, object]:
     size = dice.randrange(2000, 8000)
     value = dice.randbytes(size // 5).hex().ljust(size, " ")[: 2 * size // 5] + FIELDS * (3 * size // 5 // len(FIELDS))
     key = f"/registry/{KINDS[item % len(KINDS)]}/namespace-{item % 97}/object-{item:07d}"
-    return {"request_put": {"key": encode(key), "value": encode(value)}}
+    return {"request_put": {"key": encode_base64(key), "value": encode_base64(value)}}
 
 
 def write(lab: Lab, numbers: range, batch: int, threads: int) -> int:
@@ -87,7 +87,7 @@ def _update(number: int) -> dict[str, object]:
     value = (dice.randbytes(size // 8) + FIELDS.encode() * 100)[:size]
     if kind == "leases":
         value = lease(int(time.time())) + bytes_field(3, value)
-    key = encode(f"/registry/{kind}/busy/object-{dice.randrange(200)}")
+    key = encode_base64(f"/registry/{kind}/busy/object-{dice.randrange(200)}")
     return {
         "compare": [{"key": key, "target": "MOD", "result": "LESS", "mod_revision": 1 << 40}],
         "success": [{"request_put": {"key": key, "value": base64.b64encode(value).decode()}}],

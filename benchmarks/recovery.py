@@ -62,8 +62,8 @@ from typing import Any
 from benchmarks.dataset import QUOTA, Dataset, Outage, etcd_flags
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.lab import Lab, host as lab_host
-from fleetrecover.lab.client import EtcdFailed, encode
-from fleetrecover.lab.drill import leader_of
+from fleetrecover.lab.client import EtcdFailed, encode_base64
+from fleetrecover.lab.drill import query_leader
 from tests.e2e.conditions import watching
 from tests.e2e.proxy import Line, Proxy, proxied
 from tests.e2e.test_networks import inventory
@@ -111,7 +111,7 @@ class Scene:
     @property
     def dead(self) -> list[str]:
         """The hosts that are powered off."""
-        return [host.name for host in self.lab.hosts if not host.running]
+        return [host.name for host in self.lab.hosts if not host.is_running]
 
     @property
     def state(self) -> Path:
@@ -199,7 +199,7 @@ def from_nothing(scene: Scene) -> None:
 
 def runbook(scene: Scene) -> None:
     """The script."""
-    others = [host.name for host in scene.lab.hosts if host.running and host.name != scene.survivor]
+    others = [host.name for host in scene.lab.hosts if host.is_running and host.name != scene.survivor]
     scene.run("bash", str(ROOT / "benchmarks/runbook.sh"), str(scene.directory / "ssh_config"), scene.survivor, *others)
 
 
@@ -264,7 +264,7 @@ def ssh_config(lab: Lab, path: Path, proxies: Mapping[str, Proxy]) -> None:
 
 def kill_all(lab: Lab) -> Outage:
     """Kill every container at once while eight clients write. The leader is to survive."""
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     with lab.client().writer(prefix="/bench/", threads=8) as writer:
         writer.wait_for(2000)
         with ThreadPoolExecutor() as pool:
@@ -285,11 +285,11 @@ def keep_writing(lab: Lab, begun: float, ended: threading.Event) -> tuple[float,
 
     The client writes to one member, ten times a second. When a write fails it moves to the next member.
     """
-    client, hosts = lab.client(timeout=0.5), cycle([host for host in lab.hosts if host.running])
+    client, hosts = lab.client(timeout=0.5), cycle([host for host in lab.hosts if host.is_running])
     connection, acknowledged = client.connect(next(hosts).name), []
     while not ended.wait(0.1 if acknowledged else 0.02):
         try:
-            connection.request("POST", f"{client.api}/kv/put", {"key": encode("/bench-after"), "value": encode("x")})
+            connection.request("POST", f"{client.api}/kv/put", {"key": encode_base64("/bench-after"), "value": encode_base64("x")})
             acknowledged.append(time.monotonic())
         except EtcdFailed:
             connection.close()
@@ -334,7 +334,7 @@ def live_outage(
 ) -> Outage:
     """Cut the power of all hosts but one during writes. Its etcd keeps running. The others may return with empty disks."""
     start(lab, version)
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     survivor = next(host.name for host in lab.hosts if (host.name == leader) is leader_survives)
     lost = [host.name for host in lab.hosts if host.name != survivor]
     time.sleep(VERSION_POLL)
@@ -362,8 +362,8 @@ def dropping_packets(lab: Lab) -> Iterator[None]:
             for name in running:
                 lab.shell(name, f"{entry} eth0")
 
-    dead = [host.address for host in lab.hosts if not host.running]
-    running = [host.name for host in lab.hosts if host.running]
+    dead = [host.address for host in lab.hosts if not host.is_running]
+    running = [host.name for host in lab.hosts if host.is_running]
     set_neighbours("replace")
     try:
         yield
@@ -379,7 +379,7 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, outage: 
     thread = threading.Thread(target=lambda: found.append(keep_writing(lab, begun, ended)), daemon=True)
     thread.start()
     try:
-        with watching(lab, survivor) if lab_host.etcd_pids(lab.host(survivor)) else nullcontext():
+        with watching(lab, survivor) if lab_host.find_etcd_pids(lab.host(survivor)) else nullcontext():
             contender(scene)
         whole = time.monotonic() - begun
     finally:
@@ -402,7 +402,7 @@ def linked(lab: Lab, rtt: float, mbit: float) -> Iterator[tuple[Path, Callable[[
         proxied(*((host.address, 22) for host in lab.hosts), delay=rtt / 2000, lines=(up, down)) as made,
     ):
         # A relay would accept the connection for a host that is off.
-        proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True) if host.running}
+        proxies = {host.name: proxy for host, proxy in zip(lab.hosts, made, strict=True) if host.is_running}
         inventory(lab, Path(directory), {}, proxies)
         ssh_config(lab, Path(directory), proxies)
         yield Path(directory), lambda: up.moved + down.moved

@@ -20,7 +20,7 @@ from pathlib import Path
 from benchmarks.dataset import MEAN, QUOTA, etcd_flags, fill, write
 from benchmarks.recovery import Scene
 from fleetrecover.lab import Lab, host as lab_host
-from fleetrecover.lab.client import EtcdFailed, encode
+from fleetrecover.lab.client import EtcdFailed, encode_base64
 
 PREFIX = "/registry/configmaps/shop/"
 
@@ -37,7 +37,7 @@ def keep_writing(lab: Lab, ended: threading.Event, outcomes: list[bool]) -> None
     with closing(lab.client(timeout=5).connect(lab.hosts[0].name)) as connection:
         while not ended.wait(0.05):
             try:
-                outcomes.append(bool(connection.request("POST", "/v3/kv/put", {"key": encode("/bench-client")})))
+                outcomes.append(bool(connection.request("POST", "/v3/kv/put", {"key": encode_base64("/bench-client")})))
             except EtcdFailed:
                 outcomes.append(False)
 

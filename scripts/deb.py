@@ -25,7 +25,7 @@ sys.path.insert(0, str(ROOT))
 
 from fleetrecover import __version__
 from fleetrecover.cli import manpage
-from fleetrecover.cli.root import program
+from fleetrecover.cli.root import build_click_group
 
 PYTHON = f"python3.{sys.version_info[1]}"
 HOME = "usr/lib/fleetrecover"
@@ -92,10 +92,10 @@ def documents() -> dict[str, bytes]:
     """The manual page, completions and papers, by their paths."""
     share, papers = "usr/share", "usr/share/doc/fleetrecover"
     return {
-        f"{share}/man/man1/fleetrecover.1.gz": gzip.compress(manpage.page(program()).encode(), mtime=0),
-        f"{share}/bash-completion/completions/fleetrecover": manpage.completion(program(), "bash").encode(),
-        f"{share}/zsh/vendor-completions/_fleetrecover": manpage.completion(program(), "zsh").encode(),
-        f"{share}/fish/vendor_completions.d/fleetrecover.fish": manpage.completion(program(), "fish").encode(),
+        f"{share}/man/man1/fleetrecover.1.gz": gzip.compress(manpage.render_man_page(build_click_group()).encode(), mtime=0),
+        f"{share}/bash-completion/completions/fleetrecover": manpage.render_completion_script(build_click_group(), "bash").encode(),
+        f"{share}/zsh/vendor-completions/_fleetrecover": manpage.render_completion_script(build_click_group(), "zsh").encode(),
+        f"{share}/fish/vendor_completions.d/fleetrecover.fish": manpage.render_completion_script(build_click_group(), "fish").encode(),
         f"{papers}/changelog.gz": gzip.compress((ROOT / "CHANGELOG.md").read_bytes(), mtime=0),
         f"{papers}/examples/hosts.toml": (ROOT / "hosts.example.toml").read_bytes(),
         f"{papers}/copyright": copyright_text().encode(),

@@ -23,15 +23,15 @@ sys.path.insert(0, str(ROOT))
 
 from fleetrecover import errors  # noqa: E402
 from fleetrecover.cli.group import EXAMPLES, first_paragraph, first_sentence  # noqa: E402
-from fleetrecover.cli.help import option_help  # noqa: E402
-from fleetrecover.cli.manpage import ManualEntry, all_entries  # noqa: E402
-from fleetrecover.cli.root import program  # noqa: E402
+from fleetrecover.cli.help import build_option_help_message  # noqa: E402
+from fleetrecover.cli.manpage import ManualEntry, list_manual_entries  # noqa: E402
+from fleetrecover.cli.root import build_click_group  # noqa: E402
 from fleetrecover.diagnosis.finding import FindingType  # noqa: E402
-from fleetrecover.language.message import parse  # noqa: E402
-from fleetrecover.language.translator import chinese  # noqa: E402
+from fleetrecover.language.message import parse_template  # noqa: E402
+from fleetrecover.language.translator import load_chinese_translator  # noqa: E402
 
 PACKAGE = ROOT / "fleetrecover"
-LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": chinese().told}
+LANGUAGES: dict[str, Callable[[str], str]] = {"": str, ".zh": load_chinese_translator().translate}
 """The translation function for each page suffix."""
 
 WORDS = {
@@ -185,7 +185,7 @@ class Told:
 
 def shown(template: str, say: Callable[[str], str]) -> str:
     """Return a translated template with ‹name› in place of each field."""
-    parts = (part if isinstance(part, str) else f"‹{part.name.replace('_', ' ')}›" for part in parse(say(template)))
+    parts = (part if isinstance(part, str) else f"‹{part.name.replace('_', ' ')}›" for part in parse_template(say(template)))
     return "".join(parts).replace("|", "\\|").replace("\n", " ").replace("<", "&lt;")
 
 
@@ -240,7 +240,7 @@ def findings() -> dict[str, Told]:
 
 def _template_of(template: str) -> list[str]:
     """Return the template in a list, or an empty list if it has no words of its own."""
-    words = "".join(part for part in parse(template) if isinstance(part, str))
+    words = "".join(part for part in parse_template(template) if isinstance(part, str))
     return [template] if re.search("[a-z]", words) else []
 
 
@@ -285,7 +285,7 @@ def command_page(entry: ManualEntry, ending: str, say: Callable[[str], str]) -> 
     ]
     lines += [f"| {words['name']} | {words['meaning']} |", "|---|---|"]
     lines += [
-        f"| `{written.replace('|', chr(92) + '|')}` | {say(option_help(help_)).replace('|', chr(92) + '|')} |"
+        f"| `{written.replace('|', chr(92) + '|')}` | {say(build_option_help_message(help_)).replace('|', chr(92) + '|')} |"
         for written, help_ in entry.options
     ]
     if examples := EXAMPLES.get(entry.path):
@@ -316,7 +316,7 @@ def table(words: dict[str, str], head: str, told: str, rows: list[tuple[str, str
 
 def commands(base: Path) -> None:
     """A page for each command."""
-    found = [entry for entry in all_entries(program()) if entry.path]
+    found = [entry for entry in list_manual_entries(build_click_group()) if entry.path]
     for ending, say in LANGUAGES.items():
         rows = []
         for entry in found:

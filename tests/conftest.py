@@ -15,7 +15,7 @@ import pytest
 from hypothesis import settings
 
 from fleetrecover.lab import gobuild
-from fleetrecover.language import speak
+from fleetrecover.language import set_language
 from fleetrecover.util import _secrets
 
 pytest_plugins = ["tests.machine", "tests.slices"]
@@ -37,7 +37,7 @@ for _command in ("root", "subcommands.lab", "subcommands.snapshot"):
 def _english() -> Iterator[None]:
     """Whatever language a test has spoken, the next one speaks English."""
     yield
-    speak("en")
+    set_language("en")
 
 
 @pytest.fixture(autouse=True)
@@ -51,7 +51,7 @@ def _no_known_passwords() -> Iterator[None]:
 def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
     """Fail a test that would compile etcd, unless it is marked `slow`."""
 
-    @functools.wraps(gobuild.build)  # tests/compat reads its signature
+    @functools.wraps(gobuild.build_etcd)  # tests/compat reads its signature
     def refuse(version: str, *_: object) -> None:
         pytest.fail(f"etcd {version} takes minutes to compile: mark this test slow")
 

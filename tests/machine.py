@@ -18,7 +18,7 @@ import pytest
 
 from fleetrecover.errors import InputError
 from fleetrecover.lab import packages, system
-from fleetrecover.lab.install import services_stay_down
+from fleetrecover.lab.install import block_service_starts
 from fleetrecover.remote.config import parser, tokens
 
 UNAVAILABLE = "not on this machine: "
@@ -88,7 +88,7 @@ def empty_home(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 @pytest.fixture(autouse=True)
 def _no_real_home(request: pytest.FixtureRequest, empty_home: Path) -> Iterator[None]:
-    @functools.wraps(tokens.home)  # tests/compat reads its signature
+    @functools.wraps(tokens.find_home_directory)  # tests/compat reads its signature
     def home() -> Path:
         return empty_home
 
@@ -121,7 +121,7 @@ def install_slow_tier_packages() -> None:
     apt = ["apt-get", "-qq", "--yes", "-o", "DPkg::Lock::Timeout=300"]
     environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
     subprocess.run([*apt, "update"], check=True)
-    with services_stay_down():
+    with block_service_starts():
         install = [*apt, "install", "--no-install-recommends", *missing]
         subprocess.run(install, env=environment, stdout=subprocess.DEVNULL, check=True)
     if "cron" in missing:

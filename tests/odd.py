@@ -128,7 +128,7 @@ def _sample(name: str, hint: Any) -> Any:
         "environment": {},
         "wanted": [(0, 64), (4096, 64)],
         "targets": [("etcd2", "10.0.0.2", 2380)],
-        "log": containers.container_logs("docker", "etcd").command,
+        "log": containers.read_container_logs("docker", "etcd").command,
         "ours": {9},
         "files": evidence.CertificateFiles("/c", "/k", "/ca"),
         "meta": MetaPage(4096, 3, 9, 2),

@@ -18,7 +18,7 @@ from fleetrecover.errors import (
     RemoteError,
     StoppedPartWay,
     Unreachable,
-    changing,
+    report_as_stopped_part_way,
 )
 from fleetrecover.remote.retry import WaitTimeout
 
@@ -54,7 +54,7 @@ def test_the_module_docstring_lists_every_error_class() -> None:
     ],
 )
 def test_a_remote_error_or_bad_input_after_a_change_exits_21(error: FleetRecoverError) -> None:
-    with pytest.raises(StoppedPartWay) as caught, changing("run it again"):
+    with pytest.raises(StoppedPartWay) as caught, report_as_stopped_part_way("run it again"):
         raise error
     assert caught.value.code == 21
     assert error.message in caught.value.message
@@ -64,18 +64,18 @@ def test_a_remote_error_or_bad_input_after_a_change_exits_21(error: FleetRecover
 
 
 def test_other_errors_keep_their_type_after_a_change() -> None:
-    with pytest.raises(CheckFailed), changing():
+    with pytest.raises(CheckFailed), report_as_stopped_part_way():
         raise CheckFailed("x")
 
 
 def test_a_malformed_response_error_names_node_and_probe_once() -> None:
-    plain = OddAnswer.of("etcd1", FormatError("too long", source="db", offset=7), "ranges")
+    plain = OddAnswer.from_format_error("etcd1", FormatError("too long", source="db", offset=7), "ranges")
     assert (plain.message, plain.reason, plain.host) == (
         "etcd1: ranges: db at offset 7: too long",
         "ranges: db at offset 7: too long",
         "etcd1",
     )
-    assert OddAnswer.of("etcd2", plain, "machine") is plain
-    assert OddAnswer.of("etcd1", FormatError("x", source="machine"), "machine").message == "etcd1: machine: x"
+    assert OddAnswer.from_format_error("etcd2", plain, "machine") is plain
+    assert OddAnswer.from_format_error("etcd1", FormatError("x", source="machine"), "machine").message == "etcd1: machine: x"
     assert isinstance(plain, FormatError)
     assert plain.code == 12, "no input file of the operator is wrong"

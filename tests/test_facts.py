@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, settle
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir, RunManifest, mark_permanent_containers
 from tests.fakes.surveys import container, node
 
 RUN = "r20260101T000000Z-abcd"
@@ -24,28 +24,28 @@ def test_a_container_created_by_a_run_becomes_the_original_once_the_run_closes()
         ([keep(undone=True)], True),
         ([], True),
     ):
-        [found] = settle([OURS], keeps)
-        assert (found.role is None, found.made_for, found.made_by) == (own, Role.JOINING, RUN)
-        assert (node(1, containers=(found,)).original("etcd") == found) is own
+        [found] = mark_permanent_containers([OURS], keeps)
+        assert (found.role is None, found.created_for_role, found.created_by_run) == (own, Role.JOINING, RUN)
+        assert (node(1, containers=(found,)).original_container("etcd") == found) is own
 
 
 def test_an_isolated_container_never_becomes_the_original() -> None:
-    [found] = settle([container(labels={RUN_LABEL: RUN, ROLE_LABEL: Role.QUARANTINE.value})], [])
+    [found] = mark_permanent_containers([container(labels={RUN_LABEL: RUN, ROLE_LABEL: Role.QUARANTINE.value})], [])
     assert found.role is Role.QUARANTINE
 
 
 def test_a_container_fenced_by_a_later_run_belongs_to_that_run() -> None:
     later = replace(OURS, name="etcd.fleetrecover-r20270101T000000Z-0123--")
-    [found] = settle([later], [keep(finished=True)])
-    assert (found.run, found.kept_name) == ("r20270101T000000Z-0123", "etcd")
+    [found] = mark_permanent_containers([later], [keep(finished=True)])
+    assert (found.run, found.name_before_backup) == ("r20270101T000000Z-0123", "etcd")
 
 
 def test_of_two_fenced_containers_the_recorded_one_is_the_original() -> None:
     old = container("exited", id="a" * 64, name=f"etcd.fleetrecover-{RUN}", created="2026-01-01T00:00:00Z")
     new = container("exited", id="b" * 64, name=f"etcd.fleetrecover-{RUN}-", created="2026-02-01T00:00:00Z")
     found = node(1, containers=(old, new), keeps=(keep(names={"a" * 64: "etcd"}),))
-    assert found.original("etcd") == old
-    assert node(1, containers=(old, new)).original("etcd") == new
+    assert found.original_container("etcd") == old
+    assert node(1, containers=(old, new)).original_container("etcd") == new
 
 
 def test_of_two_recorded_containers_the_one_then_named_etcd_is_the_original() -> None:
@@ -55,4 +55,4 @@ def test_of_two_recorded_containers_the_one_then_named_etcd_is_the_original() ->
     stood = container("exited", id="b" * 64, name=f"etcd.fleetrecover-{RUN}", created="2026-01-01T00:00:00Z")
     names = {first.id: first.name, stood.id: "etcd"}
     for both in ((first, stood), (stood, first)):
-        assert node(1, containers=both, keeps=(keep(names=names),)).original("etcd") == stood
+        assert node(1, containers=both, keeps=(keep(names=names),)).original_container("etcd") == stood

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.flows.session import new_run
+from fleetrecover.flows.session import generate_run_id
 from tests.harness.faulty import RUN_ID, Fault, Point
 
 KINDS = ("kill", "power", "cut", "dockerd", "dockerd-crash", "none")
@@ -33,5 +33,5 @@ def test_each_kind_of_fault_can_be_injected(tmp_path: Path, mend_after: float | 
 
 def test_a_fault_point_has_the_same_name_in_every_run() -> None:
     """Else a fault at a command that is named by its run would never strike, and its cell would prove nothing."""
-    first, second = (RUN_ID.sub("", f"run etcd-quarantine-{run}") for run in (new_run(), new_run()))
+    first, second = (RUN_ID.sub("", f"run etcd-quarantine-{run}") for run in (generate_run_id(), generate_run_id()))
     assert first == second == "run etcd-quarantine"

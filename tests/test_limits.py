@@ -61,9 +61,9 @@ def test_transfer_timeouts_allow_for_10_mbit_per_second() -> None:
     """400 MB at 10 Mbit/s were ended after 140 s, with every etcd stopped, and so they were at each rerun."""
     size = 400_000_000
     commands = [
-        seed.send("/from", [("db", 0, size)]),
-        seed.receive(RunPaths("/keep", "r1"), "partial", size).command,
-        snapshots.fetch("/from", size),
-        snapshots.receive("/to", size, "ab" * 32).command,
+        seed.send_ranges("/from", [("db", 0, size)]),
+        seed.receive_bundle(RunPaths("/keep", "r1"), "partial", size).command,
+        snapshots.stream_file("/from", size),
+        snapshots.receive_snapshot("/to", size, "ab" * 32).command,
     ]
     assert [each.name for each in commands if each.timeout < size * 8 / 10e6] == []

@@ -106,8 +106,8 @@ def test_a_secret_that_fabric_prompts_for_is_used_for_its_kind_only(fab, monkeyp
     monkeypatch.setattr(root, "run_command_line", lambda _: 0)
     assert fab(f"--prompt-for-{option} verify") == 0
     for each in (SecretKind.LOGIN, SecretKind.SUDO, SecretKind.PASSPHRASE):
-        with credentials.dialogue() as dialogue:
-            assert dialogue.secret(Account(each, "ops", "10.0.0.1")) == ("secret" if each is kind else None)
+        with credentials.open_dialogue() as dialogue:
+            assert dialogue.obtain_secret(Account(each, "ops", "10.0.0.1")) == ("secret" if each is kind else None)
 
 
 def test_fabrics_ssh_config_is_used(fab, monkeypatch, tmp_path):
@@ -150,7 +150,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
 
     def do_next(means: Any, wish: RecoverOptions, task: str, host: str | None) -> tuple[StepResult, ...]:
         means.confirm(survey, judged, plan)
-        chosen, _ = single_step.ready(plan, task, host)
+        chosen, _ = single_step.find_ready_task_steps(plan, task, host)
         return tuple(StepResult(type(step).__name__, step.node, 0.1) for step in chosen)
 
     monkeypatch.setattr(recovery, "open_fleet", reached)
@@ -158,7 +158,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch.setattr(settings, "_consoles", {})
     monkeypatch.setattr(settings, "json", False)
     monkeypatch.setattr("fleetrecover.flows._confirmed.was_plan_confirmed_earlier", lambda _: was_confirmed)
-    assert root.run(["step", "fence", "--yes", survey.fleet.cluster]) == 0
+    assert root.run_command_line(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"
     assert "fab fence, of run r1: quorum-lost" in shown.err
@@ -176,11 +176,11 @@ def test_typing_each_suggested_task_completes_the_runbook() -> None:
         survey = fleet.survey()
         judged = diagnose(survey, RecoverOptions())
         plan = make_plan(survey, judged, RecoverOptions(), run="r1", started="", tool="")
-        chosen, first = single_step.ready(plan, task, None)
+        chosen, first = single_step.find_ready_task_steps(plan, task, None)
         assert chosen, f"after {typed}: {task} can do nothing, first comes {first}"
         fleet.do(chosen)
         typed.append(task)
-        told = re.search(r"next: `fab ([a-z-]+)`", single_step.what_next(plan, chosen))
+        told = re.search(r"next: `fab ([a-z-]+)`", single_step.describe_next_command(plan, chosen))
         if told is None:
             break
         task = told.group(1)
@@ -196,10 +196,10 @@ def test_another_nodes_preparation_does_not_block_this_nodes_step(task: str) -> 
         survey = fleet.survey()
         plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
         if name == task and host is not None:
-            early, first = single_step.ready(plan, name, "n3")
+            early, first = single_step.find_ready_task_steps(plan, name, "n3")
             assert not early
             assert "n2" in first or "on n3" in first
-        chosen, first = single_step.ready(plan, name, host)
+        chosen, first = single_step.find_ready_task_steps(plan, name, host)
         assert chosen, first
         assert host is None or {step.node for step in chosen} == {host}
         fleet.do(chosen)
@@ -210,16 +210,16 @@ def test_a_nodes_own_preparation_must_precede_its_next_step() -> None:
     for name in ("fence", "keep-data", "reset", "start"):
         survey = fleet.survey()
         plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
-        fleet.do(single_step.ready(plan, name, None)[0])
+        fleet.do(single_step.find_ready_task_steps(plan, name, None)[0])
     survey = fleet.survey()
     plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
     assert [
         type(step).__name__
-        for step in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
+        for step in single_step.find_ready_steps(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
     ] == []
     assert (
         "ensure the etcd image"
-        in single_step.unhindered(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[1]
+        in single_step.find_ready_steps(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[1]
     )
 
 
@@ -245,7 +245,7 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
     fleet, options = FakeFleet.broken(3, wiped=2), RecoverOptions(method="reset")
     diagnosis, first = planned(fleet, options)
     document = plan_document(fleet.survey(), diagnosis, first)
-    fleet.do(first.stage("fence").steps)
+    fleet.do(first.find_stage("fence").steps)
     _, second = planned(fleet, options)
     assert not was_plan_confirmed_earlier(second), "another workstation has no journal"
     with closing(Journal.open(first.cluster, first.run)) as journal:
@@ -254,7 +254,7 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
     for task in ("keep-data", "reset", "start", *("member-add", "join", "start", "promote") * 2):
         _, plan = planned(fleet, options)
         asked.append(not was_plan_confirmed_earlier(plan))
-        fleet.do(single_step.ready(plan, task, None)[0])
+        fleet.do(single_step.find_ready_task_steps(plan, task, None)[0])
     assert not any(asked)
     for changed in (
         {"survivor": "n2"},

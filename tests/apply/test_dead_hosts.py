@@ -39,7 +39,7 @@ def test_a_host_that_responds_to_the_last_look_stops_the_start(tmp_path, monkeyp
     driver = Bench(tmp_path, Cluster([Listed(1, "n1", URL[1])], {"etcd1": Engine()}, {"etcd1": 1})).applier
     driver.dead, driver.clock = ("etcd2",), lambda: 0.0
     if age is not None:
-        driver.look_at_dead()
+        driver.start_dead_host_probe()
         driver.clock = lambda: age
     with pytest.raises(DeadMemberResponds):
         driver.do(Mock(spec=s.StartOriginal))

@@ -14,7 +14,7 @@ from fleetrecover import limits
 from fleetrecover.apply import lease as h
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY, NOT_RUN
-from fleetrecover.commands.node_programs import missing_programs
+from fleetrecover.commands.node_programs import find_missing_programs
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
 from fleetrecover.facts import Lease, NodeFacts
@@ -28,7 +28,7 @@ LISTING = "real=/var/lib/etcd\nexists=1\nmember=1\nfree=9\nsize=1\n"
 
 
 def holder(**more: object) -> Lease:
-    mine = h.make_holder("r9")
+    mine = h.build_lock_holder("r9")
     found = Lease(mine.token, "r9", "ann", mine.host, mine.pid, mine.born, "now", "1")
     return replace(found, **more)  # type: ignore[arg-type]
 
@@ -49,7 +49,7 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
         transport,
         [node],
         lambda _: PATHS,
-        h.make_holder("r1"),
+        h.build_lock_holder("r1"),
         sleep=slept.append,
         note=notes.append,
     ):
@@ -59,18 +59,18 @@ def held(answers: Mapping[str, object], **more: object) -> tuple[list[str], list
 
 def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
     """What each node was asked before is asked in one go with its hold: the next look begins with the answers."""
-    names, memory, probe = ("etcd1", "etcd2"), ReadCache(), probes.machine()
+    names, memory, probe = ("etcd1", "etcd2"), ReadCache(), probes.read_machine_identity()
     transport = FakeTransport({name: {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"} for name in names})
     nodes = [surveys.node(1), surveys.node(2)]
     for node in nodes:
         reader = NodeReader(node.host, transport)
-        reader.foresee([probe])
-        memory.note(reader, logs=True)
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
+        reader.prefetch([probe])
+        memory.record_sent_commands(reader, logs=True)
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
         asked = len(transport.asked)
         for node in nodes:
-            assert list(memory.reader(node.host, transport).ahead) == [probe.command]
-            assert not memory.reader(node.host, transport).ahead, "they are given out once"
+            assert list(memory.make_reader(node.host, transport).ahead) == [probe.command]
+            assert not memory.make_reader(node.host, transport).ahead, "they are given out once"
     assert len([each for each in transport.asked[:asked] if each.name == probe.command.name]) == 2 * len(names)
 
 
@@ -79,10 +79,10 @@ def surveyed_long_ago(monkeypatch, **answers):
     locking = {"take-hold": 0, "still-held": 0, "release-hold": 0, "*": b"x"}
     transport, memory = FakeTransport({"etcd1": locking | answers, "etcd2": locking}), ReadCache()
     reader = NodeReader(surveys.node(1).host, transport)
-    reader.batch([probes.machine(), missing_programs()])
+    reader.run_batch([probes.read_machine_identity(), find_missing_programs()])
     with monkeypatch.context() as earlier:
         earlier.setattr("time.monotonic", lambda: -2 * limits.FRESH)
-        memory.note(reader, logs=True)
+        memory.record_sent_commands(reader, logs=True)
     assert reader.steady
     transport.asked.clear()
     return transport, memory
@@ -92,7 +92,7 @@ def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None
     """A request of its own would come before the survey's wait for the silent hosts, instead of during it."""
     transport, memory = surveyed_long_ago(monkeypatch)
     nodes = [surveys.node(1), NodeFacts(surveys.node(2).host, reachable=False)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
         assert [each.name for each in transport.asked] == ["take-hold", "still-held"]
         assert not memory.reader(nodes[0].host, transport).ahead
 
@@ -100,15 +100,15 @@ def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None
 @pytest.mark.parametrize(("answer", "reused"), [("x", ["programs"]), (failed(1), [])])
 def test_only_the_test_of_the_programs_outlasts_the_prompt(monkeypatch, answer, reused) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, programs=answer)
-    memory.outdate(surveys.survey(node := surveys.node(1)))
+    memory.mark_outdated(surveys.survey(node := surveys.node(1)))
     assert [each.name for each in memory.reader(node.host, transport).ahead] == reused
 
 
 def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(monkeypatch) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, programs=["x", NOT_RUN])
     nodes = [surveys.node(1), surveys.node(2)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), memory=memory):
-        assert list(memory.reader(nodes[0].host, transport).ahead) == [probes.machine().command]
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
+        assert list(memory.reader(nodes[0].host, transport).ahead) == [probes.read_machine_identity().command]
 
 
 @pytest.mark.parametrize(
@@ -122,7 +122,7 @@ def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(mo
 def test_the_first_node_is_read_again_without_a_usable_prefetch(monkeypatch, answers) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, **answers)
     nodes = [surveys.node(1), surveys.node(2)]
-    with h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None, memory=memory):
+    with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=lambda _: None, cache=memory):
         assert not memory.reader(nodes[0].host, transport).ahead
 
 
@@ -142,22 +142,22 @@ def test_a_lock_is_not_marked_as_taken_at_once_if_another_run_was_in_the_way(
     defaults = {"take-hold": 0, "still-held": 0, "release-hold": 0, "break-hold": 0}
     node = replace(surveys.node(1), hold=seen)
     transport = FakeTransport({"etcd1": defaults | answers})
-    with h.NodeLease(transport, [node], lambda _: PATHS, h.make_holder("r1"), sleep=lambda _: None) as taken:
-        assert taken.at_once is at_once
+    with h.NodeLease(transport, [node], lambda _: PATHS, h.build_lock_holder("r1"), sleep=lambda _: None) as taken:
+        assert taken.is_uncontended is at_once
 
 
 def test_a_local_lock_holder_is_dead_only_if_its_process_is_gone() -> None:
-    assert not h.surely_dead(holder())
-    assert h.surely_dead(holder(born="1"))
-    assert h.surely_dead(holder(pid=4194399))
-    assert not h.surely_dead(holder(born=""))
+    assert not h.has_local_holder_exited(holder())
+    assert h.has_local_holder_exited(holder(born="1"))
+    assert h.has_local_holder_exited(holder(pid=4194399))
+    assert not h.has_local_holder_exited(holder(born=""))
 
 
 def test_a_lock_holder_on_another_machine_is_never_assumed_dead() -> None:
     """A process number says nothing about another machine, nor about this one before its last boot."""
-    assert not h.surely_dead(holder(host="elsewhere 0", pid=4194399))
-    name = h.this_machine().split(" ")[0]
-    assert not h.surely_dead(holder(host=f"{name} 00000000-0000-0000-0000-000000000000", born="1"))
+    assert not h.has_local_holder_exited(holder(host="elsewhere 0", pid=4194399))
+    name = h.read_local_host_and_boot_id().split(" ")[0]
+    assert not h.has_local_holder_exited(holder(host=f"{name} 00000000-0000-0000-0000-000000000000", born="1"))
 
 
 def test_a_lock_with_a_live_heartbeat_is_not_broken() -> None:
@@ -220,8 +220,8 @@ def test_a_failure_to_lock_names_its_cause() -> None:
 
 
 def test_the_start_time_is_read_for_a_live_process_and_empty_for_a_missing_one() -> None:
-    assert h.born(os.getpid()).isdigit()
-    assert h.born(4194399) == ""
+    assert h.read_process_start_time(os.getpid()).isdigit()
+    assert h.read_process_start_time(4194399) == ""
 
 
 @pytest.mark.parametrize(("beats", "said"), [(("1", "1", "2"), Held), (("1",), Refused)])
@@ -231,7 +231,7 @@ def test_a_refusal_during_another_active_run_names_that_run(beats: tuple[str, ..
     transport = FakeTransport({"etcd1": {"data-listing": [listing(other, beat) for beat in beats]}})
     survey = surveys.survey(replace(surveys.node(1), hold=other))
     means = SimpleNamespace(transport=transport, sleep=lambda _: None, events=SimpleNamespace(note=lambda _: None))
-    with pytest.raises(said), session.unless_held(means, survey):
+    with pytest.raises(said), session.raise_held_if_run_is_active(means, survey):
         raise Refused("no member's WAL is readable")
     assert {asked.name for asked in transport.asked} == {"data-listing"}, "nothing is changed"
 
@@ -240,11 +240,11 @@ def test_a_stale_lock_on_many_nodes_costs_one_wait() -> None:
     there = {"data-listing": listing(holder(host="elsewhere 0"), "1").encode()}
     slept: list[float] = []
     nodes, transport = [surveys.node(1), surveys.node(2)], FakeTransport({"etcd1": there, "etcd2": there})
-    h.NodeLease(transport, nodes, lambda _: PATHS, h.make_holder("r1"), sleep=slept.append).refuse_living()
+    h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=slept.append).refuse_if_another_run_is_live()
     assert sum(slept) == limits.WATCH
 
 
 def test_a_runs_own_lock_is_not_taken_for_another_run() -> None:
     """The second look is taken while we hold the nodes."""
     transport = FakeTransport({"etcd1": {"data-listing": listing(holder(), "1").encode()}})
-    h.NodeLease(transport, [surveys.node(1)], lambda _: PATHS, h.make_holder("r1")).refuse_living()
+    h.NodeLease(transport, [surveys.node(1)], lambda _: PATHS, h.build_lock_holder("r1")).refuse_if_another_run_is_live()

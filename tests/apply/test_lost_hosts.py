@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.apply.instances import describe_instance
-from fleetrecover.apply.waiting import wait, wait_healthy
+from fleetrecover.apply.instances import describe_instance_and_log
+from fleetrecover.apply.waiting import poll_with_progress, wait_healthy
 from fleetrecover.commands import activity
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Unreachable
@@ -31,18 +31,18 @@ def away_until(bench, moment):
 
 def test_a_read_outlasts_a_reboot_of_almost_five_minutes(bench):
     away_until(bench, 285)
-    assert bench.applier.read("etcd1", activity.written("/d")) == 0
+    assert bench.applier.read("etcd1", activity.read_disk_usage("/d")) == 0
 
 
 def test_a_read_gives_up_a_host_that_stays_away(bench):
     away_until(bench, 310)
     with pytest.raises(Unreachable):
-        bench.applier.read("etcd1", activity.written("/d"))
+        bench.applier.read("etcd1", activity.read_disk_usage("/d"))
 
 
 def test_a_shorter_wait_for_etcd_outlasts_a_reboot(bench):
     away_until(bench, 285)
-    assert wait(bench.applier, lambda: bench.now > 290, what="etcd", timeout=90, host="etcd1")
+    assert poll_with_progress(bench.applier, lambda: bench.now > 290, what="etcd", timeout=90, host="etcd1")
 
 
 def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_names_it(bench):
@@ -50,7 +50,7 @@ def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_name
     survey = bench.applier.survey
     bench.applier.survey = replace(survey, fleet=replace(survey.fleet, ssh=SshSettings(connect_timeout=30)))
     with pytest.raises(WaitTimeout, match="after 270 s") as caught:
-        wait(bench.applier, lambda: None, what="etcd", timeout=90, host="etcd1")
+        poll_with_progress(bench.applier, lambda: None, what="etcd", timeout=90, host="etcd1")
     assert "connect_timeout" in caught.value.hint
     assert "--command-timeout=15.0s" in bench.applier.ctl("etcd1").members().command.script
 
@@ -68,7 +68,7 @@ def waiting_for_etcd1(bench, *, expendable, serving):
     notes = []
     bench.applier.events = SimpleNamespace(note=notes.append)
     with pytest.raises(Unreachable):
-        bench.applier.read("etcd1", activity.written("/d"))
+        bench.applier.read("etcd1", activity.read_disk_usage("/d"))
     return bench.now, notes
 
 
@@ -98,7 +98,7 @@ def test_hosts_that_are_lost_together_are_judged_as_a_set(bench):
     bench.applier.is_expendable = lambda host: len({host, *bench.applier.lost}) == 1
     notes = []
     bench.applier.events = SimpleNamespace(note=notes.append)
-    assert bench.applier.read("etcd1", activity.written("/d")) == 0
+    assert bench.applier.read("etcd1", activity.read_disk_usage("/d")) == 0
     assert notes and not any("--dead" in said or "takes no writes" in said for said in notes)
 
 
@@ -107,7 +107,7 @@ def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(
         bench.transport.script("etcd1", name, lost)
     bench.transport.script("etcd2", "alarm-list", failed(1, "request timed out"))
     bench.applier.is_expendable = lambda _: True
-    assert "unknown state (no route to host)" in describe_instance(bench.applier, "etcd1", "etcd")
+    assert "unknown state (no route to host)" in describe_instance_and_log(bench.applier, "etcd1", "etcd")
     with pytest.raises(WaitTimeout, match="etcd1: no route to host"):
         wait_healthy(bench.applier, "etcd1", "etcd")
     assert bench.now < 36

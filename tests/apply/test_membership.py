@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply.instances import reason_of
-from fleetrecover.apply.membership import await_joined, labelled, remove_failed_learner
+from fleetrecover.apply.instances import extract_error_line
+from fleetrecover.apply.membership import await_joined, build_joiner_initial_cluster, remove_failed_learner
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Unreachable
 from fleetrecover.etcd.membership import Member
@@ -248,7 +248,7 @@ def test_member_names_in_the_initial_cluster_are_made_unique(name: str, label: s
     me = Member(7, "", (URL[2],), (), learner=True)
     others = [Member(11, name, ("https://b:1", "https://b:2"), ()), Member(12, "n3", ("https://c:1",), ())]
     wanted = {"etcd-n2": URL[2], label: "https://b:1,https://b:2", "c" if name == "n3" else "n3": "https://c:1"}
-    assert labelled([others[0], me, others[1]], me, "etcd-n2") == wanted
+    assert build_joiner_initial_cluster([others[0], me, others[1]], me, "etcd-n2") == wanted
 
 
 REOPEN = s.Reopen("etcd2", PATHS, "/d", JOIN.spec, "etcd-join")
@@ -344,7 +344,7 @@ def test_promoting_a_member_missing_from_the_list_fails(bench: Bench) -> None:
 
 
 def failed_join(*, learner: bool = True) -> s.Stage:
-    made = s.stage("join", "Join", [[replace(ADD, learner=learner), JOIN, PROMOTE]])
+    made = s.build_stage("join", "Join", [[replace(ADD, learner=learner), JOIN, PROMOTE]])
     assert made is not None
     return made
 
@@ -372,7 +372,7 @@ def test_cleanup_after_a_failure_removes_no_member_but_the_failed_learner(bench:
 
 
 def test_the_journal_has_stage_intent_command_and_result(bench: Bench) -> None:
-    made = s.stage("start", "Start", [[START]])
+    made = s.build_stage("start", "Start", [[START]])
     assert made is not None
     bench.applier.stage(made)
     bench.journal.close()
@@ -384,9 +384,9 @@ def test_the_journal_has_stage_intent_command_and_result(bench: Bench) -> None:
 
 def test_the_most_severe_log_line_is_chosen_as_the_reason() -> None:
     ill = '{"level":"error","msg":"not fatal"}'
-    assert reason_of(["fine", ill, "more"]) == (ill, ["fine", "more"])
-    assert reason_of([ill, "panic: no", "more"])[0] == "panic: no"
-    assert reason_of(["fine"]) == ("", ["fine"])
+    assert extract_error_line(["fine", ill, "more"]) == (ill, ["fine", "more"])
+    assert extract_error_line([ill, "panic: no", "more"])[0] == "panic: no"
+    assert extract_error_line(["fine"]) == ("", ["fine"])
 
 
 @pytest.mark.parametrize("away", [[Listed(9, "n9", "https://10.0.0.99:2380")], []])

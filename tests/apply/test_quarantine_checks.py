@@ -14,7 +14,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.apply import bump, reset
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.isolation import await_proof
+from fleetrecover.apply.isolation import await_revision_and_hash
 from fleetrecover.apply.seed_source import BootResult
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
@@ -70,7 +70,7 @@ def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) 
 
 
 def test_an_isolated_etcd_yields_its_revision_hash_and_ids_as_proof(tmp_path: Path) -> None:
-    proof = await_proof(applier(tmp_path, {"etcd1": answers()}), QUARANTINE)
+    proof = await_revision_and_hash(applier(tmp_path, {"etcd1": answers()}), QUARANTINE)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
 
@@ -87,7 +87,7 @@ def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof
     tmp_path: Path, more: dict[str, Any], said: str
 ) -> None:
     with pytest.raises(CommandFailed, match=said):
-        await_proof(
+        await_revision_and_hash(
             applier(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
             QUARANTINE,
         )
@@ -101,14 +101,14 @@ def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
     tmp_path: Path, ended: int, least: int, compacted: int, proven: tuple[int, int]
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
-    copy = BootResult(59 - ended, probes.ranges("/booted.wal", [(0, 1 << 16)]))
-    proof = await_proof(applier(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
+    copy = BootResult(59 - ended, probes.read_byte_ranges("/booted.wal", [(0, 1 << 16)]))
+    proof = await_revision_and_hash(applier(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
 
 
 def test_an_isolated_etcd_at_exactly_the_expected_revision_passes(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
-    assert await_proof(applier(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
+    assert await_revision_and_hash(applier(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
 
 
 @pytest.mark.parametrize(
@@ -122,10 +122,10 @@ def test_the_advanced_commit_index_is_verified_by_reading_it_back(
     hosts = {"etcd1": {"member-files": b"", "rename": b"", "*": b""}}
     work = applier(tmp_path, hosts)
     if good:
-        assert work.do(step) == "commit 60"
+        assert work.call_step_handler(step) == "commit 60"
         return
     with pytest.raises(CommandFailed, match="expected term 3, index and commit 60"):
-        work.do(step)
+        work.call_step_handler(step)
 
 
 @pytest.mark.parametrize(
@@ -149,9 +149,9 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
         "*": b"",
     }
     step = replace(QUARANTINE, bump=1000, boots_once=True)
-    proof = bump.bump_hashed(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
+    proof = bump.hash_keys_and_bump(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
     assert (len(patched), len(booted)) == (patches, boots)
-    assert (proof and (proof.served, proof.compact_revision, proof.hash)) == ((1041, 1041, 7) if patches else None)
+    assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == ((1041, 1041, 7) if patches else None)
 
 
 @pytest.mark.parametrize("stopped_at", [40, 41, 42])
@@ -163,10 +163,10 @@ def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path,
     work, step = applier(tmp_path, {"etcd1": answers(**said)}), replace(QUARANTINE, bump=1000, boots_once=True)
     if stopped_at < 41:
         with pytest.raises(CommandFailed, match="before it had saved revision 41"):
-            bump.bump_hashed(work, step, pytest.fail)
+            bump.hash_keys_and_bump(work, step, pytest.fail)
     else:
-        proof = bump.bump_hashed(work, step, pytest.fail)
-        assert (proof.served, proof.compact_revision, proof.hash) == (1000 + stopped_at, bump.commands.OF_LISTING, 7)
+        proof = bump.hash_keys_and_bump(work, step, pytest.fail)
+        assert (proof.served_revision, proof.compact_revision, proof.hash) == (1000 + stopped_at, bump.commands.OF_LISTING, 7)
     assert len(patched) == (stopped_at >= 41)
 
 
@@ -181,11 +181,11 @@ def test_a_member_that_runs_elsewhere_is_never_taken_for_the_one_to_be_added(tmp
     """A survivor whose peer URL was another host's: "already a member" was itself, and the join failed for ever."""
     listed = members(m1="https://10.0.0.2:2380")
     with pytest.raises(CommandFailed, match="belongs to member 1, which runs on etcd1"):
-        applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).do(ADD)
+        applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD)
     listed = members(m1="https://10.0.0.1:2380", m5="https://10.0.0.2:2380")
-    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).do(ADD) == "already a member (5)"
+    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD) == "already a member (5)"
     itself = (BOTH[0], surveys.node(2, log(5, [(3, 60)])))
-    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, itself).do(ADD) == "already a member (5)"
+    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, itself).call_step_handler(ADD) == "already a member (5)"
 
 
 UPDATE = s.UpdateMember("etcd1", PATHS, "/d", "etcd1", 1, "etcd1", ("https://10.0.0.1:2380",))
@@ -194,10 +194,10 @@ UPDATE = s.UpdateMember("etcd1", PATHS, "/d", "etcd1", 1, "etcd1", ("https://10.
 def test_a_peer_url_is_changed_once_and_again_only_while_etcd_is_not_ready(tmp_path: Path) -> None:
     wrong, right = members(m1="https://10.0.0.2:2380"), members(m1="https://10.0.0.1:2380")
     work = applier(tmp_path, {"etcd1": {"member-list": right}}, BOTH)
-    assert str(work.do(UPDATE)).endswith("already")
+    assert str(work.call_step_handler(UPDATE)).endswith("already")
     hosts = {"etcd1": {"member-list": wrong, "member-update": [failed(1, "etcdserver: unhealthy cluster"), b""]}}
     work = applier(tmp_path, hosts, BOTH)
-    work.do(UPDATE)
+    work.call_step_handler(UPDATE)
     assert [each for each in work.transport.names() if each == "member-update"] == ["member-update"] * 2  # type: ignore[attr-defined]
     script = next(a.command.script for a in work.transport.asked if a.name == "member-update")  # type: ignore[attr-defined]
     assert "member update 1 --peer-urls=https://10.0.0.1:2380" in script
@@ -205,7 +205,7 @@ def test_a_peer_url_is_changed_once_and_again_only_while_etcd_is_not_ready(tmp_p
         tmp_path, {"etcd1": {"member-list": wrong, "member-update": failed(1, "Peer URLs already exists")}}, BOTH
     )
     with pytest.raises(CommandFailed, match="already exists"):
-        work.do(UPDATE)
+        work.call_step_handler(UPDATE)
 
 
 # --- who cannot elect ---
@@ -230,7 +230,7 @@ def test_a_timed_out_wait_quotes_each_members_log_with_the_cause_first(tmp_path:
     work.clock = lambda: float(next(now))
     step = s.AwaitQuorum("etcd1", PATHS, "/d", ("etcd1", "etcd2"))
     with pytest.raises(FleetRecoverError) as caught:
-        work.do(step)
+        work.call_step_handler(step)
     lines = caught.value.message.splitlines()
     assert lines[1] == (
         "  etcd1: container etcd is restarting: 2026 C | etcdmain: open /etc/ca.pem: no such file or directory"
@@ -239,5 +239,5 @@ def test_a_timed_out_wait_quotes_each_members_log_with_the_cause_first(tmp_path:
     assert "starting a new election" in lines[-1]
     assert "--survivor" in (caught.value.hint or "")
     with pytest.raises(FleetRecoverError) as caught:
-        work.do(replace(step, else_reset=False))
+        work.call_step_handler(replace(step, else_reset=False))
     assert "docker logs" in (caught.value.hint or "") and "--survivor" not in (caught.value.hint or "")

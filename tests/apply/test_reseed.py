@@ -17,11 +17,11 @@ from fleetrecover.apply import seed_source
 from fleetrecover.commands import actions, probes, seed as seed_commands
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError
-from fleetrecover.etcd.bbolt import DbFacts, read_facts
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.bbolt import DbFacts, read_db_facts
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import HardState, Log
 from fleetrecover.etcd.seed import Seed
-from fleetrecover.etcd.snapshot import reader
+from fleetrecover.etcd.snapshot import file_range_reader
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
@@ -53,12 +53,12 @@ class World:
         docker = program(self.root / "bin", "docker", "exit 1")
         self.path = f"{docker}:{os.environ['PATH']}"
         for name in ("etcd1", "etcd2", "etcd3"):
-            hold = Path(self.paths(name).hold)
+            hold = Path(self.paths(name).lock_dir)
             hold.mkdir(parents=True)
             (hold / "token").write_text(TOKEN)
             self.data(name).mkdir(parents=True)
             Path(self.paths(name).root).mkdir()
-        kept = Path(self.paths("etcd1").at("original"))
+        kept = Path(self.paths("etcd1").path_of("original"))
         for kind, files in (("wal", self.source.wal), ("snap", self.source.snap)):
             (kept / "member" / kind).mkdir(parents=True)
             for file, content in files.items():
@@ -73,7 +73,7 @@ class World:
         return RunPaths(f"{self.data(name)}.fleetrecover", RUN)
 
     def seed(self, number: int) -> Seed:
-        return Seed.of(self.log, self.log.node_id if number == 1 else number, TERM)
+        return Seed.from_log(self.log, self.log.node_id if number == 1 else number, TERM)
 
     def make(self, number: int) -> s.SeedData:
         name = f"etcd{number}"
@@ -98,7 +98,7 @@ class World:
             member_id=seed.node_id,
             cluster_id=seed.cluster_id,
             term=seed.term,
-            index=seed.end,
+            index=seed.new_last_index,
         )
 
     def survey(self) -> Survey:
@@ -106,9 +106,9 @@ class World:
         nodes = []
         for number in (1, 2, 3):
             data = str(self.data(f"etcd{number}"))
-            script = probes.data_listing(data).command.script
+            script = probes.list_data_dir(data).command.script
             said = subprocess.run(["sh", "-c", script], capture_output=True, check=True).stdout.decode()
-            listing = probes.parse_listing(data, said)
+            listing = probes.parse_data_listing(data, said)
             nodes.append(surveys.node(number, data=listing.data, keeps=listing.keeps, db=self.db))
         return surveys.survey(*nodes)
 
@@ -128,8 +128,8 @@ class World:
         return [self.make(1), self.make(2), self.make(3)]
 
     def read(self, number: int, part: str = "work") -> Log:
-        where = Path(self.paths(f"etcd{number}").at(part)) if part else self.data(f"etcd{number}")
-        found = inspect(where).log
+        where = Path(self.paths(f"etcd{number}").path_of(part)) if part else self.data(f"etcd{number}")
+        found = inspect_path(where).log
         assert isinstance(found, Log)
         return found
 
@@ -139,7 +139,7 @@ class World:
             assert found.node_id == self.seed(number).node_id
             assert found.hard_state == HardState(TERM, 0, self.log.last.index)
             assert found.last == self.log.last
-            where = Path(self.paths(f"etcd{number}").at(part)) if part else self.data(f"etcd{number}")
+            where = Path(self.paths(f"etcd{number}").path_of(part)) if part else self.data(f"etcd{number}")
             assert (where / "member/snap/db").read_bytes() == self.source.snap["db"]
             assert {file.name for file in (where / "member/snap").iterdir()} == {"db", self.log.snap_name}
             for name in self.log.segments:
@@ -159,7 +159,7 @@ def test_a_reseed_installs_the_data_on_every_host_under_its_own_member_id(
     version: str, shell: list[str], tmp_path: Path
 ) -> None:
     made = world(tmp_path, version, shell)
-    original = sorted((path, path.read_bytes()) for path in Path(made.paths("etcd1").at("original")).rglob("*.*"))
+    original = sorted((path, path.read_bytes()) for path in Path(made.paths("etcd1").path_of("original")).rglob("*.*"))
     made.do(made.all_steps())
     made.assert_made()
     again = made.do(made.all_steps())
@@ -168,7 +168,7 @@ def test_a_reseed_installs_the_data_on_every_host_under_its_own_member_id(
     made.assert_made(part="")
     made.do([made.adopt(1), made.adopt(2), made.adopt(3)])
     made.assert_made(part="")
-    assert original == sorted((p, p.read_bytes()) for p in Path(made.paths("etcd1").at("original")).rglob("*.*"))
+    assert original == sorted((p, p.read_bytes()) for p in Path(made.paths("etcd1").path_of("original")).rglob("*.*"))
     for number in (1, 2, 3):
         assert oct((made.data(f"etcd{number}") / "member").stat().st_mode)[-3:] == "700"
 
@@ -191,7 +191,7 @@ def test_all_hosts_but_the_survivor_are_sent_identical_data(tmp_path: Path, stre
 
 
 def test_a_response_with_too_few_lines_is_a_format_error() -> None:
-    probe = seed_commands.contents("/d", [("a", 0, 2)], [("b", 0, 9), ("c", 0, 9)])
+    probe = seed_commands.read_and_hash_ranges("/d", [("a", 0, 2)], [("b", 0, 9), ("c", 0, 9)])
     assert probe.parse(Result(probe.command, 0, b"0aff\nx\ny\n", b"")) == (b"\n\xff", "x", "y")
     for said in (b"0aff\nx\n", b"0aff\nx\ny\nz\n", b""):
         with pytest.raises(FormatError, match="lines, expected 3"):
@@ -227,10 +227,10 @@ def emptied(member: Path) -> None:
 
 def of_member(member: Path, number: int) -> None:
     """Its log becomes another member's, else whole."""
-    log = inspect(member.parent).log
+    log = inspect_path(member.parent).log
     assert isinstance(log, Log)
     parts = [(name, (member / "wal" / name).read_bytes()) for name in log.segments]
-    for name, data in seeded(parts, Seed.of(log, number, TERM), log):
+    for name, data in seeded(parts, Seed.from_log(log, number, TERM), log):
         (member / "wal" / name).write_bytes(data)
 
 
@@ -259,7 +259,7 @@ def test_flawed_staged_data_is_rebuilt(tmp_path: Path) -> None:
     made = world(tmp_path)
     made.do(made.all_steps())
     for flaw, spoil in HALF_DONE.items():
-        spoil(Path(made.paths("etcd2").at("work")) / "member")
+        spoil(Path(made.paths("etcd2").path_of("work")) / "member")
         assert made.do([made.make(2)]).count("seed-begin") == 1, flaw
     made.assert_made()
 
@@ -290,15 +290,15 @@ def test_a_reseed_fails_if_the_survivors_wal_changed_since_it_was_chosen(tmp_pat
     wrong = replace(made.make(2), end=replace(made.log.last, index=made.log.last.index - 1))
     with pytest.raises(CommandFailed, match="its WAL ends at"):
         made.do([wrong])
-    assert not Path(made.paths("etcd2").at("work")).exists()
+    assert not Path(made.paths("etcd2").path_of("work")).exists()
 
 
 def test_a_run_that_lost_its_lock_writes_nothing(tmp_path: Path) -> None:
     made = world(tmp_path)
-    (Path(made.paths("etcd2").hold) / "token").write_text("another")
+    (Path(made.paths("etcd2").lock_dir) / "token").write_text("another")
     with pytest.raises(FleetRecoverError):
         made.do([made.make(2)])
-    assert not Path(made.paths("etcd2").at("partial")).exists()
+    assert not Path(made.paths("etcd2").path_of("partial")).exists()
 
 
 FEW = [pytest.param(25, marks=pytest.mark.long), pytest.param(1, marks=pytest.mark.slow)]
@@ -342,7 +342,7 @@ def test_a_reseed_killed_after_any_command_succeeds_when_repeated(stride: int, t
         with pytest.raises(Killed):
             made.do([made.make(1), made.make(2)], Mortal(made.shell, made.path))
         for number in (1, 2):
-            if Path(made.paths(f"etcd{number}").at("work")).exists():
+            if Path(made.paths(f"etcd{number}").path_of("work")).exists():
                 assert made.read(number).hard_state == HardState(TERM, 0, made.log.last.index)
         made.do(made.all_steps())
         made.assert_made()
@@ -352,7 +352,7 @@ def test_undo_withdraws_the_installed_data_and_restores_the_original(tmp_path: P
     made = world(tmp_path)
     made.do([*made.all_steps(), made.adopt(1)])
     step = made.adopt(1)
-    back = actions.put_data_back(Containers("true").quiet, step.paths, step.data)
+    back = actions.restore_original_data(Containers("true").quiet, step.paths, step.data)
     assert subprocess.run(["sh", "-c", back.command.script], check=False).returncode == 0
     assert (made.data("etcd1") / "member/snap/db").read_bytes() == made.source.snap["db"]
     assert made.read(1, part="").hard_state == made.log.hard_state
@@ -364,14 +364,14 @@ def test_undo_withdraws_the_installed_data_and_restores_the_original(tmp_path: P
 def test_trailing_zeros_of_a_database_are_not_sent(tmp_path: Path, end: bytes, sent: bool) -> None:
     """etcd 3.5 has 16 MB of them. Whatever else stands there is, so that every host has the same bytes."""
     world = World(tmp_path, "3.4.23", ["sh"])
-    kept = Path(world.paths("etcd1").at("original"))
+    kept = Path(world.paths("etcd1").path_of("original"))
     content = (kept / "member/snap/db").read_bytes() + bytes(4 << 20) + end
     (kept / "member/snap/db").write_bytes(content)
-    world.db = read_facts(reader(BytesIO(content)), source="db", size=len(content))
+    world.db = read_db_facts(file_range_reader(BytesIO(content)), source="db", size=len(content))
     carrier = LocalTransport(world.shell, world.path)
     world.do(world.all_steps(), carrier)
     assert (len(carrier.given["etcd2"]) > 4 << 20) == sent
-    assert Path(world.paths("etcd2").at("work"), "member/snap/db").read_bytes() == content
+    assert Path(world.paths("etcd2").path_of("work"), "member/snap/db").read_bytes() == content
 
 
 @dataclass
@@ -407,10 +407,10 @@ def test_data_is_compressed_only_if_that_speeds_up_the_transfer(
     tmp_path: Path, speed: float, lacks: str, encrypted: bool, packed: list[str]
 ) -> None:
     world = World(tmp_path, "3.4.23", ["sh"])
-    database = Path(world.paths("etcd1").at("original"), "member/snap/db")
+    database = Path(world.paths("etcd1").path_of("original"), "member/snap/db")
     content = database.read_bytes() + (os.urandom(16 << 20) if encrypted else b"kind:Pod" * (2 << 20))
     database.write_bytes(content)
     line = Line(world.shell, world.path, speed=speed, lacks=lacks)
     world.do(world.all_steps(), line)
     assert [name for name, sent in line.given.items() if sent.startswith(b"\x1f\x8b")] == packed
-    assert Path(world.paths("etcd3").at("work"), "member/snap/db").read_bytes() == content
+    assert Path(world.paths("etcd3").path_of("work"), "member/snap/db").read_bytes() == content

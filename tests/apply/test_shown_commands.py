@@ -16,7 +16,7 @@ from fleetrecover.facts import RunManifest
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.records.journal import Journal
 from fleetrecover.runtime import runtime_of
-from fleetrecover.steps.labels import kinds
+from fleetrecover.steps.labels import list_step_classes
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver
 from tests.fakes.silent import Silent
@@ -70,13 +70,13 @@ class Yes:
         self.sent: list[str] = []
 
     def batch(self, _host: Host, commands: Sequence[Command]) -> list[Result]:
-        self.sent += [command.display for command in commands]
+        self.sent += [command.display_text for command in commands]
         return [Result(command, 0, b"", b"") for command in commands]
 
 
 def test_every_action_step_type_is_covered() -> None:
     """A Rejoin waits for its server between its actions, and is run on the lab."""
-    assert {s.Rejoin, *map(type, DEEDS)} == {kind for kind in kinds() if issubclass(kind, s.ActionStep)}
+    assert {s.Rejoin, *map(type, DEEDS)} == {kind for kind in list_step_classes() if issubclass(kind, s.ActionStep)}
 
 
 @pytest.mark.parametrize("step", DEEDS, ids=lambda step: type(step).__name__)
@@ -88,4 +88,4 @@ def test_a_step_sends_exactly_the_commands_that_it_shows(applier: Any, step: s.A
     done = applier(survey, node, "t", journal, Silent(), lambda _: None).do(step)
     journal.close()
     assert node.sent and node.sent == list(step.explain(runtime_of(survey.fleet)).commands)
-    assert done == step.told()
+    assert done == step.describe_result()

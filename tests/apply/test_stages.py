@@ -91,7 +91,7 @@ class Bench:
         self.now += seconds
 
     def stage(self, *lanes: Sequence[s.Step], essential: Sequence[str] = ()) -> dict[str, FleetRecoverError]:
-        made = s.stage("keep", "Keep the data", lanes, essential)
+        made = s.build_stage("keep", "Keep the data", lanes, essential)
         assert made is not None
         return self.applier.stage(made)
 
@@ -279,10 +279,10 @@ def test_a_probe_sent_with_the_actions_is_not_sent_again(bench: Bench) -> None:
     bench.transport.script("etcd1", "look", b"it is there")
     for acts in ([act], [act, Action(Command("more", "true"))]):
         bench.transport.held.clear()
-        assert bench.applier.act_all(keep(1), acts, [look]).read(look) == "it is there"
+        assert bench.applier.run_actions(keep(1), acts, [look]).read(look) == "it is there"
         assert bench.transport.held == [(*(each.command.name for each in acts), "look")]
     bench.transport.script("etcd1", "act", [failed(1), b""])
-    assert bench.applier.act_all(keep(1), [act], [look]).read(look) == "it is there"
+    assert bench.applier.run_actions(keep(1), [act], [look]).read(look) == "it is there"
     assert bench.transport.held[1:] == [("act", "look"), ("act",), ("look",)]
 
 

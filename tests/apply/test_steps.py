@@ -13,9 +13,9 @@ import pytest
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply import reset
-from fleetrecover.apply.start import let_go
-from fleetrecover.docker.rewrite import quarantine
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.apply.start import unblock_held_units
+from fleetrecover.docker.rewrite import derive_isolated_container
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, Refused
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command, Host
@@ -27,7 +27,7 @@ from tests.fakes.logs import log
 from tests.fakes.transport import failed
 
 BASE = ("etcd1", PATHS, "/d")
-SPEC = container_spec(OWN[1].spec)
+SPEC = require_container_spec(OWN[1].spec)
 FORCED = replace(SPEC, command=(*(SPEC.command or ()), "--force-new-cluster"))
 
 
@@ -49,7 +49,7 @@ def answer(bench: Bench, host: str = "etcd1", **answers: Any) -> None:
 
 def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench: Bench) -> None:
     """What runs on the copy is stopped before the copy is called good; the container goes last."""
-    spec = quarantine(SPEC, name="q", data_host_path="/copy", labels={})
+    spec = derive_isolated_container(SPEC, name="q", data_host_path="/copy", labels={})
     more = dict.fromkeys(("work-to-booted", "run q", "stop", "write-proof", "booted-to-reset"), b"")
     for name, given in (test_proof.answers() | more).items():
         bench.transport.script("etcd1", name, given)
@@ -105,7 +105,7 @@ def test_a_restarted_original_container_is_queried_under_its_own_name(bench: Ben
     bench.transport.asked.clear()
     bench.applier.do(s.StartOriginal("etcd2", PATHS, "/d", "own2", "etcd", "always", replaces="etcd-gone"))
     assert bench.names()[0] == "start", "there is nothing to remove"
-    [health] = [asked.command.display for asked in bench.transport.asked if asked.name == "endpoint-health"]
+    [health] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "endpoint-health"]
     assert " etcd etcdctl " in health
 
 
@@ -134,9 +134,9 @@ def test_units_held_by_an_aborted_run_are_released_one_by_one(bench: Bench) -> N
     answer(bench, "etcd2", release_unit=b"")
     bench.applier.events = seen = Onlooker()
     holds = [s.HoldUnit(name, PATHS, "/d", "etcd.service") for name in ("etcd1", "etcd2")]
-    held = s.stage("hold", "Hold the units", [[holds[0], s.KeepData(*BASE)], [holds[1]]])
+    held = s.build_stage("hold", "Hold the units", [[holds[0], s.KeepData(*BASE)], [holds[1]]])
     assert held is not None
-    let_go(bench.applier, held)
+    unblock_held_units(bench.applier, held)
     gone = [
         s.ReleaseUnit(name, PATHS, "/d", "etcd.service", "", starts=False, remakes=False, waits=False)
         for name in ("etcd1", "etcd2")
@@ -209,7 +209,7 @@ def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(
     answer(bench, neighbours=up(API, s.ROLLING))
     bench.now = 3.0
     assert bench.applier.do(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
-    [started] = [asked.command.display for asked in bench.transport.asked if asked.name == "start-neighbours"]
+    [started] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "start-neighbours"]
     assert started.index(API) < started.index(s.ROLLING)
     assert SCHEDULER not in started
     assert bench.now == 3.0 + limits.SETTLE

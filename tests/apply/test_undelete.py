@@ -4,13 +4,13 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.apply.undelete import KeyWriter, read_back, unbound_claims
+from fleetrecover.apply.undelete import KeyWriter, find_vanished_and_changed_keys, await_claims_and_list_unbound
 from fleetrecover.commands import history as commands
-from fleetrecover.etcd.protobuf import bytes_field
-from fleetrecover.planning.undelete import Wanted, key_name, plan_undelete
+from fleetrecover.etcd.protobuf import encode_bytes_field
+from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
 from tests.fakes.history import Story, key_of
 
-BOUND = bytes_field(1, b"Bound")
+BOUND = encode_bytes_field(1, b"Bound")
 TOKEN = "secrets/shop/robot"
 
 
@@ -19,7 +19,7 @@ def test_every_object_that_is_not_back_is_named_but_no_replaced_pod():
     for name in ("gone", "going", "other", "overtaken", "same", "updated"):
         story.put(f"secrets/shop/{name}")
     story.put("pods/shop/p", controller="r")
-    writes = list(story.history.under(b""))
+    writes = list(story.history.keys_with_prefix(b""))
     story.delete("secrets/shop/gone", "pods/shop/p")
     story.put("secrets/shop/going", terminating=True)
     story.put("secrets/shop/other", uid="new")
@@ -27,9 +27,9 @@ def test_every_object_that_is_not_back_is_named_but_no_replaced_pod():
     story.put("secrets/shop/same", uid="new")
     story.put("secrets/shop/updated", spec=b"by its operator")
     written = {each.key for each in writes} - {key_of("secrets/shop/overtaken"), key_of("secrets/shop/same")}
-    vanished, [overtaken, updated] = read_back(story, story.history, writes, written)
-    assert list(map(key_name, vanished)) == ["secrets/shop/going", "secrets/shop/gone", "secrets/shop/other"]
-    assert (key_name(overtaken.earlier.key), overtaken.protected) == ("secrets/shop/overtaken", "")
+    vanished, [overtaken, updated] = find_vanished_and_changed_keys(story, story.history, writes, written)
+    assert list(map(format_key_name, vanished)) == ["secrets/shop/going", "secrets/shop/gone", "secrets/shop/other"]
+    assert (format_key_name(overtaken.earlier.key), overtaken.protected) == ("secrets/shop/overtaken", "")
     assert updated.parts == ("data",) and "after it was written" in updated.protected
 
 
@@ -38,25 +38,25 @@ def test_a_new_status_or_heartbeat_after_the_write_is_no_difference():
     story.put("deployments/shop/web")
     story.put("statefulsets/shop/db", b"k8s:enc:aescbc:v1:one:a")
     story.tick(100)
-    writes = list(story.history.under(b""))
+    writes = list(story.history.keys_with_prefix(b""))
     story.put("deployments/shop/web", status=b"ready")
     story.put("statefulsets/shop/db", b"k8s:enc:aescbc:v1:one:b")
     story.tick(102)
-    assert read_back(story, story.history, writes, {each.key for each in writes}) == ([], [])
+    assert find_vanished_and_changed_keys(story, story.history, writes, {each.key for each in writes}) == ([], [])
 
 
 def test_a_claim_counts_once_its_old_volume_is_bound_to_it():
     story = Story()
     for name in ("gone", "slow", "taken"):
-        story.put(f"persistentvolumeclaims/shop/{name}", uid=name, spec=bytes_field(3, name.encode()), status=BOUND)
-    writes, waits = list(story.history.under(b"")), []
+        story.put(f"persistentvolumeclaims/shop/{name}", uid=name, spec=encode_bytes_field(3, name.encode()), status=BOUND)
+    writes, waits = list(story.history.keys_with_prefix(b"")), []
 
     def volume(name, claim, status):
-        return story.put(f"persistentvolumes/{name}", spec=bytes_field(4, bytes_field(4, claim)), status=status)
+        return story.put(f"persistentvolumes/{name}", spec=encode_bytes_field(4, encode_bytes_field(4, claim)), status=status)
 
     volume("taken", b"another", BOUND)
-    volume("slow", b"slow", bytes_field(1, b"Released"))
-    unbound = unbound_claims(story, story.history, writes, lambda __: waits.append(volume("slow", b"slow", BOUND)))
+    volume("slow", b"slow", encode_bytes_field(1, b"Released"))
+    unbound = await_claims_and_list_unbound(story, story.history, writes, lambda __: waits.append(volume("slow", b"slow", BOUND)))
     assert [key.rpartition(b"/")[2] for key in unbound] == [b"gone", b"taken"] and len(waits) == 1
 
 
@@ -67,7 +67,7 @@ def test_an_object_that_changed_after_the_list_is_not_replaced():
     plan = plan_undelete(story.history, Wanted("shop"), at, story, lambda __: "", replace=True)
     story.put("secrets/shop/db", spec=b"later")
     writer = KeyWriter(None, story, "run", story.history)  # without a driver, any write fails
-    writer.write(plan)
+    writer.write_planned_keys(plan)
     assert plan.replaces and not writer.replaced
 
 
@@ -90,7 +90,7 @@ def replaced(monkeypatch):
     at = story.put(TOKEN, b"k8s:enc:aescbc:v1:one:old")
     story.put(TOKEN, b"k8s:enc:aescbc:v1:one:live")
     writer = StoryWriter(driver, story, "run", story.history)
-    writer.write(plan_undelete(story.history, Wanted("shop"), at, story, lambda __: "", replace=True))
+    writer.write_planned_keys(plan_undelete(story.history, Wanted("shop"), at, story, lambda __: "", replace=True))
     return story, writer
 
 

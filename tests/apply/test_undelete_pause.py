@@ -31,7 +31,7 @@ def test_a_host_that_does_not_confirm_its_pause_stops_the_writes_and_all_are_res
         survey=SimpleNamespace(node=lambda name: name),
         events=SimpleNamespace(note=lambda text: None),
     )
-    with controllers.paused(driver, "run", ("etcd1", "etcd2"), "fleetrecover undelete --namespace shop") as check:
+    with controllers.pause_controller_managers(driver, "run", ("etcd1", "etcd2"), "fleetrecover undelete --namespace shop") as check:
         check()
         check()
         assert sent.count(("etcd2", "renew-pause")) == 1
@@ -48,5 +48,5 @@ def test_the_controllers_are_paused_although_the_accident_deleted_their_own_keys
     story.delete("masterleases/10.0.0.1")
     story.survey = SimpleNamespace(nodes=(), fleet=Fleet("prod", ()))
     monkeypatch.setattr(controllers, "probe_hosts", lambda hosts, read: {"etcd1": ControllerManager(True, True, False)})
-    assert controllers.find_controllers(story, history=story.history, moment=moment).hosts == ("etcd1",)
-    assert not controllers.find_controllers(story, history=Story().history, moment=moment).exist
+    assert controllers.find_controller_managers(story, history=story.history, moment=moment).hosts == ("etcd1",)
+    assert not controllers.find_controller_managers(story, history=Story().history, moment=moment).are_running

@@ -11,11 +11,11 @@ from typing import Any
 import pytest
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply.instances import describe_instance, describe_member, reason_of
-from fleetrecover.apply.isolation import await_proof
-from fleetrecover.apply.waiting import first_healthy, is_healthy, wait
+from fleetrecover.apply.instances import describe_instance_and_log, describe_member_and_log, extract_error_line
+from fleetrecover.apply.isolation import await_revision_and_hash
+from fleetrecover.apply.waiting import build_first_healthy_poll, answers_linearizable_read, poll_with_progress
 from fleetrecover.commands import election
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.remote import WaitTimeout
@@ -28,7 +28,7 @@ from tests.fakes.cluster import UNHEALTHY, Cluster, Engine, Listed
 from tests.fakes.transport import failed
 
 BASE = ("etcd1", PATHS, "/d")
-SPEC = container_spec(OWN[1].spec)
+SPEC = require_container_spec(OWN[1].spec)
 
 
 @pytest.fixture
@@ -50,20 +50,20 @@ def notes(bench: Bench) -> list[str]:
 
 def test_a_member_without_a_leader_is_not_sent_a_health_check(bench: Bench) -> None:
     """That would take 8 s each time. Where it has one, both are asked in one conversation."""
-    assert is_healthy(bench.applier, "etcd1")
+    assert answers_linearizable_read(bench.applier, "etcd1")
     assert bench.transport.held == [("endpoint-status", "endpoint-health")]
     bench.transport.script("etcd1", "endpoint-health", failed(1, "is unhealthy"))
-    assert not is_healthy(bench.applier, "etcd1")
+    assert not answers_linearizable_read(bench.applier, "etcd1")
     bench.cluster.leader = 0
     bench.transport.script("etcd1", "endpoint-health", b"it is healthy")
-    assert not is_healthy(bench.applier, "etcd1")
-    assert not is_healthy(bench.applier, "etcd2"), "nobody answers there"
+    assert not answers_linearizable_read(bench.applier, "etcd1")
+    assert not answers_linearizable_read(bench.applier, "etcd2"), "nobody answers there"
 
 
 def test_a_newly_started_member_is_polled_with_a_short_timeout_at_first(bench: Bench) -> None:
     """Later it is given more: it may be a slow machine."""
     bench.now = 100
-    look = first_healthy(bench.applier, ["etcd1"])
+    look = build_first_healthy_poll(bench.applier, ["etcd1"])
     for later in (0, limits.SOON - 1, limits.SOON):
         bench.now = 100 + later
         assert look() == "etcd1"
@@ -80,7 +80,7 @@ def test_a_long_wait_reports_the_error_that_it_keeps_seeing(bench: Bench) -> Non
             raise lost
         return bench.now > 35
 
-    wait(bench.applier, look, what="it", timeout=60, host="etcd1")
+    poll_with_progress(bench.applier, look, what="it", timeout=60, host="etcd1")
     assert notes(bench) == ["waiting for it (30 s elapsed, timeout 60 s); etcd1: refused"]
 
 
@@ -90,7 +90,7 @@ def test_a_wait_goes_on_while_etcd_loads_a_large_database(bench: Bench, ticks, m
     bench.applier.survey = surveys.survey(*(replace(node, db=db) for node in bench.applier.survey.nodes))
     bench.transport.script("etcd1", "etcd-activity", b"%d\n" % ticks)
     with pytest.raises(WaitTimeout) if ends else nullcontext():
-        wait(bench.applier, lambda: bench.now > 500, what="it", timeout=60, host="etcd1")
+        poll_with_progress(bench.applier, lambda: bench.now > 500, what="it", timeout=60, host="etcd1")
     assert bench.now == pytest.approx(ends or 500, abs=2)
 
 
@@ -109,8 +109,8 @@ def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> 
     with pytest.raises(
         CommandFailed, match=r"the isolated etcd exited: container q is exited; last log output: C .* crc mismatch"
     ):
-        await_proof(bench.applier, QUARANTINE)
-    assert bench.now < 3 * limits.POLL_QUARANTINE + 0.1
+        await_revision_and_hash(bench.applier, QUARANTINE)
+    assert bench.now < 3 * limits.POLL_ISOLATED + 0.1
 
 
 def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
@@ -118,9 +118,9 @@ def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
     later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
     for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
         bench.transport.script("etcd1", name, given)
-    proof = await_proof(bench.applier, QUARANTINE)
+    proof = await_revision_and_hash(bench.applier, QUARANTINE)
     assert (proof.revision, proof.hash) == (41, 7)
-    assert "--rev=41" in next(a.command.display for a in reversed(bench.transport.asked) if a.name == "hashkv")
+    assert "--rev=41" in next(a.command.display_text for a in reversed(bench.transport.asked) if a.name == "hashkv")
 
 
 # --- instances ---
@@ -173,7 +173,7 @@ def test_members_are_read_from_the_leaders_wal_if_a_new_voter_cost_the_quorum(be
     assert "--initial-cluster=etcd-n2=http://7:2380,n=http://1:2380" in run
     bench.applier.survey = surveys.survey(surveys.node(1, data=None, containers=(OWN[1],)), surveys.node(2))
     with pytest.raises(OddAnswer, match="context deadline exceeded"):
-        bench.applier.known_members("etcd1")
+        bench.applier.read_members_live_or_from_wal("etcd1")
 
 
 def test_a_membership_change_checks_the_lock_of_the_node_that_runs_it(bench: Bench) -> None:
@@ -181,9 +181,9 @@ def test_a_membership_change_checks_the_lock_of_the_node_that_runs_it(bench: Ben
     bench.applier.do(REMOVE)
     [remove] = [asked.command.script for asked in bench.transport.asked if asked.name == "member-remove"]
     assert "/var/lib/etcd.fleetrecover/hold/token" in remove
-    assert PATHS.hold not in remove
+    assert PATHS.lock_dir not in remove
     bench.applier.survey = surveys.survey(surveys.node(1, data=None), surveys.node(2))
-    assert bench.applier.paths_on(REMOVE, "etcd1") == PATHS
+    assert bench.applier.run_paths_on(REMOVE, "etcd1") == PATHS
 
 
 HEARD = failed(1, "Error: etcdserver: request timed out")
@@ -264,19 +264,19 @@ ERROR, OLD_ERROR, OLD_FATAL = '{"level":"error","msg":"x"}', "2026 E | rafthttp:
     ],
 )
 def test_the_exit_reason_is_the_last_of_the_most_severe_log_lines(lines: tuple[str, ...], reason: str) -> None:
-    assert reason_of(lines) == (reason, [line for line in lines if line != reason])
+    assert extract_error_line(lines) == (reason, [line for line in lines if line != reason])
 
 
 def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join(["first", OLD_FATAL, "second", "third", "fourth"])
-    assert describe_member(bench.applier, "etcd1").splitlines() == [
+    assert describe_member_and_log(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {OLD_FATAL}", "  etcd1: third", "  etcd1: fourth")
     ]
 
 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
-    assert describe_instance(bench.applier, "etcd1", "etcd") == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
+    assert describe_instance_and_log(bench.applier, "etcd1", "etcd") == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
 
 
 FRAME = (
@@ -289,8 +289,8 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 @pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
-    assert describe_instance(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
-    assert describe_member(bench.applier, "etcd1").splitlines() == [
+    assert describe_instance_and_log(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
+    assert describe_member_and_log(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {PANIC}", "  etcd1: I | starting")
     ]
 
@@ -367,7 +367,7 @@ def test_an_election_is_triggered_on_a_survivor_that_starts_alone(bench: Bench) 
 
 
 def test_health_queries_run_directly_in_the_sessions_shell(bench: Bench) -> None:
-    is_healthy(bench.applier, "etcd1")
+    answers_linearizable_read(bench.applier, "etcd1")
     assert {asked.command.in_place for asked in bench.transport.asked} == {True}
 
 

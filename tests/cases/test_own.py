@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cli.root import run
+from fleetrecover.cli.root import run_command_line
 from fleetrecover.inventory.ansible import program
 
 HERE = Path(__file__).parent
@@ -42,7 +42,7 @@ def judge(expect: dict[str, Any], text: str, rc: int, value: Any) -> list[str]:
 def made(name: str, capsys: pytest.CaptureFixture[str]) -> list[str]:
     case = json.loads((HERE / name / "case.json").read_text())
     origin = str(HERE / name / case["input"]) if case["try"] == "init" else case["from"]
-    code = run(["init", "--from", origin, "-o", "-", *case.get("args", ())])
+    code = run_command_line(["init", "--from", origin, "-o", "-", *case.get("args", ())])
     said = capsys.readouterr()
     value = tomllib.loads(said.out) if code == 0 else {}
     expect = json.loads((HERE / name / "expect.json").read_text())

@@ -10,17 +10,17 @@ from typing import Any
 import pytest
 
 from fleetrecover.checks.base import Observed, SnapshotSeen
-from fleetrecover.checks.table import ALL, CheckReport, check_all
-from fleetrecover.checks.without import without
+from fleetrecover.checks.table import ALL, CheckReport, run_all_checks
+from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, PeerPort, Problem, Supervisor, SupervisorKind, Survey
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.report.metrics import Metrics
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.checks.exposition import read
 from tests.diagnosis.builders import EQUAL_HASHES, container_with_flags, healthy_survey, with_container, with_node_facts
 
@@ -28,7 +28,7 @@ NAMES = ("n1", "n2", "n3")
 
 
 def young(seen: Survey, **more: Any) -> SnapshotSeen:
-    taken = (seconds(seen.taken_at) or 0.0) - 3600
+    taken = (parse_iso_timestamp(seen.taken_at) or 0.0) - 3600
     values: dict[str, Any] = {"name": "s.db", "taken": taken, "whole": True}
     return SnapshotSeen("n1", **(values | more))
 
@@ -39,11 +39,11 @@ def observed(seen: Survey, **more: Any) -> Observed:
         "images": {name: {image: "sha256:1"} for name in NAMES},
         "snapshots": (young(seen),),
     }
-    return Observed(seen, conclude(seen, RecoverOptions(), EQUAL_HASHES), **(values | more))
+    return Observed(seen, diagnose_and_verify(seen, RecoverOptions(), EQUAL_HASHES), **(values | more))
 
 
 def report(seen: Survey, **more: Any) -> CheckReport:
-    return check_all(observed(seen, **more))
+    return run_all_checks(observed(seen, **more))
 
 
 def bad(made: CheckReport) -> dict[str, list[str]]:
@@ -82,7 +82,7 @@ def unit() -> Supervisor:
 
 
 def soon(seen: Survey) -> str:
-    return datetime.fromtimestamp((seconds(seen.taken_at) or 0) + 5 * 86400, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.fromtimestamp((parse_iso_timestamp(seen.taken_at) or 0) + 5 * 86400, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
 CHANGES: dict[str, tuple[Callable[[Survey], Survey], str, str]] = {
@@ -240,13 +240,13 @@ def test_each_code_belongs_to_one_check() -> None:
 
 
 def asked(seen: Survey, host: str) -> Any:
-    return without(seen, conclude(seen, RecoverOptions(), EQUAL_HASHES), host)
+    return assess_host_takedown(seen, diagnose_and_verify(seen, RecoverOptions(), EQUAL_HASHES), host)
 
 
 def test_one_of_three_may_be_taken_down_and_none_may_fail_meanwhile() -> None:
     found = asked(healthy_survey(), "n1")
     assert (found.allowed, found.voters, found.quorum, found.left, found.spare) == (True, 3, 2, 2, 0)
-    assert "none of them may fail meanwhile" in found.sentence
+    assert "none of them may fail meanwhile" in found.answer_text
 
 
 def test_no_member_may_be_taken_down_if_one_of_three_is_down() -> None:
@@ -254,7 +254,7 @@ def test_no_member_may_be_taken_down_if_one_of_three_is_down() -> None:
         healthy_survey(), "n3", status=None, reachable=False, problem=Problem("unreachable", "n3: refused")
     )
     assert not asked(down, "n1").allowed
-    assert "1 healthy voter of 3 is left" in asked(down, "n1").sentence
+    assert "1 healthy voter of 3 is left" in asked(down, "n1").answer_text
     assert asked(down, "n3").allowed, "it is down already: nothing is lost by it"
 
 
@@ -275,8 +275,8 @@ def test_check_exits_10_if_the_host_may_not_be_taken_down() -> None:
     down = with_node_facts(
         healthy_survey(), "n3", status=None, reachable=False, problem=Problem("unreachable", "n3: refused")
     )
-    assert check_all(observed(down), asked(down, "n1")).exit_code == 10
-    assert check_all(observed(healthy_survey()), asked(healthy_survey(), "n1")).exit_code == 0
+    assert run_all_checks(observed(down), asked(down, "n1")).exit_code == 10
+    assert run_all_checks(observed(healthy_survey()), asked(healthy_survey(), "n1")).exit_code == 0
 
 
 # --- metrics ---
@@ -286,10 +286,10 @@ def test_the_metrics_are_valid_and_match_the_report() -> None:
     metrics = Metrics()
     fine, ill = healthy_survey(), with_node_facts(healthy_survey(), "n1", clock_offset=90.0)
     ill = replace(ill, fleet=replace(ill.fleet, cluster='od"d\\na\nme'))
-    metrics.add(report(fine))
-    metrics.add(report(ill))
+    metrics.add_report(report(fine))
+    metrics.add_report(report(ill))
     metrics.add_failure("broken", 3)
-    found = read(metrics.text())
+    found = read(metrics.render())
     by_cluster = {
         dict(labels)["cluster"]: v for (name, labels), v in found.items() if name == "fleetrecover_check_exit_code"
     }

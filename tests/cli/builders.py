@@ -35,7 +35,7 @@ def type_on_terminal(situation, line, answers, directory, *, patches=(), hosts=N
         with acted(situation), ExitStack() as stack:
             for target, name, replacement in (*real, *patches):
                 stack.enter_context(mock.patch.object(target, name, replacement))
-            return root.run(line.split())
+            return root.run_command_line(line.split())
 
     env = {"TERM": "xterm", "NO_COLOR": "1", "HOME": str(directory), "FLEETRECOVER_STATE": str(directory)}
     answers = answers | {question: "\n" for question in (CONFIRM, DEAD) if question not in answers}

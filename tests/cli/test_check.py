@@ -15,7 +15,7 @@ from fleetrecover.checks.table import CheckReport
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import Unreachable
-from fleetrecover.flows.check import ClusterRow, check_many, worst
+from fleetrecover.flows.check import ClusterRow, check_clusters_in_directory, worst_exit_code
 from fleetrecover.model import Fleet
 from fleetrecover.report.metrics import Metrics
 from tests.checks.exposition import read
@@ -39,7 +39,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
     def command(*words: str, second: Any = None) -> tuple[int, str, str]:
         monkeypatch.setattr("fleetrecover.remote.open_transport", lambda *_: transport(second))
         settings._consoles.clear()
-        code = root.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
+        code = root.run_command_line(["--inventory", str(tmp_path / "hosts.toml"), *words])
         return code, *capsys.readouterr()
 
     return command
@@ -110,7 +110,7 @@ def test_check_all_has_a_row_for_each_inventory_even_an_invalid_one(run: Any, tm
 def test_a_duplicate_cluster_name_gets_its_own_error_row(tmp_path: Path) -> None:
     for name in ("a", "b"):
         (tmp_path / f"{name}.toml").write_text(inventory("same"))
-    first, second = check_many(tmp_path, lambda _: transport())
+    first, second = check_clusters_in_directory(tmp_path, lambda _: transport())
     assert (first.cluster, first.verdict != "") == ("same", True)
     assert (second.cluster, second.exit_code, second.verdict) == ("b", 3, "")
     assert f"also used by {tmp_path / 'a.toml'}" in second.error
@@ -140,7 +140,7 @@ def test_check_all_limits_concurrency_and_closes_every_transport(tmp_path: Path)
             made.append(Counted({"etcd1": sound(1), "etcd2": sound(2)}))
             return made[-1]
 
-    rows = check_many(tmp_path, reach, at_once=4)
+    rows = check_clusters_in_directory(tmp_path, reach, at_once=4)
     assert [row.cluster for row in rows] == [f"c{number:02}" for number in range(30)]
     assert 1 <= most[0] <= 4
     assert all(each.closed for each in made)
@@ -152,7 +152,7 @@ def test_an_internal_error_is_reported_in_its_clusters_row(tmp_path: Path) -> No
     def reach(_: Fleet) -> FakeTransport:
         raise ZeroDivisionError("that")
 
-    [row] = check_many(tmp_path, reach)
+    [row] = check_clusters_in_directory(tmp_path, reach)
     assert (row.exit_code, row.verdict) == (1, "")
     assert "ZeroDivisionError" in row.error
 
@@ -161,7 +161,7 @@ def test_an_internal_error_is_reported_in_its_clusters_row(tmp_path: Path) -> No
     ("codes", "code"), [([0, 0], 0), ([0, 10], 10), ([10, 12], 12), ([12, 11, 3], 11), ([0, 3], 3), ([3, 10], 10)]
 )
 def test_check_all_exits_with_the_worst_code(codes: list[int], code: int) -> None:
-    assert worst([ClusterRow(str(n), str(n), 3, each) for n, each in enumerate(codes)]) == code
+    assert worst_exit_code([ClusterRow(str(n), str(n), 3, each) for n, each in enumerate(codes)]) == code
 
 
 def estate(folder: Path, count: int) -> tuple[int, int, str]:
@@ -178,12 +178,12 @@ def estate(folder: Path, count: int) -> tuple[int, int, str]:
         return made[-1]
 
     def keep(report: CheckReport) -> None:
-        metrics.add(report)
+        metrics.add_report(report)
         held.append(weakref.ref(report))
         most[0] = max(most[0], sum(each() is not None for each in held))
 
-    check_many(folder, reach, keep, at_once=4)
-    return sum(len(each.asked) for each in made), most[0], metrics.text()
+    check_clusters_in_directory(folder, reach, keep, at_once=4)
+    return sum(len(each.asked) for each in made), most[0], metrics.render()
 
 
 @pytest.mark.long

@@ -13,8 +13,8 @@ from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.facts import Problem, RunDir
-from fleetrecover.flows.session import new_run
-from fleetrecover.records.documents import log_document
+from fleetrecover.flows.session import generate_run_id
+from fleetrecover.records.documents import wal_document
 from fleetrecover.util import parsing
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey
@@ -48,7 +48,7 @@ def run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureF
         transport = FakeTransport({"etcd1": first, "etcd2": second, "node": first})
         monkeypatch.setattr("fleetrecover.remote.open_transport", lambda *_: transport)
         settings._consoles.clear()
-        code = root.run(["--inventory", str(tmp_path / "hosts.toml"), *words])
+        code = root.run_command_line(["--inventory", str(tmp_path / "hosts.toml"), *words])
         out, err = capsys.readouterr()
         return code, out, err
 
@@ -156,29 +156,29 @@ class TestLogSound:
     """`log.sound` in the JSON is what it says."""
 
     def test_the_json_marks_a_readable_wal_as_intact(self) -> None:
-        document = log_document(node(1, log(1, [(2, 20)], commit=20)))
+        document = wal_document(node(1, log(1, [(2, 20)], commit=20)))
         assert document is not None
         assert document["sound"] is True
 
     def test_the_json_marks_a_corrupt_wal_as_not_intact(self) -> None:
-        document = log_document(node(1, log_problem=Problem("corrupt", "the checksum does not match")))
+        document = wal_document(node(1, log_problem=Problem("corrupt", "the checksum does not match")))
         assert document is not None
         assert (document["sound"], document["index"]) == (False, None)
 
     def test_the_json_is_null_for_a_missing_or_unread_wal(self) -> None:
-        assert log_document(node(1, log_problem=Problem("missing", "no WAL there"))) is None
-        assert log_document(node(1)) is None
+        assert wal_document(node(1, log_problem=Problem("missing", "no WAL there"))) is None
+        assert wal_document(node(1)) is None
 
     def test_the_json_marks_a_wal_behind_its_database_as_not_intact(self) -> None:
         from fleetrecover.etcd.bbolt import DbFacts
 
         values = dict.fromkeys(DbFacts.__dataclass_fields__, 0)
         db = DbFacts(**{**values, "consistent_index": 21, "stable": True})  # type: ignore[arg-type]
-        document = log_document(node(1, log(1, [(2, 20)], commit=20), db=db))
+        document = wal_document(node(1, log(1, [(2, 20)], commit=20), db=db))
         assert document is not None
         assert document["sound"] is False
         level = DbFacts(**{**values, "consistent_index": 20, "stable": True})  # type: ignore[arg-type]
-        document = log_document(node(1, log(1, [(2, 20)], commit=20), db=level))
+        document = wal_document(node(1, log(1, [(2, 20)], commit=20), db=level))
         assert document is not None
         assert document["sound"] is True
 
@@ -201,7 +201,7 @@ def test_an_out_of_range_node_clock_changes_no_exit_code(run: Any, words: list[s
 @pytest.mark.parametrize("name", ["r99999999T999999Z-0000", "r99991231T235959Z-0000"])
 def test_a_run_id_with_an_out_of_range_date_does_not_prevent_a_new_run(name: str) -> None:
     keeps = (RunDir(name, "/d", None), RunDir("r30000101T000000Z-0000", "/d", None))
-    assert new_run(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")
+    assert generate_run_id(survey(node(1, log(1, [(1, 3)]), keeps=keeps))).startswith("r30000101T000001Z-")
 
 
 @pytest.mark.parametrize(("origin", "code"), [("10.0.0.2", 12), ("10.0.0.2:2222", 3), ("10.0.0.9", 3)])

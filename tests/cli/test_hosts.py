@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cli.context import settings
-from fleetrecover.cli.root import run
+from fleetrecover.cli.root import run_command_line
 from fleetrecover.errors import HostKeyProblem
-from fleetrecover.remote.config.tokens import login
+from fleetrecover.remote.config.tokens import find_login_name
 
 INVENTORY = """cluster = "prod"
 [ssh]
@@ -51,7 +51,7 @@ def bastion(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_hosts_prints_the_documented_json(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["hosts", "--json"]) == 0
+    assert run_command_line(["hosts", "--json"]) == 0
     found = json.loads(capsys.readouterr().out)
     assert list(found) == ["schema", "cluster", "hosts"]
     assert (found["schema"], found["cluster"]) == (1, "prod")
@@ -90,12 +90,12 @@ def test_hosts_prints_the_documented_json(capsys: pytest.CaptureFixture[str]) ->
 
 
 def test_hosts_prints_each_login_and_the_ssh_client(capsys: pytest.CaptureFixture[str]) -> None:
-    assert run(["hosts"]) == 0
+    assert run_command_line(["hosts"]) == 0
     said = capsys.readouterr().out
     assert "etcd1: core@10.0.0.11 port 2222\n  through    ops@bastion port 2200\n" in said
     assert "  keys       /k, /c (certificate), agent /agent\n  host keys  /kh, as second\n" in said
     assert "  runs as    core; root via docker, if core may use it\n" in said
-    assert f"  runs as    {login()}" in said
+    assert f"  runs as    {find_login_name()}" in said
     assert "SSH client: Paramiko" in said
 
 
@@ -104,16 +104,16 @@ def test_hosts_opens_no_connection(monkeypatch: pytest.MonkeyPatch, capsys: pyte
         raise AssertionError("it connects")
 
     monkeypatch.setattr(socket.socket, "connect", never)
-    assert run(["hosts", "--json"]) == 0
+    assert run_command_line(["hosts", "--json"]) == 0
 
 
 def test_a_bad_ssh_configuration_is_exit_3_with_file_and_line(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (tmp_path / "config").write_text("Host etcd2\n  Prot 22\n")
-    assert run(["hosts", "--json"]) == 3
+    assert run_command_line(["hosts", "--json"]) == 3
     assert "config" in capsys.readouterr().err
-    assert run(["diagnose"]) == 3
+    assert run_command_line(["diagnose"]) == 3
     said = capsys.readouterr().err.lower()
     assert f"{tmp_path}/config".lower() in said
     assert "line 2" in said
@@ -144,7 +144,7 @@ def test_init_and_diagnose_report_an_unknown_host_key_alike(
             """Nothing is open."""
 
     monkeypatch.setattr("fleetrecover.remote.open_transport", lambda *_: Refusing())
-    assert run(["init", "--from", "root@etcd9", "-o", "-"]) == 12
+    assert run_command_line(["init", "--from", "root@etcd9", "-o", "-"]) == 12
     said = capsys.readouterr().err
     assert "its host key is not in /kh" in said
     assert "→ compare the fingerprint" in said

@@ -34,7 +34,7 @@ def run(tmp_path, monkeypatch, capsys):
         monkeypatch.setattr(settings, "_consoles", {})
         if text is not None:
             Path(name).write_text(text, encoding="utf-8")
-        code = root.run([*command.split(), name])
+        code = root.run_command_line([*command.split(), name])
         said = capsys.readouterr()
         return code, " ".join((said.out + said.err).split())
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cli.interrupt import told
+from fleetrecover.cli.interrupt import build_interrupted_error
 from fleetrecover.report.waits import Wait, Waits
 
 ROOT = Path(__file__).parents[2]
@@ -164,22 +164,22 @@ def steps(*names: str) -> tuple[Wait, ...]:
     ],
 )
 def test_the_hint_after_ctrl_c_depends_on_the_command(command: str, hint: str) -> None:
-    assert told(command, steps("etcd1"), 0, "r1").hint == hint
-    between = told(command, (), 3, "r1")
+    assert build_interrupted_error(command, steps("etcd1"), 0, "r1").hint == hint
+    between = build_interrupted_error(command, (), 3, "r1")
     assert between.hint == hint and "between two steps of run r1" in between.message
 
 
 def test_an_interrupted_save_does_not_claim_that_nothing_was_changed() -> None:
-    assert told("save", (), 0, "").message == "interrupted"
-    assert told("recover", (), 0, "").message == "interrupted; nothing was changed"
+    assert build_interrupted_error("save", (), 0, "").message == "interrupted"
+    assert build_interrupted_error("recover", (), 0, "").message == "interrupted; nothing was changed"
 
 
 def test_a_plain_wait_is_not_listed_as_a_running_step() -> None:
     waits = Waits(lambda _: None)
     waits.begin("etcd1", "no answer yet")
-    assert waits.steps() == ()
+    assert waits.list_running_steps() == ()
 
 
 def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
-    assert "fleetrecover undo r1" in (told("recover", (), 1, "r1").hint or "")
-    assert told("recover", (), 1, "r1", undoable=False).hint == "`fleetrecover recover` resumes it"
+    assert "fleetrecover undo r1" in (build_interrupted_error("recover", (), 1, "r1").hint or "")
+    assert build_interrupted_error("recover", (), 1, "r1", undoable=False).hint == "`fleetrecover recover` resumes it"

@@ -138,7 +138,7 @@ def check(make: Maker, seed: int, at: Path, capsys: pytest.CaptureFixture[str]) 
     words = make(random.Random(f"{make.__name__} {seed}"), at)
     settings._consoles.clear()
     try:
-        code = root.run(words)
+        code = root.run_command_line(words)
     except Exception as error:
         raise AssertionError(f"{make.__name__}, seed {seed}: {words} ended in a traceback") from error
     out, err = capsys.readouterr()

@@ -10,12 +10,12 @@ import pytest
 
 from fleetrecover.cli import manpage, root
 from fleetrecover.cli.group import EXAMPLES
-from fleetrecover.cli.root import program
+from fleetrecover.cli.root import build_click_group
 from fleetrecover.planning.methods.registry import METHODS
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
-    page, found = manpage.page(program()).replace("\\-", "-"), manpage.all_entries(program())
+    page, found = manpage.render_man_page(build_click_group()).replace("\\-", "-"), manpage.list_manual_entries(build_click_group())
     assert {"snapshot restore", "lab up", "diagnose", "support", ""} <= {each.path for each in found}
     for each in found:
         assert not each.path or f".SS fleetrecover {each.path} " in page
@@ -28,13 +28,13 @@ def test_every_command_option_and_example_is_in_the_page() -> None:
 
 
 def test_the_help_shows_examples(capsys: pytest.CaptureFixture[str]) -> None:
-    assert root.run(["diagnose", "--help"]) == 0
+    assert root.run_command_line(["diagnose", "--help"]) == 0
     assert "Examples:\n    fleetrecover diagnose\n" in capsys.readouterr().out
 
 
 def completed(*words: str) -> set[str]:
     """What bash offers after these words."""
-    script = manpage.completion(program(), "bash")
+    script = manpage.render_completion_script(build_click_group(), "bash")
     asked = f"{script}\nCOMP_WORDS=({' '.join(repr(word) for word in words)})\nCOMP_CWORD={len(words) - 1}\n"
     asked += "_fleetrecover; printf '%s\\n' \"${COMPREPLY[@]}\""
     done = subprocess.run(["bash"], input=asked, capture_output=True, text=True, check=True)
@@ -66,18 +66,18 @@ def test_bash_offers_values_and_no_flag_where_a_value_is_due(tmp_path, monkeypat
 
 @pytest.mark.parametrize("command", ["recover", "snapshot prune", "lab up", "drill", "undelete"])
 def test_the_help_shows_none_of_the_parsers_types(command: str, capsys: pytest.CaptureFixture[str]) -> None:
-    assert root.run([*command.split(), "--help"]) == 0
+    assert root.run_command_line([*command.split(), "--help"]) == 0
     assert not re.search(r"<\w+ ?\w*>|x[<>]=|INTEGER", capsys.readouterr().out)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("shell", manpage.SHELLS)
 def test_each_shell_can_read_its_script(shell: str) -> None:
-    script = manpage.completion(program(), shell)
+    script = manpage.render_completion_script(build_click_group(), shell)
     assert "diagnose" in script and "restore" in script
     if shutil.which(shell) is not None:
         subprocess.run([shell, "-n"], input=script, text=True, check=True)
 
 
 def test_another_shell_is_refused() -> None:
-    assert root.run(["completion", "tcsh"]) == 2
+    assert root.run_command_line(["completion", "tcsh"]) == 2

@@ -12,7 +12,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Problem
-from fleetrecover.language.message import paragraphs
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning._lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.planning.undelete import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
@@ -43,7 +43,7 @@ def one_silent():
 def two_sides(writes):
     """n1 is stopped. n2 and n3 were wiped, and serve a new cluster that has so many writes."""
     survey = serving().survey()
-    cluster = survey.serving[0].cluster_id
+    cluster = survey.healthy_statuses[0].cluster_id
     for number in (2, 3):
         node = survey.node(f"n{number}")
         fresh = log(number, [(1, 3), (2, 6)], cluster=cluster, salt=7, writes=writes)
@@ -57,7 +57,7 @@ def two_sides(writes):
 def returned():
     """A recorded recovery went on without n3, whose log goes beyond the survivor's."""
     survey = serving().survey()
-    cluster, members = survey.serving[0].cluster_id, survey.nodes[0].members[:2]
+    cluster, members = survey.healthy_statuses[0].cluster_id, survey.nodes[0].members[:2]
     record = finished_run_dir(FIRST_RUN, replace(FORK_PROOF, cluster_id=cluster, last=30))
     for number in (1, 2):
         own = log(number, [(4, 30), (NEW_TERM, 9)], cluster=cluster, voters=(1, 2))
@@ -136,7 +136,7 @@ def test_no_question_is_asked_about_a_host_that_is_alive_or_no_member(why, tmp_p
     survey = away(serving(), "n1" if why == "is-the-leader" else "n3").survey()
     if why == "refuses-the-login":
         survey = with_node_facts(survey, "n3", problem=Problem("login", "n3: permission denied"))
-    for node in survey.healthy if why == "is-no-member" else ():
+    for node in survey.healthy_nodes if why == "is-no-member" else ():
         survey = with_node_facts(survey, node.name, members=node.members[:2])
     done = type_on_terminal(Situation(survey), "recover", {}, tmp_path)
     assert (done.code, done.asked) == (10, ())
@@ -182,7 +182,7 @@ def test_giving_up_the_running_cluster_for_a_returned_member_is_a_loss(tmp_path)
 @pytest.mark.parametrize(("answer", "refuses"), [("fake\n", False), ("\n", False), ("fake\n", True)])
 def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_run(answer, refuses, tmp_path):
     left = "Left to do: start n2."
-    advice = paragraphs([undelete_from_backup_advice(replace(LOST, backup="/k/original")), left])
+    advice = join_paragraphs([undelete_from_backup_advice(replace(LOST, backup="/k/original")), left])
     losses = replace(LOST.summarize_losses("n1"), backed_up=("n3",))
     repair = RecoveryReport(FIRST_RUN, "recovered", Remedy.REPAIR, None, 1, 1, None, None, None, exit_code=10)
     repair = replace(repair, next=advice, after_undelete=left, losses=losses)

@@ -173,8 +173,8 @@ def test_report_finds_a_run_by_its_last_four_characters(tmp_path: Path) -> None:
 
 
 def test_global_options_are_moved_before_the_command() -> None:
-    assert root.hoist(["diagnose", "-V", "--json"]) == ["-V", "--json", "diagnose"]
-    assert root.command_of(root.hoist(["undo", "r1", "--inventory", "x"])) == "undo"
+    assert root.hoist_global_options(["diagnose", "-V", "--json"]) == ["-V", "--json", "diagnose"]
+    assert root.find_command_name(root.hoist_global_options(["undo", "r1", "--inventory", "x"])) == "undo"
 
 
 @pytest.mark.long
@@ -187,19 +187,19 @@ def test_an_unknown_method_exits_2_and_lists_the_methods(tmp_path: Path) -> None
 
 
 def test_the_help_groups_commands_by_task_and_hides_aliases(capsys: pytest.CaptureFixture[str]) -> None:
-    assert root.run(["--help"]) == 0
+    assert root.run_command_line(["--help"]) == 0
     listed = capsys.readouterr().out.partition("Recover a cluster:")[2]
     assert re.findall(r"(?m)^  (\S+)", listed)[:3] == ["init", "diagnose", "recover"] and "Commands:" not in listed
-    hidden = [name for name, command in root.program().commands.items() if command.hidden]
+    hidden = [name for name, command in root.build_click_group().commands.items() if command.hidden]
     assert hidden and not set(hidden) & set(re.findall(r"(?m)^  (\S+)", listed))
 
 
 def test_the_help_of_recover_has_its_main_options_first_and_every_option_once(capsys) -> None:
-    assert root.run(["recover", "--help"]) == 0
+    assert root.run_command_line(["recover", "--help"]) == 0
     sections = [re.findall(r"(?m)^  (?:-\w, )?(--\S+)", each) for each in capsys.readouterr().out.split("\n\n")]
     main, *others = filter(None, sections)
     assert main == ["--from", "--dead", "--dry-run", "--yes"] and max(map(len, others)) <= 6
-    options = [max(each.opts, key=len) for each in root.program().commands["recover"].params]
+    options = [max(each.opts, key=len) for each in root.build_click_group().commands["recover"].params]
     assert sorted(sum(others, main)) == sorted([*options, "--help"])
 
 
@@ -223,7 +223,7 @@ def test_the_help_of_recover_has_its_main_options_first_and_every_option_once(ca
 )
 def test_a_habit_from_another_tool_works_or_names_the_right_words(typed, code, answer, capsys):
     settings._consoles.clear()
-    assert root.run(typed.split()) == code
+    assert root.run_command_line(typed.split()) == code
     assert answer in "".join(capsys.readouterr())
 
 
@@ -237,9 +237,9 @@ def test_a_dry_run_of_undo_or_clean_shows_the_plan_and_sends_no_command(typed):
 
 def test_a_dry_run_with_json_prints_the_commands_usual_document(capsys):
     with acted(Situation(recovered(lost()).survey())):
-        assert root.run(["undo", "--last", "--dry-run", "--json"]) == 0
+        assert root.run_command_line(["undo", "--last", "--dry-run", "--json"]) == 0
         undo = json.loads(capsys.readouterr().out)
-        assert root.run(["clean", "--finished", "--dry-run", "--json"]) == 0
+        assert root.run_command_line(["clean", "--finished", "--dry-run", "--json"]) == 0
         [clean] = json.loads(capsys.readouterr().out)["runs"]
     assert (undo["outcome"], clean["outcome"], undo["nodes"]) == ("dry-run", "dry-run", ["n1", "n2", "n3"])
 
@@ -247,7 +247,7 @@ def test_a_dry_run_with_json_prints_the_commands_usual_document(capsys):
 def test_clean_finished_shows_the_loss_of_each_run_that_one_accept_loss_covers(monkeypatch):
     survey = recovered(lost()).survey()
     nodes = [
-        replace(node, keeps=(*node.keeps, *(replace(each, run="r9") for each in node.keeps))) for node in survey.nodes
+        replace(node, keeps=(*node.run_dirs, *(replace(each, run="r9") for each in node.run_dirs))) for node in survey.nodes
     ]
 
     def lead(_survey, run, *, originals_only=False):

@@ -11,9 +11,9 @@ from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
 from cryptography.hazmat.primitives.serialization import Encoding
 
-from fleetrecover.cluster.certificates import files_missing, read_certificate
+from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, file_findings, validity_findings
+from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, tls_file_findings, certificate_validity_findings
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from tests.diagnosis.builders import unreachable_node
@@ -34,7 +34,7 @@ def pem(begins: datetime = NOW - 9 * DAY, ends: datetime = NOW + DAY) -> bytes:
 
 
 def read(cert: bytes, ca: bytes = b"", *, state: str = "there", key: str = "there", at: datetime = NOW) -> Certificate:
-    return read_certificate(CertificateBytes(FILES, cert, ca, None, (state, key, "there")), at)
+    return parse_and_check_certificate(CertificateBytes(FILES, cert, ca, None, (state, key, "there")), at)
 
 
 @pytest.mark.parametrize(
@@ -76,32 +76,32 @@ def test_a_ca_bundle_expires_with_its_last_certificate(days: list[int], ended: s
 @pytest.mark.parametrize(("key", "told"), [(FILES.key, FILES.key), ("", FILES.cert)])
 def test_a_key_mismatch_names_the_key_file_if_it_is_known(key: str, told: str) -> None:
     odd = replace(read(pem()), key=key, key_matches=False)
-    assert [fault.path for fault in files_missing(node(1, certificates=(odd,)))] == [told]
+    assert [fault.path for fault in list_tls_file_faults(node(1, certificates=(odd,)))] == [told]
 
 
 def test_no_file_is_copied_from_a_host_whose_etcd_does_not_use_it() -> None:
     lacking = node(1, certificates=(read(pem(), key="missing"),))
     other = node(2, certificates=(replace(read(pem()), key="/ssl/other-key.pem"),))
-    [found] = file_findings(survey(lacking, other), lacking)
+    [found] = tls_file_findings(survey(lacking, other), lacking)
     assert found.advice.startswith("restore the matching file from a backup")
 
 
 def test_with_a_clock_behind_the_advice_is_to_correct_it_and_not_to_renew() -> None:
     behind = node(1, certificates=(read(pem(NOW - SECOND), at=NOW - DAY),), clock_offset=-DAY.total_seconds())
-    [found] = validity_findings(survey(behind), behind)
+    [found] = certificate_validity_findings(survey(behind), behind)
     assert found.message.endswith("is not valid before 2026-01-02T11:59:59Z")
     assert found.advice.startswith("etcd1's clock shows 2026-01-01") and ": correct it" in found.advice
 
 
 def test_a_certificate_that_became_valid_after_the_probe_is_accepted() -> None:
     there = node(1, certificates=(read(pem(NOW), at=NOW - SECOND),))
-    assert not list(validity_findings(survey(there), there))
+    assert not list(certificate_validity_findings(survey(there), there))
 
 
 @pytest.mark.parametrize("begins", [NOW - DAY, NOW])
 def test_a_certificate_that_expires_in_the_second_of_the_survey_must_be_renewed(begins: datetime) -> None:
     there = node(1, certificates=(read(pem(begins, NOW), at=NOW + SECOND / 2),))
-    [found] = validity_findings(survey(there), there)
+    [found] = certificate_validity_findings(survey(there), there)
     assert found.message.endswith("expired 2026-01-02T12:00:00Z") and found.advice.startswith("renew it")
 
 

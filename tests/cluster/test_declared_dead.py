@@ -6,17 +6,17 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.declared_dead import dead_argument_for, dead_but_responding, resolved
-from fleetrecover.cluster.leaders import leader_just_stopped
-from fleetrecover.cluster.members import ClusterMember, members_of
+from fleetrecover.cluster.declared_dead import dead_argument_for, find_responding_dead_hosts, resolve_dead_arguments
+from fleetrecover.cluster.leaders import is_reported_leader_stopped
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead, validate_options
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond, validate_dead_and_survivor
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import LiveMember, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Host
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.survivor.accounting import unaccounted
+from fleetrecover.survivor.accounting import find_unaccounted_voters
 from tests.cluster.builders import with_member_name
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
@@ -33,14 +33,14 @@ def away(number: int, kind: str) -> NodeFacts:
 )
 def test_only_an_unreachable_host_can_be_declared_dead(kind: str, lives: bool) -> None:
     seen, wish = survey(node(1, log(1, [(1, 3)])), away(2, kind)), RecoverOptions(frozenset({"etcd2"}))
-    assert [n.name for n in dead_but_responding(seen, wish)] == (["etcd2"] if lives else [])
-    assert dead_but_responding(seen, RecoverOptions()) == ()
+    assert [n.name for n in find_responding_dead_hosts(seen, wish)] == (["etcd2"] if lives else [])
+    assert find_responding_dead_hosts(seen, RecoverOptions()) == ()
     if lives:
         with pytest.raises(Refused, match="the login failed: it said so") as refused:
-            refuse_living_dead(seen, wish)
+            refuse_dead_hosts_that_respond(seen, wish)
         assert "fix the login to" in (refused.value.hint or "")
     else:
-        refuse_living_dead(seen, wish)
+        refuse_dead_hosts_that_respond(seen, wish)
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ def test_only_an_unreachable_host_can_be_declared_dead(kind: str, lives: bool) -
 def test_the_refusal_says_how_far_a_responding_dead_host_is_ahead(mine: list[tuple[int, int]], told: str) -> None:
     seen = survey(node(1, log(1, mine)), node(2, log(2, [(1, 3), (2, 8)])), node(3, log(3, [(1, 3)])))
     with pytest.raises(Refused) as refused:
-        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1"})))
+        refuse_dead_hosts_that_respond(seen, RecoverOptions(frozenset({"etcd1"})))
     assert told in refused.value.message
     assert refused.value.hint is not None and refused.value.hint.startswith("leave --dead etcd1 out")
     assert "stopped like the others, and its WAL counts" in refused.value.hint
@@ -65,18 +65,18 @@ def test_the_refusal_says_how_far_a_responding_dead_host_is_ahead(mine: list[tup
 def test_the_refusal_says_if_the_dead_host_has_the_only_wal_or_is_healthy() -> None:
     only = survey(node(1, log(1, [(1, 3)])), node(2))
     with pytest.raises(Refused, match="the only readable WAL"):
-        refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"})))
+        refuse_dead_hosts_that_respond(only, RecoverOptions(frozenset({"etcd1"})))
     well = survey(node(1, status=status(1, healthy=True), members=members(1, 2)), node(2))
     with pytest.raises(Refused, match="its etcd is healthy"):
-        refuse_living_dead(well, RecoverOptions(frozenset({"etcd1"})))
+        refuse_dead_hosts_that_respond(well, RecoverOptions(frozenset({"etcd1"})))
     # where it is the survivor, too, the words contradict each other, which is another error
-    refuse_living_dead(only, RecoverOptions(frozenset({"etcd1"}), survivor="etcd1"))
+    refuse_dead_hosts_that_respond(only, RecoverOptions(frozenset({"etcd1"}), survivor="etcd1"))
 
 
 def test_a_hosts_address_counts_as_its_name() -> None:
     found = survey(node(1, log(1, [(2, 5)])), away(2, "unreachable"))
     typed = frozenset({found.node("etcd2").host.address, "10.9.9.9"})
-    assert resolved(found, RecoverOptions(typed)).dead == {"etcd2", "10.9.9.9"}
+    assert resolve_dead_arguments(found, RecoverOptions(typed)).dead == {"etcd2", "10.9.9.9"}
 
 
 def test_a_dead_argument_keeps_the_member_id_that_the_run_recorded() -> None:
@@ -86,7 +86,7 @@ def test_a_dead_argument_keeps_the_member_id_that_the_run_recorded() -> None:
     keep = RunDir(RUN, "/k", pin, containers=True)
 
     def means(keep: RunDir) -> frozenset[str]:
-        return resolved(survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))).dead
+        return resolve_dead_arguments(survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))).dead
 
     assert means(keep) == {"3"}
     assert means(replace(keep, finished=True)) == {"3"}, "it is nobody's name any more"
@@ -99,21 +99,21 @@ def test_a_dead_argument_is_refused_once_the_members_disk_is_back() -> None:
     closed = node(1, log(1, [(1, 3)]), keeps=(RunDir(RUN, "/k", pin, finished=True),))
     back = replace(node(2, log(3, [(1, 9)])), host=Host("etcd2", "10.0.0.3"))
     wish = RecoverOptions(frozenset({"etcd3"}))
-    assert resolved(survey(closed, node(2)), wish).dead == {"3"}
-    assert resolved(survey(closed, back), wish).dead == {"etcd2"}
+    assert resolve_dead_arguments(survey(closed, node(2)), wish).dead == {"3"}
+    assert resolve_dead_arguments(survey(closed, back), wish).dead == {"etcd2"}
     with pytest.raises(Refused, match="etcd2 responds to SSH") as refused:
-        refuse_living_dead(survey(closed, back), wish)
+        refuse_dead_hosts_that_respond(survey(closed, back), wish)
     assert (refused.value.hint or "").startswith("leave --dead etcd3 out")
 
 
 def test_a_dead_argument_resolves_from_a_host_name_member_name_or_id() -> None:
     seen = survey(node(1, log(1, [(1, 3)], voters=(1, 2, 10))), node(2))
-    assert resolved(seen, RecoverOptions(frozenset({"etcd2"}))).dead == {"etcd2"}
-    assert resolved(seen, RecoverOptions(frozenset({"a"}))).dead == {"a"}
-    assert resolved(seen, RecoverOptions(frozenset({"etcd10"}))).dead == {"a"}
-    once = resolved(seen, RecoverOptions(frozenset({"etcd10", "nobody"})))
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd2"}))).dead == {"etcd2"}
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"a"}))).dead == {"a"}
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd10"}))).dead == {"a"}
+    once = resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd10", "nobody"})))
     assert once.dead == {"a", "nobody"}
-    assert resolved(seen, once) == once
+    assert resolve_dead_arguments(seen, once) == once
 
 
 def test_a_reused_member_name_means_the_newest_member() -> None:
@@ -122,9 +122,9 @@ def test_a_reused_member_name_means_the_newest_member() -> None:
     newest = with_member_name(newest, "etcd3", 9)
     now = newest.configuration
     seen = survey(node(1, newest), node(2, older))
-    both = {seat.id: seat for seat in (*members_of(seen, now), *members_of(seen, older.configuration))}
+    both = {seat.id: seat for seat in (*members_of_configuration(seen, now), *members_of_configuration(seen, older.configuration))}
     assert {member: dead_argument_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
-    assert resolved(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
 
 
 def test_the_live_leader_is_not_removed_even_if_declared_dead() -> None:
@@ -140,35 +140,35 @@ def test_the_live_leader_is_not_removed_even_if_declared_dead() -> None:
 def test_a_stopped_member_that_followers_still_report_as_leader_has_just_stopped() -> None:
     gone = node(1, log(1, [(2, 20)]), containers=())
     others = [node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1)) for n in (2, 3)]
-    assert leader_just_stopped(survey(gone, *others))
-    assert not leader_just_stopped(survey(replace(gone, containers=(container(),)), *others)), "it runs"
+    assert is_reported_leader_stopped(survey(gone, *others))
+    assert not is_reported_leader_stopped(survey(replace(gone, containers=(container(),)), *others)), "it runs"
     elected = [replace(each, status=status(n, healthy=True, leader=3)) for n, each in zip((2, 3), others, strict=True)]
-    assert not leader_just_stopped(survey(gone, *elected))
+    assert not is_reported_leader_stopped(survey(gone, *elected))
 
 
 def test_an_unreachable_voter_is_unaccounted_for_even_without_a_readable_wal() -> None:
     seen = survey(node(1), node(2), replace(node(3), reachable=False, problem=Problem("unreachable", "it is off")))
     known = [ClusterMember(n, f"etcd{n}", (), False, f"etcd{n}") for n in (1, 2, 3)]
-    assert unaccounted(seen, RecoverOptions(), known) == ("etcd3",)
-    assert unaccounted(seen, RecoverOptions(frozenset({"etcd3"})), known) == ()
+    assert find_unaccounted_voters(seen, RecoverOptions(), known) == ("etcd3",)
+    assert find_unaccounted_voters(seen, RecoverOptions(frozenset({"etcd3"})), known) == ()
 
 
 def test_the_second_of_two_missing_members_of_one_name_is_called_by_its_id() -> None:
     known = [ClusterMember(n, "twin", (), False, None) for n in (7, 8)]
-    assert unaccounted(survey(node(1)), RecoverOptions(), known) == ("twin", known[1].by_id)
+    assert find_unaccounted_voters(survey(node(1)), RecoverOptions(), known) == ("twin", known[1].id_label)
 
 
 def test_of_two_members_with_one_name_dead_means_the_one_without_a_host() -> None:
     both = with_member_name(log(1, [(1, 3)], voters=(1, 2, 9)), "etcd7", 2, 9)
     now = both.configuration
     seen = survey(node(1, both), node(2))
-    assert resolved(seen, RecoverOptions(frozenset({"etcd7"}))).dead == {"9"}
-    by_id = {seat.id: seat for seat in members_of(seen, now)}
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd7"}))).dead == {"9"}
+    by_id = {seat.id: seat for seat in members_of_configuration(seen, now)}
     assert (dead_argument_for(seen, by_id[2]), dead_argument_for(seen, by_id[9])) == ("etcd2", "9"), (
         "the name is another one's, too"
     )
     alone = replace(seen, nodes=seen.nodes[:1])
-    apart = {seat.id: seat for seat in members_of(alone, now)}
+    apart = {seat.id: seat for seat in members_of_configuration(alone, now)}
     assert dead_argument_for(alone, apart[9]) == "9"
 
 
@@ -176,7 +176,7 @@ def test_a_member_named_like_another_host_is_declared_dead_by_its_id() -> None:
     """`--dead etcd2` would mean the host."""
     found = with_member_name(log(1, [(1, 3)], voters=(1, 9)), "etcd2", 9)
     seen = survey(node(1, found), node(2, log(5, [(1, 2)])))
-    seat = next(seat for seat in members_of(seen, found.configuration) if seat.id == 9)
+    seat = next(seat for seat in members_of_configuration(seen, found.configuration) if seat.id == 9)
     assert dead_argument_for(seen, replace(seat, host=None)) == "9"
 
 
@@ -186,18 +186,18 @@ def test_a_dead_name_is_resolved_from_healthy_members_and_never_from_an_empty_cl
         return tuple(replace(each, name="gone") if each.id == member else each for each in members(1, 2, 7, 8))
 
     ill, well = node(1, status=status(1), members=listed(7)), node(2, status=status(2, healthy=True), members=listed(8))
-    assert resolved(survey(ill, well), RecoverOptions(frozenset({"gone"}))).dead == {"8"}
+    assert resolve_dead_arguments(survey(ill, well), RecoverOptions(frozenset({"gone"}))).dead == {"8"}
     empty = log(1, [(1, 30)], voters=(1, 2, 7), writes=0, cluster=8)
     full = log(2, [(1, 3), (2, 9)], voters=(1, 2, 8))
     blank = node(1, empty, containers=(container("exited"),))
-    assert resolved(survey(blank, node(2, full)), RecoverOptions(frozenset({"etcd7", "etcd8"}))).dead == {"etcd7", "8"}
-    assert resolved(survey(node(1, full)), RecoverOptions(frozenset({"g"}))).dead == {"g"}, "no number"
+    assert resolve_dead_arguments(survey(blank, node(2, full)), RecoverOptions(frozenset({"etcd7", "etcd8"}))).dead == {"etcd7", "8"}
+    assert resolve_dead_arguments(survey(node(1, full)), RecoverOptions(frozenset({"g"}))).dead == {"g"}, "no number"
 
 
 def test_the_hint_drops_only_the_dead_arguments_of_hosts_that_respond() -> None:
     seen = survey(node(1, log(1, [(1, 3)])), node(2, log(2, [(1, 3)])), away(3, "unreachable"))
     with pytest.raises(Refused) as refused:
-        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd1", "etcd3"})))
+        refuse_dead_hosts_that_respond(seen, RecoverOptions(frozenset({"etcd1", "etcd3"})))
     assert (refused.value.hint or "").startswith("leave --dead etcd1 out: ")
     silent = node(2, reachable=False, cli_version=None, problem=Problem("login", "no key", "give it --user"))
     for problem, why in (
@@ -205,7 +205,7 @@ def test_the_hint_drops_only_the_dead_arguments_of_hosts_that_respond() -> None:
         (Problem("login", "no key"), "(check the SSH user and key)"),
     ):
         with pytest.raises(Refused) as refused:
-            refuse_living_dead(survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"})))
+            refuse_dead_hosts_that_respond(survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"})))
         assert why in (refused.value.hint or "")
 
 
@@ -229,7 +229,7 @@ def test_the_advice_says_that_an_unreadable_disk_may_belong_to_the_missing_membe
 
 def test_of_two_hosts_with_one_member_name_dead_means_the_unreachable_one() -> None:
     seen = survey(node(1, with_member_name(log(1, [(2, 20)]), "default", 1, 2)), away(2, "unreachable"))
-    assert resolved(seen, RecoverOptions(frozenset({"default"}))).dead == {"etcd2"}
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"default"}))).dead == {"etcd2"}
 
 
 def test_a_member_that_has_moved_out_of_the_inventory_is_still_called_by_its_name() -> None:
@@ -255,7 +255,7 @@ def test_a_member_is_not_called_by_the_name_of_a_host_that_it_is_not_on() -> Non
 )
 def test_invalid_dead_and_survivor_options_are_rejected(wish: RecoverOptions, said: str) -> None:
     with pytest.raises(InputError, match=said):
-        validate_options(
+        validate_dead_and_survivor(
             survey(node(1)), wish, [ClusterMember(1, "etcd1", (), False, "etcd1"), ClusterMember(9, "", (), True, None)]
         )
 
@@ -263,7 +263,7 @@ def test_invalid_dead_and_survivor_options_are_rejected(wish: RecoverOptions, sa
 def test_a_wal_of_equal_length_with_a_higher_term_is_reported_as_ahead() -> None:
     seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 19), (3, 1)])))
     with pytest.raises(Refused, match="its WAL ends in term 3, etcd1's in term 2"):
-        refuse_living_dead(seen, RecoverOptions(frozenset({"etcd2"})))
+        refuse_dead_hosts_that_respond(seen, RecoverOptions(frozenset({"etcd2"})))
 
 
 def test_an_empty_dead_argument_does_not_match_a_member_without_a_name() -> None:

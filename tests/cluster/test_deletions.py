@@ -2,12 +2,12 @@
 
 import pytest
 
-from fleetrecover.cluster.deletions import deletions
+from fleetrecover.cluster.deletions import list_deletions
 from tests.fakes.history import COMPLETE, TTL, WIDGETS, Story, key_of
 
 
 def listed(story, *narrowed):
-    found = deletions(story.history, story.clock, *narrowed)
+    found = list_deletions(story.history, story.clock, *narrowed)
     return [(" ".join(each.undelete), sum(each.objects.counts.values())) for each in found]
 
 
@@ -24,7 +24,7 @@ def test_a_namespace_is_one_deletion_and_an_earlier_object_is_another():
     story.delete("configmaps/shop/old")
     began = story.delete_namespace("shop", "secrets/shop/db", "deployments/shop/web", "pods/shop/web-1")
     assert listed(story) == [("--namespace shop", 4), ("--object configmaps/shop/old", 1)]
-    assert deletions(story.history, story.clock)[0].began == began
+    assert list_deletions(story.history, story.clock)[0].began == began
 
 
 def test_leases_events_expired_keys_and_replaced_pods_are_left_out():
@@ -72,11 +72,11 @@ def test_a_time_maps_to_the_last_revision_before_it_even_with_a_fast_clock():
     story.tick(130)  # a node whose clock is ahead
     story.tick(104)
     assert [story.clock.before(moment) for moment in (100, 101, 110)] == [None, first, first]
-    assert story.clock.time_of(first + 1) == 100
+    assert story.clock.time_of_revision(first + 1) == 100
 
 
 def rows(story):
-    return [each.keys for each in deletions(story.history, story.clock)]
+    return [each.keys for each in list_deletions(story.history, story.clock)]
 
 
 def keys(*names):
@@ -97,7 +97,7 @@ def test_a_prune_is_one_row_across_namespaces_and_a_slow_tick_of_the_clock():
         story.delete(name)
     assert rows(story) == [keys("configmaps/ci/lock"), keys(*pruned)]
     assert listed(story, "mail") == [(f"--deletion {before}", 3)]
-    assert story.clock.before(story.clock.second_for(before)) == before
+    assert story.clock.before(story.clock.whole_second_for_revision(before)) == before
 
 
 def test_a_deleted_crd_groups_its_resources_and_their_dependents_however_late():
@@ -172,5 +172,5 @@ def test_a_row_distinguishes_a_restored_object_from_a_recreated_one(uid):
     story.delete("secrets/shop/db")
     story.put("secrets/shop/db", uid=uid)
     story.put("secrets/shop/db", uid=uid, spec=b"edited")
-    [row] = deletions(story.history, story.clock)
+    [row] = list_deletions(story.history, story.clock)
     assert row.exists and row.made_again == bool(uid)

@@ -75,13 +75,13 @@ def test_the_copy_with_writes_that_the_other_lacks_is_ahead(
 
 def test_both_recoveries_are_offered_if_the_healthy_copy_has_less_data() -> None:
     there = survey(host(1, EQUAL, healthy=True), host(2, AHEAD), host(3, None))
-    [found] = histories.same_machine(there)
+    [found] = histories.duplicate_host_findings(there)
     assert found.advice.count("to recover from") == 2
 
 
 def test_both_recoveries_are_offered_for_two_rebootstrapped_copies() -> None:
     other = log(1, [(8, 5)], writes=0)
-    [found] = histories.same_machine(survey(host(1, EMPTY), host(2, other)))
+    [found] = histories.duplicate_host_findings(survey(host(1, EMPTY), host(2, other)))
     assert found.advice.count("to recover from") == 2
 
 
@@ -91,7 +91,7 @@ def test_only_hosts_of_the_same_cluster_are_assigned_to_a_side() -> None:
     sides = histories._split_into_histories(
         survey(one, other, host(3, foreign), host(4, None), host(5, log(5, [(2, 20)]))), one, other
     )
-    assert [side.names for side in sides] == ["etcd1, etcd5", "etcd2"]
+    assert [side.host_names for side in sides] == ["etcd1, etcd5", "etcd2"]
 
 
 def test_data_in_a_runs_backup_is_not_a_duplicate() -> None:
@@ -107,16 +107,16 @@ def test_data_in_a_runs_backup_is_not_a_duplicate() -> None:
 
 def test_a_peer_url_that_both_copies_advertise_does_not_decide() -> None:
     clone = replace(host(2, EQUAL), containers=(make_container(1, 3),))
-    [found] = histories.same_machine(survey(host(1, EQUAL), clone))
+    [found] = histories.duplicate_host_findings(survey(host(1, EQUAL), clone))
     assert "etcd1 has at least as much data as the other" in found.advice
 
 
 def test_a_diverged_wal_is_not_moved_away_as_a_further_copy() -> None:
-    found = histories.same_machine(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
+    found = histories.duplicate_host_findings(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
     assert "10.0.0.2" in found.advice and "10.0.0.3" not in found.advice
 
 
 def test_a_copy_in_a_repairs_backup_is_renamed_inside_the_run_directory() -> None:
     kept = replace(host(2, None), log=EQUAL, keeps=(reset_run_dir("r1", "repair", original=True),))
-    [found] = histories.same_machine(survey(host(1, EQUAL), kept))
+    [found] = histories.duplicate_host_findings(survey(host(1, EQUAL), kept))
     assert "mv /k/r1/original /k/r1/copy" in found.advice

@@ -8,19 +8,19 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import (
-    fork_points,
+    list_fork_points,
     last_written_term,
-    rebootstrapped_since,
-    reset_kept_all_writes,
-    reset_that_lost_writes,
-    unrecorded_resets,
+    find_run_before_rebootstrap,
+    did_reset_retain_all_writes,
+    find_reset_that_lost_writes,
+    resets_without_fork_point,
 )
-from fleetrecover.cluster.runs import run_of
+from fleetrecover.cluster.runs import run_by_id
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import NodeFacts, RunDir, Survey
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node, status, survey
@@ -39,13 +39,13 @@ def beside(there: NodeFacts, *keeps: RunDir) -> Survey:
 
 
 def more(there: NodeFacts, *keeps: RunDir, seated: frozenset[int] = SEATED) -> str | None:
-    found = reset_that_lost_writes(beside(there, *keeps), there, seated)
+    found = find_reset_that_lost_writes(beside(there, *keeps), there, seated)
     return found.run if found else None
 
 
 def test_fork_points_come_from_the_proofs_of_this_clusters_resets() -> None:
     second = finished_run_dir(SECOND_RUN, replace(FORK_PROOF, revision=50), undone=True)
-    found = fork_points(
+    found = list_fork_points(
         beside(away(), second, finished_run_dir(FIRST_RUN), finished_run_dir("r3", replace(FORK_PROOF, cluster_id=8))),
         9,
     )
@@ -54,29 +54,29 @@ def test_fork_points_come_from_the_proofs_of_this_clusters_resets() -> None:
         (SECOND_RUN, 50, 30, 4, NEW_TERM),
     ]
     assert [each.stands for each in found] == [True, False]
-    assert [each.began for each in found] == [seconds("2026-01-01T00:00:00Z"), seconds("2026-01-02T00:00:00Z")]
-    assert not fork_points(beside(away(), finished_run_dir(FIRST_RUN, undoing=True)), 9)[0].stands
+    assert [each.began for each in found] == [parse_iso_timestamp("2026-01-01T00:00:00Z"), parse_iso_timestamp("2026-01-02T00:00:00Z")]
+    assert not list_fork_points(beside(away(), finished_run_dir(FIRST_RUN, undoing=True)), 9)[0].stands
     others = (
         finished_run_dir("r4", kind="repair"),
         replace(finished_run_dir("r5"), pin=None),
         finished_run_dir("r6", None),
     )
-    assert fork_points(beside(away(), *others), 9) == ()
+    assert list_fork_points(beside(away(), *others), 9) == ()
 
 
 def test_only_a_run_of_kind_reset_has_planned_a_reset() -> None:
     seen = beside(away(), finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN, kind="repair"))
     assert (
-        run_of(seen, FIRST_RUN).planned_reset,
-        run_of(seen, SECOND_RUN).planned_reset,
-        run_of(seen, "r3").planned_reset,
+        run_by_id(seen, FIRST_RUN).was_reset_planned,
+        run_by_id(seen, SECOND_RUN).was_reset_planned,
+        run_by_id(seen, "r3").was_reset_planned,
     ) == (True, False, False)
-    assert run_of(beside(away(), finished_run_dir(FIRST_RUN), finished_run_dir("r3")), "r3").planned_reset
+    assert run_by_id(beside(away(), finished_run_dir(FIRST_RUN), finished_run_dir("r3")), "r3").was_reset_planned
 
 
 def test_data_with_an_unknown_term_does_not_count_as_past_the_fork() -> None:
-    [parting] = fork_points(beside(away()), 9)
-    assert [parting.lacks(term) for term in (None, 4, 5)] == [False, False, True]
+    [parting] = list_fork_points(beside(away()), 9)
+    assert [parting.lacks_writes_of_term(term) for term in (None, 4, 5)] == [False, False, True]
 
 
 @pytest.mark.parametrize(
@@ -98,7 +98,7 @@ def test_data_with_an_unknown_term_does_not_count_as_past_the_fork() -> None:
 def test_a_finished_reset_is_unrecorded_if_its_survivors_record_is_gone(
     mine: tuple[RunDir, ...], others: RunDir, unknown: set[str]
 ) -> None:
-    assert unrecorded_resets(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
+    assert resets_without_fork_point(survey(node(1, keeps=mine), node(2, keeps=(others,)))) == unknown
 
 
 def test_a_reset_lost_writes_if_an_absent_member_has_a_higher_revision_or_term() -> None:
@@ -116,7 +116,7 @@ def test_a_current_member_or_unreadable_data_shows_no_writes_lost_by_a_reset() -
     assert more(replace(away(21), log=None)) is None
 
 
-BEGAN = seconds("2026-01-01T00:00:00Z") or 0.0
+BEGAN = parse_iso_timestamp("2026-01-01T00:00:00Z") or 0.0
 
 
 @pytest.mark.parametrize(
@@ -157,8 +157,8 @@ def test_lost_writes_are_attributed_to_the_first_reset_that_the_member_missed_an
 
 def test_a_reset_without_a_start_time_is_still_a_fork_point() -> None:
     undated = finished_run_dir(FIRST_RUN)
-    assert undated.pin is not None
-    assert more(away(21, made=BEGAN), replace(undated, pin=replace(undated.pin, started=""))) == FIRST_RUN
+    assert undated.manifest is not None
+    assert more(away(21, made=BEGAN), replace(undated, pin=replace(undated.manifest, started=""))) == FIRST_RUN
 
 
 def test_a_reset_without_a_recorded_term_is_still_a_fork_point() -> None:
@@ -203,7 +203,7 @@ def test_a_reset_without_a_recorded_term_is_still_a_fork_point() -> None:
 def test_a_reset_kept_all_writes_only_if_the_absent_member_provably_had_no_more(
     there: NodeFacts, keep: RunDir, none: bool
 ) -> None:
-    assert reset_kept_all_writes(beside(there, keep), there) is none
+    assert did_reset_retain_all_writes(beside(there, keep), there) is none
 
 
 def test_the_term_of_the_last_write_is_that_of_its_entry() -> None:
@@ -240,7 +240,7 @@ def test_a_cluster_below_a_resets_term_or_revision_was_rebootstrapped(
     keep: RunDir, said: list[tuple[int, int]], run: str | None
 ) -> None:
     nodes = [replace(serving(*each), host=replace(serving(*each).host, name=f"n{at}")) for at, each in enumerate(said)]
-    assert rebootstrapped_since(survey(*nodes, node(2, keeps=(keep,)))) == run
+    assert find_run_before_rebootstrap(survey(*nodes, node(2, keeps=(keep,)))) == run
 
 
 @pytest.mark.parametrize(
@@ -261,13 +261,13 @@ def test_a_cluster_below_a_resets_term_or_revision_was_rebootstrapped(
 def test_a_later_reset_does_not_hide_a_term_that_went_down(second: RunDir, run: str | None) -> None:
     """A snapshot was restored by hand between two reseeds, and the second reseed raised the term again."""
     assert (
-        rebootstrapped_since(survey(serving(3 * MARGIN, 21), node(2, keeps=(finished_run_dir(FIRST_RUN), second))))
+        find_run_before_rebootstrap(survey(serving(3 * MARGIN, 21), node(2, keeps=(finished_run_dir(FIRST_RUN), second))))
         == run
     )
 
 
 def test_without_a_healthy_member_no_rebootstrap_is_detected() -> None:
-    assert rebootstrapped_since(beside(away())) is None
+    assert find_run_before_rebootstrap(beside(away())) is None
 
 
 @pytest.mark.parametrize(("written", "lost"), [(30, None), (31, FIRST_RUN)])
@@ -277,4 +277,4 @@ def test_a_write_that_is_only_in_a_returned_members_wal_is_compared_by_its_index
     wal = replace(log(3, [(4, 32)], commit=25), last_write=written, voter_changes=earlier)
     there = node(3, wal, db=database(15, applied=25))
     assert more(there, recorded) == lost
-    assert reset_kept_all_writes(beside(there, recorded), there) is (lost is None)
+    assert did_reset_retain_all_writes(beside(there, recorded), there) is (lost is None)

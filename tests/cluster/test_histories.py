@@ -10,23 +10,23 @@ import pytest
 from fleetrecover.cluster.histories import (
     FOLLOWER_SLACK,
     History,
-    ahead_of_cluster,
+    find_nodes_ahead_of_cluster,
     best_history,
-    discarded_for_survivor,
-    histories,
+    hosts_discarded_for_survivor,
+    group_nodes_by_history,
     is_empty_but_diverged,
-    possibly_ahead,
+    positions_of_nodes_maybe_ahead,
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     By,
     Replica,
     have_diverged,
-    rebootstrapped,
+    find_rebootstrapped_hosts,
 )
-from fleetrecover.diagnosis.data_advice import conflict_advice, move_away
+from fleetrecover.diagnosis.data_advice import conflict_advice, format_stop_and_move_command
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, two_clusters, two_histories
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, several_clusters_finding, diverged_histories_finding
 from fleetrecover.etcd.log import Log, V2Left
 from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
 from tests.cluster.builders import FORK_PROOF, NEW_TERM, finished_run_dir
@@ -51,7 +51,7 @@ def test_a_running_node_with_a_longer_wal_is_ahead_unless_it_is_a_member() -> No
     there = [serves(n, commit=20) for n in (1, 2)]
     for number, more in ((3, False), (4, True)):
         found = survey(*there, node(number, log(number, [(2, 25)]), status=status(number, leader=1)))
-        assert bool(ahead_of_cluster(found)) is more
+        assert bool(find_nodes_ahead_of_cluster(found)) is more
 
 
 # --- what is told of a side ---
@@ -61,15 +61,15 @@ def test_a_side_has_the_highest_position_of_its_nodes() -> None:
     poor, rich = node(1, written(1, 4), db=database(5)), node(2, written(2, 9), db=database(9))
     for nodes in ((poor, rich), (rich, poor)):
         side = History(nodes)
-        assert (side.revision, side.index, side.commit, side.writes) == (9, 12, 12, 9)
-        assert not side.empty and not side.exact
-    assert (History((node(1),)).index, History((node(1),)).commit, History((node(1),)).revision) == (0, 0, None)
+        assert (side.highest_revision, side.last_log_index, side.commit_index, side.client_write_count) == (9, 12, 12, 9)
+        assert not side.is_empty and not side.is_revision_exact
+    assert (History((node(1),)).last_log_index, History((node(1),)).commit_index, History((node(1),)).highest_revision) == (0, 0, None)
 
 
 def test_a_sides_creation_time_is_that_of_its_oldest_wal_on_the_local_clock() -> None:
     nodes = node(1, made=200.0, clock_offset=None), node(2, made=190.0, clock_offset=-50.0), node(3)
-    assert History(nodes).made == 200.0
-    assert History((node(3),)).made is None
+    assert History(nodes).wal_created_at == 200.0
+    assert History((node(3),)).wal_created_at is None
 
 
 def test_of_two_equal_sides_neither_is_ahead() -> None:
@@ -91,39 +91,39 @@ def test_of_two_equal_sides_neither_is_ahead() -> None:
 
 def test_an_unhealthy_running_member_that_seems_ahead_is_probed_again() -> None:
     ill = node(3, written(3, 30), db=database(5))
-    assert possibly_ahead(survey(serves(1), ill)) == {"etcd3": (33, 5)}
-    assert possibly_ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {"etcd3": (8, 11)}
-    assert possibly_ahead(survey(serves(1), replace(ill, log=written(3, 17), db=database(10)))) == {}, (
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), ill)) == {"etcd3": (33, 5)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {"etcd3": (8, 11)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, log=written(3, 17), db=database(10)))) == {}, (
         "level is not ahead"
     )
-    assert possibly_ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, "what is at rest does not move"
-    assert possibly_ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}, (
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, "what is at rest does not move"
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}, (
         "another cluster"
     )
-    assert possibly_ahead(survey(node(1), ill)) == {}, "nothing serves"
+    assert positions_of_nodes_maybe_ahead(survey(node(1), ill)) == {}, "nothing serves"
 
 
 def test_a_running_follower_is_ahead_only_beyond_the_slack() -> None:
     full = serves(1, log=written(1, 17))
-    assert ahead_of_cluster(survey(full, node(3, written(3, 40)))) == ()
-    assert [n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
-    assert [n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
+    assert find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 40)))) == ()
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
     assert [
-        n.name for n in ahead_of_cluster(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))
+        n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))
     ] == ["etcd3"]
 
 
 def test_a_member_with_writes_is_ahead_of_an_empty_live_cluster() -> None:
     empty = log(1, [(1, 3), (2, 17)], writes=0)
     live = replace(serves(1, log=empty), status=replace(status(1, healthy=True, leader=1), revision=1))
-    assert [n.name for n in ahead_of_cluster(survey(live, node(3, written(3, 40))))] == ["etcd3"]
-    assert ahead_of_cluster(survey(live, node(3, log(3, [(1, 3), (2, 40)], writes=0)))) == ()
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(live, node(3, written(3, 40))))] == ["etcd3"]
+    assert find_nodes_ahead_of_cluster(survey(live, node(3, log(3, [(1, 3), (2, 40)], writes=0)))) == ()
 
 
 def test_a_wal_that_diverges_from_one_healthy_member_is_ahead() -> None:
     other = node(3, log(3, [(1, 3), (3, 5)]), containers=DOWN)
     full = serves(1, log=written(1, 17))
-    assert [n.name for n in ahead_of_cluster(survey(full, serves(2), other))] == ["etcd3"]
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, serves(2), other))] == ["etcd3"]
 
 
 # --- what leads out ---
@@ -137,7 +137,7 @@ def test_a_reset_that_moved_data_must_be_undone_before_recovering_from_another_s
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=in_place))
         sides = (History((node(1, written(1, 9)),)), History((chief,)))
-        return two_histories(survey(*sides[0].nodes, chief), sides).advice
+        return diverged_histories_finding(survey(*sides[0].nodes, chief), sides).advice
 
     assert f"to recover from etcd1: `fleetrecover undo {RUN}`" in advice("reset", **{part: True})
     assert "undo" not in advice("reset"), "nothing was moved yet"
@@ -156,45 +156,45 @@ def test_undo_is_not_the_first_advice_while_the_runs_survivor_is_unreachable() -
     one = replace(one, data=replace(one.data, has_member=False))
     other, away = node(2, log(2, [(1, 3), (3, 9)])), node(3, containers=(), reachable=False)
     sides = (History((one,)), History((other,)))
-    wait, gone = two_histories(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
+    wait, gone = diverged_histories_finding(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
     assert "bring etcd3 back" in wait and "undo" not in wait
     assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "only etcd3 had" in gone
-    assert f"undo {RUN}" in two_histories(survey(one, other, node(3)), sides).advice
+    assert f"undo {RUN}" in diverged_histories_finding(survey(one, other, node(3)), sides).advice
 
 
 def test_no_undo_is_advised_for_diverged_data_on_a_host_that_joined_the_run() -> None:
     pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     joined = node(2, log(2, [(1, 3), (3, 9)]), keeps=(RunDir(RUN, "/k", pin, containers=True, original=True),))
     sides = (History((node(1, written(1, 9)),)), History((joined,)))
-    assert "undo" not in two_histories(survey(*sides[0].nodes, joined), sides).advice
+    assert "undo" not in diverged_histories_finding(survey(*sides[0].nodes, joined), sides).advice
 
 
 def test_a_running_etcd_is_stopped_before_its_data_is_moved() -> None:
     seen = survey(node(1), node(2, containers=DOWN))
     runs, rests = seen.nodes
-    assert move_away(seen, runs, "given-up").startswith("docker stop -t 30 etcd && mv ")
-    assert move_away(seen, rests, "given-up").startswith("mv ")
-    assert move_away(seen, rests, "") == "docker stop -t 30 etcd"
+    assert format_stop_and_move_command(seen, runs, "given-up").startswith("docker stop -t 30 etcd && mv ")
+    assert format_stop_and_move_command(seen, rests, "given-up").startswith("mv ")
+    assert format_stop_and_move_command(seen, rests, "") == "docker stop -t 30 etcd"
     tried = replace(seen, nodes=(node(1, containers=(container(network="none"),)), rests))
-    assert move_away(tried, tried.nodes[0], "given-up").startswith("mv "), "a quarantine is not its etcd"
+    assert format_stop_and_move_command(tried, tried.nodes[0], "given-up").startswith("mv "), "a quarantine is not its etcd"
 
 
 def test_a_follower_is_ahead_if_an_earlier_probe_already_saw_it_ahead() -> None:
     follows = survey(serves(1, log=written(1, 17)), node(3, written(3, 40)))
-    assert ahead_of_cluster(follows) == ()
+    assert find_nodes_ahead_of_cluster(follows) == ()
     for known, names in (((21, 0), ["etcd3"]), ((20, 10), []), ((0, 11), ["etcd3"])):
-        assert [n.name for n in ahead_of_cluster(replace(follows, decided={"etcd3": known}))] == names
+        assert [n.name for n in find_nodes_ahead_of_cluster(replace(follows, decided={"etcd3": known}))] == names
 
 
 def test_a_member_level_with_the_cluster_is_not_ahead() -> None:
     level = node(3, written(3, 17), db=database(10), containers=DOWN)
-    assert ahead_of_cluster(survey(serves(1, log=written(1, 17)), level)) == ()
+    assert find_nodes_ahead_of_cluster(survey(serves(1, log=written(1, 17)), level)) == ()
 
 
 def test_a_revision_is_exact_if_etcd_reports_it_or_the_wal_is_fully_applied() -> None:
-    assert History((serves(1, log=written(1, 17)),)).exact
-    assert History((node(1, written(1, 17), db=database(18, applied=20)),)).exact
-    assert not History((node(1, written(1, 17), db=database(18, applied=19)),)).exact
+    assert History((serves(1, log=written(1, 17)),)).is_revision_exact
+    assert History((node(1, written(1, 17), db=database(18, applied=20)),)).is_revision_exact
+    assert not History((node(1, written(1, 17), db=database(18, applied=19)),)).is_revision_exact
 
 
 def test_divergence_uses_the_commit_index_that_a_running_etcd_reports() -> None:
@@ -264,17 +264,17 @@ def test_an_empty_replica_is_idle_only_if_no_write_can_be_in_flight() -> None:
         (node(1, written(1, 4), containers=DOWN), False),
         (node(1, None, status=replace(status(1), revision=1)), False),
     ):
-        assert Replica.of(there).is_empty_and_idle is empty
+        assert Replica.from_node(there).is_empty_and_idle is empty
     full = node(2, log(2, [(1, 3), (2, 9)], cluster=8), containers=DOWN)
     here, without = node(1, blank, containers=DOWN), node(3, None, containers=DOWN)
-    assert [*rebootstrapped(survey(here, full, without))] == ["etcd1"]
-    assert not rebootstrapped(survey(here, without))
-    assert not rebootstrapped(survey(here, node(2, written(2, 9), containers=DOWN))), "it may only lag behind"
+    assert [*find_rebootstrapped_hosts(survey(here, full, without))] == ["etcd1"]
+    assert not find_rebootstrapped_hosts(survey(here, without))
+    assert not find_rebootstrapped_hosts(survey(here, node(2, written(2, 9), containers=DOWN))), "it may only lag behind"
 
 
 def test_a_node_that_diverges_from_one_node_of_a_side_forms_another_side() -> None:
     one, behind, other = node(1, written(1, 17)), node(2, written(2, 2)), node(3, log(3, [(1, 3), (2, 2), (3, 9)]))
-    assert [side.names for side in histories(survey(one, behind, other, node(4)))] == ["etcd1, etcd2", "etcd3"]
+    assert [side.host_names for side in group_nodes_by_history(survey(one, behind, other, node(4)))] == ["etcd1, etcd2", "etcd3"]
 
 
 # --- two clusters ---
@@ -291,53 +291,53 @@ def test_a_healthy_survivor_discards_only_leaderless_nodes_of_another_cluster() 
         (node(3, written(3, 4)), set[str]()),
         (node(3), set[str]()),
     ):
-        assert discarded_for_survivor(survey(here, there), "etcd1") == given
+        assert hosts_discarded_for_survivor(survey(here, there), "etcd1") == given
     assert (
-        discarded_for_survivor(survey(here, node(3, old)), "etcd3")
-        == discarded_for_survivor(survey(here, node(3, old)), None)
+        hosts_discarded_for_survivor(survey(here, node(3, old)), "etcd3")
+        == hosts_discarded_for_survivor(survey(here, node(3, old)), None)
         == set()
     )
 
 
 def test_the_advice_is_to_remove_a_node_of_neither_cluster_from_the_inventory() -> None:
     seen = survey(serves(1), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
-    found = two_clusters(seen, [History((each,)) for each in seen.nodes])
+    found = several_clusters_finding(seen, [History((each,)) for each in seen.nodes])
     assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in found.advice
     assert found.advice.endswith("; remove any node that belongs to neither from the inventory")
 
 
 def test_a_side_without_a_container_is_recovered_with_the_same_command() -> None:
     bare, other = node(1, written(1, 9), containers=()), node(2, log(2, [(1, 3), (3, 5)]))
-    told = two_histories(survey(bare, other), (History((bare,)), History((other,)))).advice
+    told = diverged_histories_finding(survey(bare, other), (History((bare,)), History((other,)))).advice
     assert "to recover from etcd1 (ahead): `fleetrecover recover --survivor etcd1`" in told
 
 
 def test_a_side_is_empty_or_exact_only_if_all_its_nodes_are() -> None:
     blank, full = node(1, log(1, [(1, 3)], writes=0), db=database(1, applied=3)), node(2, written(2, 4))
-    assert not History((blank, full)).empty and not History((blank, full)).exact
-    assert History((node(3), full)).told().startswith("etcd3, etcd2: revision unknown, last index 7")
-    assert History((node(3), serves(1))).serves and "no readable WAL" not in History((node(3), serves(1))).told()
+    assert not History((blank, full)).is_empty and not History((blank, full)).is_revision_exact
+    assert History((node(3), full)).describe().startswith("etcd3, etcd2: revision unknown, last index 7")
+    assert History((node(3), serves(1))).has_quorum and "no readable WAL" not in History((node(3), serves(1))).describe()
     poor, rich = node(1, db=database(5)), node(2, db=database(9))
-    assert History((poor, rich)).richest is History((rich, poor)).richest is rich
+    assert History((poor, rich)).highest_revision_node is History((rich, poor)).highest_revision_node is rich
 
 
 def test_a_node_with_a_database_ranks_above_a_node_without_one() -> None:
-    assert History((node(1), node(2, db=database(1)))).richest.name == "etcd2"
+    assert History((node(1), node(2, db=database(1)))).highest_revision_node.name == "etcd2"
 
 
 @pytest.mark.parametrize(("stored", "revision"), [(9, 10), (11, 11)])
 def test_the_revision_is_the_higher_of_etcds_status_and_its_database(stored: int, revision: int) -> None:
-    assert Replica.of(node(1, status=status(1), db=database(stored))).revision == revision
+    assert Replica.from_node(node(1, status=status(1), db=database(stored))).revision == revision
 
 
 @pytest.mark.parametrize(("revision", "empty"), [(1, True), (2, False)])
 def test_a_replica_with_one_write_is_not_empty(revision: int, empty: bool) -> None:
-    assert Replica.of(node(1, status=replace(status(1), revision=revision))).is_empty is empty
+    assert Replica.from_node(node(1, status=replace(status(1), revision=revision))).is_empty is empty
 
 
 def test_no_node_counts_as_rebootstrapped_if_all_are_empty() -> None:
     blank = [node(n, log(n, [(1, 3)], writes=0, cluster=n), containers=DOWN) for n in (1, 2)]
-    assert rebootstrapped(survey(*blank)) == {}
+    assert find_rebootstrapped_hosts(survey(*blank)) == {}
 
 
 def test_wals_without_committed_entries_have_not_diverged() -> None:
@@ -345,19 +345,19 @@ def test_wals_without_committed_entries_have_not_diverged() -> None:
 
 
 def test_a_lead_in_either_the_wal_or_the_database_causes_a_second_probe() -> None:
-    assert possibly_ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
-    assert possibly_ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
 
 
 def test_a_healthy_member_is_never_ahead_of_the_cluster() -> None:
     """Healthy members with diverged WALs are reported as a split brain instead."""
-    assert possibly_ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
-    assert ahead_of_cluster(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
+    assert positions_of_nodes_maybe_ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
+    assert find_nodes_ahead_of_cluster(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
 
 
 def test_a_running_member_with_a_longer_wal_in_another_term_is_ahead() -> None:
     other = node(3, written(3, 40, term=3))
-    assert ahead_of_cluster(survey(serves(1), other)) == (other,)
+    assert find_nodes_ahead_of_cluster(survey(serves(1), other)) == (other,)
 
 
 # --- beside what runs have done ---
@@ -384,17 +384,17 @@ def way_from(*nodes: NodeFacts, beside: tuple[NodeFacts, ...] = ()) -> str:
 
 def test_a_runs_backup_can_be_ahead_even_if_its_host_is_healthy() -> None:
     chief = replace(serves(3, log=written(3, 40)), keeps=(kept("etcd3"),))
-    assert ahead_of_cluster(survey(serves(1), chief)) == (chief,)
+    assert find_nodes_ahead_of_cluster(survey(serves(1), chief)) == (chief,)
 
 
 def test_a_member_that_missed_a_reset_is_compared_with_the_fork_point() -> None:
     """The reset was at revision 8, and the cluster is now at revision 10 and index 20."""
     chief = replace(serves(1), members=members(1), keeps=(kept("etcd1", proof=PROOF, finished=True),))
     longer = node(3, written(3, 40), db=database(8, applied=43), containers=DOWN)
-    assert ahead_of_cluster(survey(chief, longer)) == ()
+    assert find_nodes_ahead_of_cluster(survey(chief, longer)) == ()
     richer = node(3, written(3, 9), db=database(9, applied=12), containers=DOWN)
-    assert ahead_of_cluster(survey(chief, richer)) == (richer,)
-    assert ahead_of_cluster(survey(replace(chief, members=None), richer)) == (), (
+    assert find_nodes_ahead_of_cluster(survey(chief, richer)) == (richer,)
+    assert find_nodes_ahead_of_cluster(survey(replace(chief, members=None), richer)) == (), (
         "without a list, it may be a member that lags"
     )
 
@@ -415,12 +415,12 @@ def test_two_clusters_are_ranked_unless_a_restore_created_one_of_them(made: int,
         RUN, "/k", RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True
     )
     seen = survey(replace(serves(1), keeps=(keep,)), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
-    assert two_clusters(seen, [History((each,)) for each in seen.nodes]).message.endswith(told)
+    assert several_clusters_finding(seen, [History((each,)) for each in seen.nodes]).message.endswith(told)
 
 
 def test_the_advice_to_keep_the_live_cluster_names_a_healthy_member_once() -> None:
     seen = survey(node(1, written(1, 4), containers=DOWN), serves(2), node(3, log(3, [(1, 30)], cluster=8)))
-    told = two_clusters(seen, [History(seen.nodes[:2]), History(seen.nodes[2:])]).advice
+    told = several_clusters_finding(seen, [History(seen.nodes[:2]), History(seen.nodes[2:])]).advice
     assert "to recover from etcd1, etcd2: `fleetrecover recover --survivor etcd2`" in told
     assert told.count("to recover from etcd1, etcd2") == 1
 
@@ -445,7 +445,7 @@ def test_the_advice_does_not_wait_for_the_unreachable_survivor_of_a_repair() -> 
 def test_no_undo_is_advised_for_a_finished_run_and_its_data_is_renamed_in_place(there: NodeFacts, typed: str) -> None:
     told = way_from(node(2, written(2, 20, term=3)), there).partition("; to recover from etcd1")[0]
     assert "`fleetrecover recover --survivor etcd2`" in told and "undo" not in told
-    assert typed in move_away(survey(there), there, "given-up")
+    assert typed in format_stop_and_move_command(survey(there), there, "given-up")
 
 
 @pytest.mark.parametrize(("survivor", "undone"), [("etcd1", True), ("etcd2", False)])

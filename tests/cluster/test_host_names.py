@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.host_names import naming_of, with_local_host_names
+from fleetrecover.cluster.host_names import inventory_fingerprint, with_local_host_names
 from fleetrecover.facts import Proof, RunDir, RunManifest, Survey
 from tests.fakes.surveys import node, survey
 
@@ -25,15 +25,15 @@ def begun(survivor: str, *hosts: str, naming: str, dead: tuple[str, ...] = ()) -
 def pins(seen: Survey) -> set[tuple[str, tuple[str, ...]]]:
     """Survivor and dead, as the nodes tell them here."""
     return {
-        (keep.pin.survivor, keep.pin.dead)
+        (keep.manifest.survivor, keep.manifest.dead)
         for each in with_local_host_names(seen).nodes
-        for keep in each.keeps
-        if keep.pin
+        for keep in each.run_dirs
+        if keep.manifest
     }
 
 
 def test_the_naming_hash_matches_the_one_that_earlier_versions_wrote() -> None:
-    assert naming_of(survey(node(2), node(1)).fleet) == "36f3b1a90a9c"
+    assert inventory_fingerprint(survey(node(2), node(1)).fleet) == "36f3b1a90a9c"
 
 
 @pytest.mark.parametrize("second", ["b", "etcd2"])
@@ -46,7 +46,7 @@ def test_a_host_that_reuses_a_dead_hosts_name_is_not_dead() -> None:
 
 
 def test_swapped_disks_do_not_rename_hosts() -> None:
-    mine = naming_of(survey(node(1), node(2)).fleet)
+    mine = inventory_fingerprint(survey(node(1), node(2)).fleet)
     assert pins(begun("etcd2", "etcd2", "etcd1", naming=mine)) == {("etcd2", ())}
 
 

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import BackupLead, ahead_of_serving
-from fleetrecover.cluster.run_data import adopted, backup_is_evidence
-from fleetrecover.commands.probes import parse_pin
-from fleetrecover.diagnosis.data_advice import backup_advice
+from fleetrecover.cluster.lineage import BackupLead, compare_backups_with_cluster
+from fleetrecover.cluster.run_data import is_reset_copy_installed, should_read_from_backup
+from fleetrecover.commands.probes import parse_run_manifest
+from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
@@ -37,7 +37,7 @@ def beyond(
 ) -> BackupLead:
     """Of what host 2 keeps of a run; host 3 has the directories of others."""
     mine = mine or finished_run_dir(run, FORK_PROOF if run == FIRST_RUN else LATER)
-    return ahead_of_serving(
+    return compare_backups_with_cluster(
         survey(by or serves(), node(2, keeps=(replace(mine, kept=(found,)),)), node(3, keeps=others)), run
     )
 
@@ -231,15 +231,15 @@ def test_a_backup_with_a_higher_term_than_the_cluster_cannot_be_compared() -> No
     assert "later Raft term" in beyond(ahead).unknown[0]
     lags = replace(serves(), host=replace(serves().host, name="n4"))
     late = survey(serves(3 * NEW_TERM), lags, node(2, keeps=(replace(finished_run_dir(FIRST_RUN), kept=(ahead,)),)))
-    assert count(ahead_of_serving(late, FIRST_RUN)) == (0, 0)
+    assert count(compare_backups_with_cluster(late, FIRST_RUN)) == (0, 0)
 
 
 def test_the_part_that_is_furthest_ahead_is_named() -> None:
     parts = (data(revision=22), data("withdrawn", revision=24), data("withdrawn-2", revision=24))
     seen = survey(serves(), node(2, keeps=(replace(finished_run_dir(FIRST_RUN), kept=parts),)))
-    found = ahead_of_serving(seen, FIRST_RUN)
+    found = compare_backups_with_cluster(seen, FIRST_RUN)
     assert (found.count, found.where) == (4, "/k/withdrawn on etcd2")
-    assert ahead_of_serving(seen, FIRST_RUN, originals_only=True).where == "/k/original on etcd2"
+    assert compare_backups_with_cluster(seen, FIRST_RUN, originals_only=True).where == "/k/original on etcd2"
 
 
 RAISED = 6_289_710_000_000
@@ -282,7 +282,7 @@ def test_keys_that_clients_changed_after_a_recovery_do_not_block_clean() -> None
     source = replace(finished_run_dir(FIRST_RUN, RESET_PROOF), kept=(data(voters=VOTERS, applied=30, unmatched=5),))
     behind = replace(source, kept=(data(voters=VOTERS, revision=15, applied=24, written=24, unmatched=5),))
     seen = survey(replace(live(1, 7, 8, revision=RAISED + 100), keeps=(source,)), node(2, keeps=(behind,)))
-    assert count(ahead_of_serving(seen, FIRST_RUN)) == (0, 0)
+    assert count(compare_backups_with_cluster(seen, FIRST_RUN)) == (0, 0)
 
 
 def test_a_write_that_the_cluster_never_had_outweighs_the_positions() -> None:
@@ -295,7 +295,7 @@ def test_a_record_that_is_cleaned_first_does_not_vouch_for_a_backup() -> None:
     assert returned(by, reset, kind="start", unmatched=5).unknown
 
 
-EMPTY = RunDir(FIRST_RUN, "/k", finished_run_dir(FIRST_RUN).pin, finished=True)
+EMPTY = RunDir(FIRST_RUN, "/k", finished_run_dir(FIRST_RUN).manifest, finished=True)
 
 
 @pytest.mark.parametrize(
@@ -310,7 +310,7 @@ EMPTY = RunDir(FIRST_RUN, "/k", finished_run_dir(FIRST_RUN).pin, finished=True)
     ids=["nothing", "original", "discarded", "withdrawn", "work"],
 )
 def test_a_backup_that_was_not_probed_is_unknown_and_not_empty(there: RunDir, unknown: bool) -> None:
-    assert bool(ahead_of_serving(survey(serves(), node(2, keeps=(there,))), FIRST_RUN).unknown) is unknown
+    assert bool(compare_backups_with_cluster(survey(serves(), node(2, keeps=(there,))), FIRST_RUN).unknown) is unknown
 
 
 # --- where the last data is left ---
@@ -324,7 +324,7 @@ def test_the_latest_run_with_a_backup_is_advised_first() -> None:
     seen = survey(
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN)), holds(2, finished_run_dir(SECOND_RUN))
     )
-    assert backup_advice(seen).startswith(f"`fleetrecover undo {SECOND_RUN}` restores the backup of etcd1, etcd2;")
+    assert restore_latest_backup_advice(seen).startswith(f"`fleetrecover undo {SECOND_RUN}` restores the backup of etcd1, etcd2;")
 
 
 def test_later_runs_on_the_same_hosts_are_undone_first() -> None:
@@ -333,20 +333,20 @@ def test_later_runs_on_the_same_hosts_are_undone_first() -> None:
     seen = survey(
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN)), holds(2, finished_run_dir(SECOND_RUN))
     )
-    assert backup_advice(seen, older).startswith(f"`fleetrecover undo {SECOND_RUN}`, then {told}")
+    assert restore_latest_backup_advice(seen, older).startswith(f"`fleetrecover undo {SECOND_RUN}`, then {told}")
     third = survey(
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN), finished_run_dir("r20260103T000000Z-cccc"))
     )
-    assert backup_advice(third, older).startswith(
+    assert restore_latest_backup_advice(third, older).startswith(
         f"`fleetrecover undo r20260103T000000Z-cccc`, then `fleetrecover undo {SECOND_RUN}`, then"
     )
     for other in (
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN, undone=True)),
         holds(1, finished_run_dir(FIRST_RUN)),
     ):
-        assert backup_advice(survey(other, holds(2, finished_run_dir(SECOND_RUN))), older).startswith(told)
+        assert restore_latest_backup_advice(survey(other, holds(2, finished_run_dir(SECOND_RUN))), older).startswith(told)
     both = survey(holds(1, finished_run_dir(FIRST_RUN)), holds(2, replace(finished_run_dir(FIRST_RUN), original=False)))
-    assert backup_advice(both, older).startswith(told), "the other one had none"
+    assert restore_latest_backup_advice(both, older).startswith(told), "the other one had none"
 
 
 @pytest.mark.parametrize(
@@ -359,16 +359,16 @@ def test_later_runs_on_the_same_hosts_are_undone_first() -> None:
     ],
 )
 def test_without_a_usable_backup_there_is_no_advice(there: NodeFacts) -> None:
-    assert backup_advice(survey(there, holds(2))) == ""
+    assert restore_latest_backup_advice(survey(there, holds(2))) == ""
 
 
 def test_without_an_original_the_advice_restores_the_newest_withdrawn_or_staged_data() -> None:
     part = replace(finished_run_dir(FIRST_RUN), original=False, work=True)
-    assert "is stored in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in backup_advice(
+    assert "is stored in work on etcd1: `fleetrecover snapshot restore etcd1:/k/" in restore_latest_backup_advice(
         survey(holds(1, part))
     )
     out = replace(part, withdrawn=("withdrawn", "withdrawn-2"))
-    assert "is stored in withdrawn-2 on etcd1" in backup_advice(
+    assert "is stored in withdrawn-2 on etcd1" in restore_latest_backup_advice(
         survey(holds(1, replace(part, work=False)), holds(1, out))
     )
 
@@ -401,7 +401,7 @@ PLACED = node(1, log(1, [(4, 30)]))
     ],
 )
 def test_a_runs_backup_is_the_evidence_until_new_data_is_installed(there: NodeFacts, keep: RunDir, moved: bool) -> None:
-    assert backup_is_evidence(there, keep) is moved
+    assert should_read_from_backup(there, keep) is moved
 
 
 @pytest.mark.parametrize(
@@ -420,8 +420,8 @@ def test_a_runs_backup_is_the_evidence_until_new_data_is_installed(there: NodeFa
     ],
 )
 def test_a_run_has_adopted_only_if_its_proven_copy_is_installed(there: NodeFacts, keep: RunDir, is_ours: bool) -> None:
-    assert adopted(replace(there, keeps=(keep,)), FIRST_RUN) is is_ours
-    assert not adopted(there, FIRST_RUN)
+    assert is_reset_copy_installed(replace(there, keeps=(keep,)), FIRST_RUN) is is_ours
+    assert not is_reset_copy_installed(there, FIRST_RUN)
 
 
 RECORDED = replace(FORK_PROOF, index=0, last=30)
@@ -431,7 +431,7 @@ THREE = frozenset({1, 2, 3})
 def repaired(*earlier: RunDir, missed=(), **more: Any) -> BackupLead:
     """The lead of a backup that the repair SECOND_RUN made of a member that missed FIRST_RUN."""
     repair = finished_run_dir(SECOND_RUN, None, kind="repair")
-    repair = replace(repair, pin=replace(repair.pin, missed=missed))
+    repair = replace(repair, pin=replace(repair.manifest, missed=missed))
     found = data(**({"applied": 25, "commit": 27, "voters": THREE, "unmatched": 2} | more))
     cluster = serves(found=log(1, [(4, 30), (NEW_TERM, 170)]))
     return beyond(found, *earlier, run=SECOND_RUN, mine=repair, by=cluster)
@@ -491,8 +491,8 @@ def test_a_later_term_whose_writes_a_snapshot_hides_cannot_be_counted():
 
 
 def test_a_repairs_manifest_keeps_the_proofs_of_the_recoveries_that_were_missed():
-    pin = replace(finished_run_dir(SECOND_RUN, kind="repair").pin, missed=((FIRST_RUN, RECORDED),))
-    assert parse_pin(json.dumps(asdict(pin))) == pin
+    pin = replace(finished_run_dir(SECOND_RUN, kind="repair").manifest, missed=((FIRST_RUN, RECORDED),))
+    assert parse_run_manifest(json.dumps(asdict(pin))) == pin
 
 
 def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_the_wal():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.instances import leftovers
+from fleetrecover.cluster.instances import find_leftover_containers
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from tests.fakes.surveys import container, node
 
@@ -23,4 +23,4 @@ def test_a_container_is_a_leftover_if_a_run_created_it_and_the_current_run_does_
     role: Role, run: str | None, resets: bool, left: bool
 ) -> None:
     made = container(labels={ROLE_LABEL: role.value} | ({RUN_LABEL: run} if run else {}))
-    assert leftovers(node(1, containers=(made,)), "r2", resets=resets) == ((made,) if left else ())
+    assert find_leftover_containers(node(1, containers=(made,)), "r2", resets=resets) == ((made,) if left else ())

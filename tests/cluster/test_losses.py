@@ -3,8 +3,8 @@
 import pytest
 
 from fleetrecover import bounds
-from fleetrecover.cluster.losses import OTHER, Effect, Losses, classify, summarize
-from fleetrecover.report.losses import prompt_rows
+from fleetrecover.cluster.losses import OTHER, Effect, Losses, classify_key, summarize_losses
+from fleetrecover.report.losses import loss_rows_for_prompt
 
 
 @pytest.mark.parametrize(
@@ -21,7 +21,7 @@ from fleetrecover.report.losses import prompt_rows
     ],
 )
 def test_a_key_is_named_as_kubectl_names_it(key, expected):
-    group, name = classify(key, Effect.REMOVED)
+    group, name = classify_key(key, Effect.REMOVED)
     assert (group.kind, group.namespace, group.prefix, name) == expected
 
 
@@ -36,16 +36,16 @@ def test_a_key_is_named_as_kubectl_names_it(key, expected):
     ],
 )
 def test_heartbeats_are_only_counted(key):
-    losses = summarize("etcd1", "etcd3", [(key, Effect.REVERTED)])
+    losses = summarize_losses("etcd1", "etcd3", [(key, Effect.REVERTED)])
     assert (losses.counts, losses.heartbeats) == ({}, 1)
-    assert prompt_rows(losses) == [("Objects", "none lost, apart from heartbeats")]
+    assert loss_rows_for_prompt(losses) == [("Objects", "none lost, apart from heartbeats")]
 
 
 def test_the_summary_names_what_people_created_before_what_controllers_did():
     keys = [f"pods/shop/web-{n}" for n in range(9)] + [f"deployments/shop/d{n}" for n in range(3)]
     keys += ["secrets/shop/key", "namespaces/shop", "ingress/edge/www"]
-    losses = summarize("etcd1", "etcd3", [(f"/registry/{key}".encode(), Effect.REMOVED) for key in keys])
-    assert prompt_rows(losses) == [
+    losses = summarize_losses("etcd1", "etcd3", [(f"/registry/{key}".encode(), Effect.REMOVED) for key in keys])
+    assert loss_rows_for_prompt(losses) == [
         ("Removed", "1 namespace; 1 secret, 3 deployments in shop; 1 ingress in edge; 9 more objects (-v lists them)")
     ]
 
@@ -53,11 +53,11 @@ def test_the_summary_names_what_people_created_before_what_controllers_did():
 def test_names_and_groups_are_bounded_but_every_object_is_counted(monkeypatch):
     monkeypatch.setattr(bounds, "LOSS_NAMES", 3)
     monkeypatch.setattr(bounds, "LOSS_GROUPS", 5)
-    losses = summarize("a", "b", ((f"/registry/pods/n{n}/p".encode(), Effect.REMOVED) for n in range(100)))
+    losses = summarize_losses("a", "b", ((f"/registry/pods/n{n}/p".encode(), Effect.REMOVED) for n in range(100)))
     assert sum(map(len, losses.names.values())) == 3
     assert (len(losses.counts), sum(losses.counts.values())) == (6, 100)
     assert [count for group, count in losses.counts.items() if group.kind == OTHER] == [95]
 
 
 def test_a_list_that_could_not_be_made_is_unknown_and_not_empty():
-    assert prompt_rows(Losses("a", "b", problem="etcd1: no route")) == [("Objects", "unknown: etcd1: no route")]
+    assert loss_rows_for_prompt(Losses("a", "b", problem="etcd1: no route")) == [("Objects", "unknown: etcd1: no route")]

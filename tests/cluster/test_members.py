@@ -11,11 +11,11 @@ from fleetrecover.cluster.members import (
     ClusterMember,
     addresses_of,
     host_of_url,
-    is_following_learner,
-    locate_members,
-    logs_needed,
-    member_name,
-    members_of,
+    is_learner_with_leader,
+    map_members_to_hosts,
+    logs_needed_for_all_writes,
+    choose_member_name,
+    members_of_configuration,
     peer_addresses,
     port_of_url,
     quorum,
@@ -29,7 +29,7 @@ from tests.fakes.surveys import container, node, status, survey
 
 @pytest.mark.parametrize("voters", range(1, 12))
 def test_the_wals_needed_are_the_fewest_that_intersect_every_quorum(voters: int) -> None:
-    assert logs_needed(voters) + quorum(voters) == voters + 1
+    assert logs_needed_for_all_writes(voters) + quorum(voters) == voters + 1
     assert 2 * quorum(voters) > voters
 
 
@@ -50,14 +50,14 @@ def test_a_url_is_split_into_host_and_port_with_defaults(url: str, host: str, po
 def test_a_member_is_found_by_its_id_before_its_address() -> None:
     """etcd1's disk was put into etcd2's machine: the id in the data says whose it is."""
     swapped = survey(node(1), node(2, log(1, [(1, 9)])))
-    found = members_of(swapped, configuration((1, 2)))
+    found = members_of_configuration(swapped, configuration((1, 2)))
     assert {seat.id: seat.host for seat in found}[1] == "etcd2"
 
 
 def test_a_member_is_found_by_its_address_then_by_its_name() -> None:
     by_address = Member(7, "whoever", ("https://10.0.0.2:2380",))
     by_name = Member(8, "etcd3", ("https://192.168.0.3:2380",))
-    found = locate_members(survey(node(1), node(2), node(3)), (by_address, by_name), frozenset())
+    found = map_members_to_hosts(survey(node(1), node(2), node(3)), (by_address, by_name), frozenset())
     assert {seat.id: seat.host for seat in found} == {7: "etcd2", 8: "etcd3"}
 
 
@@ -69,9 +69,9 @@ def test_a_member_is_found_by_the_name_in_its_containers_command() -> None:
     silent = replace(new, config=replace(new.config, advertise_peer_urls=()))
     for there, host in ((silent, "etcd3"), (new, None)):
         seen = survey(node(1), node(2), node(3, containers=(there,)))
-        assert [seat.host for seat in locate_members(seen, (elsewhere,), frozenset())] == [host]
+        assert [seat.host for seat in map_members_to_hosts(seen, (elsewhere,), frozenset())] == [host]
         nowhere = replace(elsewhere, peer_urls=())
-        assert [seat.host for seat in locate_members(seen, (nowhere,), frozenset())] == ["etcd3"], (
+        assert [seat.host for seat in map_members_to_hosts(seen, (nowhere,), frozenset())] == ["etcd3"], (
             "nobody says that it is elsewhere"
         )
 
@@ -80,7 +80,7 @@ def test_the_name_decides_between_two_hosts_that_advertise_one_address() -> None
     """A definition was copied to another host, and not changed."""
     seen = survey(node(1), node(2, containers=(make_container(3, 3),)), node(3, containers=(make_container(3, 3),)))
     wanted = Member(8, "etcd3", ("https://10.0.0.3:2380",))
-    assert [seat.host for seat in locate_members(seen, (wanted,), frozenset())] == ["etcd3"]
+    assert [seat.host for seat in map_members_to_hosts(seen, (wanted,), frozenset())] == ["etcd3"]
 
 
 def test_a_stopped_copy_is_not_matched_to_a_leader_on_an_unreachable_host() -> None:
@@ -88,43 +88,43 @@ def test_a_stopped_copy_is_not_matched_to_a_leader_on_an_unreachable_host() -> N
     leads = status(3, healthy=True, leader=1)
     copied = node(2, log(1, [(1, 9)]))
     seen = survey(node(1, reachable=False), copied, node(3, log(3, [(1, 9)]), status=leads))
-    assert {seat.id: seat.host for seat in members_of(seen, configuration((1, 2, 3)))} == {
+    assert {seat.id: seat.host for seat in members_of_configuration(seen, configuration((1, 2, 3)))} == {
         1: "etcd1",
         2: "etcd2",
         3: "etcd3",
     }
     looked_at = survey(node(1), copied, node(3, log(3, [(1, 9)]), status=leads))
-    assert {seat.id: seat.host for seat in members_of(looked_at, configuration((1, 2, 3)))}[1] == "etcd2"
+    assert {seat.id: seat.host for seat in members_of_configuration(looked_at, configuration((1, 2, 3)))}[1] == "etcd2"
     nobody_serves = survey(node(1, reachable=False), copied, node(3, log(3, [(1, 9)])))
-    assert {seat.id: seat.host for seat in members_of(nobody_serves, configuration((1, 2, 3)))}[1] == "etcd2"
+    assert {seat.id: seat.host for seat in members_of_configuration(nobody_serves, configuration((1, 2, 3)))}[1] == "etcd2"
 
 
 def test_of_two_hosts_with_one_member_id_the_running_one_is_the_member() -> None:
     runs = node(1, log(1, [(1, 9)]), status=status(1, healthy=True, leader=1))
     for order in ((runs, node(2, log(1, [(1, 9)]))), (node(2, log(1, [(1, 9)])), runs)):
-        found = members_of(survey(*order, node(3)), configuration((1, 2, 3)))
+        found = members_of_configuration(survey(*order, node(3)), configuration((1, 2, 3)))
         assert {seat.id: seat.host for seat in found} == {1: "etcd1", 2: "etcd2", 3: "etcd3"}
 
 
 def test_a_member_without_a_host_stays_in_the_member_list() -> None:
-    found = members_of(survey(node(1, log(1, [(1, 9)]))), Configuration(voters=frozenset({1, 99})))
+    found = members_of_configuration(survey(node(1, log(1, [(1, 9)]))), Configuration(voters=frozenset({1, 99})))
     assert [(seat.label, seat.host) for seat in found] == [("etcd1", "etcd1"), ("member 63", None)]
 
 
 def test_a_host_is_matched_to_at_most_one_member() -> None:
     twice = (Member(1, "etcd1", ("https://10.0.0.1:2380",)), Member(4, "etcd1", ("https://10.0.0.1:2380",)))
-    found = locate_members(survey(node(1, log(1, [(1, 9)]))), twice, frozenset())
+    found = map_members_to_hosts(survey(node(1, log(1, [(1, 9)]))), twice, frozenset())
     assert sorted((seat.id, seat.host) for seat in found) == [(1, "etcd1"), (4, None)]
 
 
 def test_a_member_matches_by_host_or_id_and_by_name_only_without_a_host() -> None:
     """Its name may be the name of another member's host."""
     seated = ClusterMember(0xAB, "etcd3", (), learner=False, host="etcd1")
-    assert seated.among(frozenset({"etcd1"})) and seated.among(frozenset({"ab"}))
-    assert not seated.among(frozenset({"etcd3"}))
+    assert seated.is_named_in(frozenset({"etcd1"})) and seated.is_named_in(frozenset({"ab"}))
+    assert not seated.is_named_in(frozenset({"etcd3"}))
     away = ClusterMember(0xAB, "etcd3", (), learner=False, host=None)
-    assert away.among(frozenset({"etcd3"})) and away.among(frozenset({"ab"}))
-    assert not away.among(frozenset({"etcd1"}))
+    assert away.is_named_in(frozenset({"etcd3"})) and away.is_named_in(frozenset({"ab"}))
+    assert not away.is_named_in(frozenset({"etcd1"}))
 
 
 def test_a_member_is_labelled_by_host_then_name_then_id() -> None:
@@ -135,14 +135,14 @@ def test_a_member_is_labelled_by_host_then_name_then_id() -> None:
         ClusterMember(0xC, "gone", (), False, None),
     )
     assert [seat.label for seat in seats] == ["etcd1", "etcd2", "gone"]
-    assert [seat.called for seat in seats] == ["member etcd1", "member etcd2", "member gone"]
+    assert [seat.label_with_noun for seat in seats] == ["member etcd1", "member etcd2", "member gone"]
     nameless = ClusterMember(0xD, "", (), False, None)
-    assert (nameless.label, nameless.called) == ("member d", "member d")
+    assert (nameless.label, nameless.label_with_noun) == ("member d", "member d")
     first, second = node(1, hostname="h1"), node(2, hostname="h2")
-    assert member_name(seats, first, "etcd-h0", "h0") == "etcd-a"
-    assert member_name(seats, second, "etcd-h0", "h0") == "etcd-h2"
+    assert choose_member_name(seats, first, "etcd-h0", "h0") == "etcd-a"
+    assert choose_member_name(seats, second, "etcd-h0", "h0") == "etcd-h2"
     for here, old, hostname in ((second, "etcd-h0", ""), (second, "etcd", "h0"), (node(2), "etcd-h0", "h0")):
-        assert member_name(seats, here, old, hostname) == "etcd2"
+        assert choose_member_name(seats, here, old, hostname) == "etcd2"
 
 
 def test_a_peer_address_is_the_first_valid_advertised_url() -> None:
@@ -176,12 +176,12 @@ def test_a_learner_is_following_only_if_it_reports_a_leader(
 ) -> None:
     learner = replace(ClusterMember(1, "etcd1", (), True, "etcd1"), **seat)
     assert (
-        is_following_learner(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner)
+        is_learner_with_leader(node(1, status=replace(status(1, leader=3), **{"is_learner": True, **said})), learner)
         is follows
     )
-    assert not is_following_learner(node(1), learner)
+    assert not is_learner_with_leader(node(1), learner)
 
 
 def test_members_are_in_inventory_order_and_those_without_a_host_come_last() -> None:
-    found = members_of(survey(node(4), node(3)), configuration((1, 2, 3, 4)))
+    found = members_of_configuration(survey(node(4), node(3)), configuration((1, 2, 3, 4)))
     assert [seat.id for seat in found] == [4, 3, 1, 2]

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from fleetrecover.cluster.object_lookup import find_object, versions_of
+from fleetrecover.cluster.object_lookup import find_object_key, list_object_versions
 from fleetrecover.cluster.objects import ObjectName
 from fleetrecover.errors import Refused, UsageError
 from tests.fakes.history import WIDGETS, Story, key_of
@@ -39,15 +39,15 @@ def story():
     ],
 )
 def test_an_object_is_found_by_the_short_or_qualified_name_of_its_kind(story, kind, namespace, place):
-    assert find_object(story.history, ObjectName(kind, namespace, "web")) == key_of(f"{place}/web")
+    assert find_object_key(story.history, ObjectName(kind, namespace, "web")) == key_of(f"{place}/web")
 
 
 def test_an_unknown_kind_and_an_ambiguous_name_are_errors(story):
-    assert find_object(story.history, ObjectName("sts", "shop", "web")) is None
+    assert find_object_key(story.history, ObjectName("sts", "shop", "web")) is None
     with pytest.raises(UsageError, match="no kind deplyo"):
-        find_object(story.history, ObjectName("deplyo", "shop", "web"))
+        find_object_key(story.history, ObjectName("deplyo", "shop", "web"))
     with pytest.raises(Refused, match="resourcequotas/mail/web, resourcequotas/shop/web"):
-        find_object(story.history, ObjectName("quota", "", "web"))
+        find_object_key(story.history, ObjectName("quota", "", "web"))
 
 
 def test_versions_tell_a_change_from_a_status_update(story):
@@ -55,5 +55,5 @@ def test_versions_tell_a_change_from_a_status_update(story):
     for fields in ({"status": b"ready"}, {"spec": b"scaled"}, {"terminating": True}):
         story.put(name, **fields)
     story.delete(name)
-    changes = [each.change for each in versions_of(story.history, key_of(name))]
+    changes = [each.change for each in list_object_versions(story.history, key_of(name))]
     assert changes == ["deleted", "terminating", "changed", "status", "created"]

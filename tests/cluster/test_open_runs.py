@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.quorum_lost import _survivor_choice_of_run
-from fleetrecover.diagnosis.rules.runs import run_finding, stale_findings
+from fleetrecover.diagnosis.rules.runs import open_run_finding, stale_run_findings
 from fleetrecover.facts import NodeFacts
 from tests.cluster.builders import DEAD_SURVIVOR, LATE, reset_run_dir, reset_survivor, seeded_node
 from tests.diagnosis.builders import unreachable_node
@@ -21,7 +21,7 @@ from tests.fakes.surveys import container, node, status, survey
 
 def closed(*nodes: NodeFacts) -> list[list[bool]]:
     """Of each node's runs, whether nothing is to be done for them any more."""
-    return [[each.stale for each in found.keeps] for found in close_stale(survey(*nodes), RecoverOptions()).nodes]
+    return [[each.stale for each in found.run_dirs] for found in mark_stale_runs_finished(survey(*nodes), RecoverOptions()).nodes]
 
 
 @pytest.mark.parametrize("serves", [True, False])
@@ -35,7 +35,7 @@ def test_a_run_that_was_undone_on_a_healthy_member_is_closed(serves: bool) -> No
 def test_the_survivor_is_read_from_the_host_where_the_run_moved_data() -> None:
     moved, other = reset_run_dir("r1", original=True), reset_run_dir("r1", survivor="etcd2", started=LATE)
     found = find_open_run(survey(node(1, keeps=(moved,)), node(2, keeps=(other,))))
-    assert found is not None and (found.survivor, found.nodes, found.pinned) == ("etcd1", ("etcd1", "etcd2"), True)
+    assert found is not None and (found.survivor, found.nodes, found.has_moved_data) == ("etcd1", ("etcd1", "etcd2"), True)
 
 
 def test_only_a_reset_that_has_moved_data_closes_earlier_repairs() -> None:
@@ -60,8 +60,8 @@ def test_a_reseed_with_a_dead_survivor_stays_open_if_a_seeded_member_is_healthy(
     first, heirs = reset_survivor(method="reseed"), (seeded_node(2), seeded_node(3))
     for serves in (True, False):
         second = replace(heirs[0], status=status(2, healthy=serves))
-        seen = close_stale(survey(first, second, heirs[1]), RecoverOptions(DEAD_SURVIVOR))
-        assert {each.stale for found in seen.nodes for each in found.keeps} == {not serves}
+        seen = mark_stale_runs_finished(survey(first, second, heirs[1]), RecoverOptions(DEAD_SURVIVOR))
+        assert {each.stale for found in seen.nodes for each in found.run_dirs} == {not serves}
 
 
 @pytest.mark.parametrize(
@@ -71,19 +71,19 @@ def test_a_reseed_with_a_dead_survivor_stays_open_if_a_seeded_member_is_healthy(
 def test_the_finding_for_an_open_run_names_the_command_that_finishes_it(kind: str, again: str) -> None:
     run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1", kind),))))
     assert run is not None
-    told = run_finding(run)
+    told = open_run_finding(run)
     assert told.message == "run r1 (survivor etcd1, started 2026-01-01 10:00:00 UTC) is unfinished"
     assert told.advice == f"{again} finishes it; `fleetrecover undo r1` rolls it back"
-    assert run_finding(run, able=False).advice == "`fleetrecover undo r1` rolls it back"
+    assert open_run_finding(run, can_finish=False).advice == "`fleetrecover undo r1` rolls it back"
 
 
 def test_a_run_is_reported_as_stale_only_if_it_is_stale_on_every_host() -> None:
     over = replace(reset_run_dir("r1"), stale=True)
     nodes = [node(1, keeps=(replace(over, pin=None), reset_run_dir("r2"))), node(2, keeps=(over,))]
-    [told] = stale_findings(survey(*nodes))
+    [told] = stale_run_findings(survey(*nodes))
     assert (told.code, told.node) == ("outgrown-run", "etcd1")
     assert told.message.startswith("quorum is lost again: run r1 reset etcd1 and added voters")
-    assert stale_findings(survey(*nodes, node(3, keeps=(reset_run_dir("r1"),)))) == []
+    assert stale_run_findings(survey(*nodes, node(3, keeps=(reset_run_dir("r1"),)))) == []
 
 
 def test_an_interrupted_restore_is_reported_as_such_and_not_as_two_clusters() -> None:
@@ -125,7 +125,7 @@ def test_an_undo_that_has_begun_opens_a_finished_run_again() -> None:
 def test_a_reset_that_lost_quorum_again_is_closed_once_all_missing_voters_are_declared_dead(
     dead: set[str], over: bool
 ) -> None:
-    seen = close_stale(
+    seen = mark_stale_runs_finished(
         survey(reset_survivor(), unreachable_node(2), unreachable_node(3)), RecoverOptions(frozenset(dead))
     )
     assert (find_open_run(seen) is None) is over

@@ -6,22 +6,22 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember, members_of
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import (
     MisplacedMember,
     PeerUrlChange,
     are_temporary_urls,
-    can_elect,
-    changes,
-    displaced,
-    misplaced,
-    temporary_url,
+    can_elect_leader,
+    plan_peer_url_changes,
+    find_displaced_members,
+    find_misplaced_members,
+    temporary_peer_url,
 )
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.verification import judge, whole_fleet
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.diagnosis.verification import run_verification_checks, expect_all_hosts_as_members
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts, Problem, Survey
@@ -53,9 +53,9 @@ def played(found: tuple[ClusterMember, ...], made: tuple[PeerUrlChange, ...]) ->
     """The URLs after the changes; none of which may be refused."""
     now = {seat.id: seat.peer_urls for seat in found}
     for change in made:
-        others = {each for other, urls in now.items() if other != change.seat.id for each in urls}
+        others = {each for other, urls in now.items() if other != change.member.id for each in urls}
         assert not others & set(change.peer_urls), "Peer URLs already exists"
-        now[change.seat.id] = change.peer_urls
+        now[change.member.id] = change.peer_urls
     return now
 
 
@@ -71,7 +71,7 @@ def played(found: tuple[ClusterMember, ...], made: tuple[PeerUrlChange, ...]) ->
 )
 def test_no_peer_url_update_collides_with_another_members_url(urls: dict[int, int], detours: int) -> None:
     found = seats(1, 2, 3, 4, 5, urls=urls)
-    made, blocked = changes(wrong(found, *urls), found)
+    made, blocked = plan_peer_url_changes(wrong(found, *urls), found)
     assert not blocked
     assert played(found, made) == {n: (url(n),) for n in (1, 2, 3, 4, 5)}
     assert sum(change.detour for change in made) == detours
@@ -79,12 +79,12 @@ def test_no_peer_url_update_collides_with_another_members_url(urls: dict[int, in
 
 def test_an_update_is_blocked_by_the_member_that_holds_the_url_unless_that_is_removed() -> None:
     found = seats(1, 2, 3, urls={1: 9, 2: 1})
-    made, blocked = changes(wrong(found, 1), found)
+    made, blocked = plan_peer_url_changes(wrong(found, 1), found)
     assert not made
-    assert [(one.seat.id, other.id) for one, other in blocked] == [(1, 2)]
-    made, blocked = changes(wrong(found, 1), found, removed={2})
+    assert [(one.member.id, other.id) for one, other in blocked] == [(1, 2)]
+    made, blocked = plan_peer_url_changes(wrong(found, 1), found, removed={2})
     assert ([change.peer_urls for change in made], blocked) == ([(url(1),)], ())
-    assert changes(wrong(found, 1), found, removed={1}) == ((), ()), "it is gone itself"
+    assert plan_peer_url_changes(wrong(found, 1), found, removed={1}) == ((), ()), "it is gone itself"
 
 
 def test_an_interrupted_swap_of_peer_urls_is_finished() -> None:
@@ -112,12 +112,12 @@ def test_swapped_disks_degrade_the_cluster_and_fail_the_placement_check() -> Non
     found = diagnose(seen, RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.REPAIR)
     assert [finding.node for finding in found.findings if finding.code == "wrong-host"] == ["n1", "n2"]
-    [check] = [check for check in judge(seen, None, whole_fleet(seen)).checks if check.name == "members in place"]
+    [check] = [check for check in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks if check.name == "members in place"]
     assert not check.ok
     right = FakeFleet.broken(3)
     finish(right, RecoverOptions())
     [check] = [
-        c for c in judge(right.survey(), None, whole_fleet(right.survey())).checks if c.name == "members in place"
+        c for c in run_verification_checks(right.survey(), None, expect_all_hosts_as_members(right.survey())).checks if c.name == "members in place"
     ]
     assert check.ok
 
@@ -186,24 +186,24 @@ def test_an_unknown_peer_address_is_accepted_while_the_member_is_healthy_beside_
         surveys.node(1, log(1, [(2, 9)]), containers=(each,)) for each in (make_container(1, 3), surveys.container())
     )
     serves = replace(told, status=surveys.status(1, healthy=True))
-    assert misplaced(surveys.survey(serves), (seat,)) == misplaced(surveys.survey(told), (seat,), sure=True) == ()
-    assert misplaced(surveys.survey(told), (seat,)) == misplaced(surveys.survey(serves), (seat,), sole=("etcd1",))
-    [one] = misplaced(surveys.survey(told), (seat,), sole=("etcd1",))
+    assert find_misplaced_members(surveys.survey(serves), (seat,)) == find_misplaced_members(surveys.survey(told), (seat,), sure=True) == ()
+    assert find_misplaced_members(surveys.survey(told), (seat,)) == find_misplaced_members(surveys.survey(serves), (seat,), sole_member_hosts=("etcd1",))
+    [one] = find_misplaced_members(surveys.survey(told), (seat,), sole_member_hosts=("etcd1",))
     assert (one.host, one.named, one.wanted) == ("etcd1", ("10.9.9.9",), (url(1),))
-    assert misplaced(surveys.survey(mute), (seat,), sole=("etcd1",)) == ()
-    assert misplaced(surveys.survey(told), (replace(seat, peer_urls=()),), sole=("etcd1",)) == ()
+    assert find_misplaced_members(surveys.survey(mute), (seat,), sole_member_hosts=("etcd1",)) == ()
+    assert find_misplaced_members(surveys.survey(told), (replace(seat, peer_urls=()),), sole_member_hosts=("etcd1",)) == ()
 
 
 @pytest.mark.parametrize(("serves", "gone"), [(True, (9,)), (False, ())])
 def test_a_member_is_displaced_only_if_healthy_members_run_at_all_its_urls(serves: bool, gone: tuple[int, ...]) -> None:
     lost = ClusterMember(9, "", ("https://10.0.0.1:2380", "https://10.0.0.2:2380"), False, None)
     there = [surveys.node(n, log(n, [(2, 9)]), status=surveys.status(n, healthy=n == 1 or serves)) for n in (1, 2)]
-    found = displaced(surveys.survey(*there), (*seats(1, 2), lost))
+    found = find_displaced_members(surveys.survey(*there), (*seats(1, 2), lost))
     assert tuple(seat.id for seat in found) == gone
 
 
 def known(seen: Survey) -> tuple[ClusterMember, ...]:
-    return diagnose(seen, RecoverOptions()).seats
+    return diagnose(seen, RecoverOptions()).members
 
 
 def test_one_temporary_url_among_several_marks_an_interrupted_swap() -> None:
@@ -215,30 +215,30 @@ def test_a_quorum_with_swapped_members_can_elect_only_an_up_to_date_member_on_it
     fleet = fleet_with_swapped_disks(5, serving=False)
     seen = fleet.survey()
     found = known(seen)
-    assert [(one.host, one.named) for one in misplaced(seen, found)] == [("n1", ("n2",)), ("n2", ("n1",))]
-    assert can_elect(seen, found, ("n1", "n3", "n4"))
-    assert can_elect(seen, found, ("n3", "n4", "n5"))
-    assert not can_elect(seen, found, ("n3", "n4"))
-    assert can_elect(seen, [replace(seat, learner=seat.id > 3) for seat in found], ("n1", "n3")), "two of three voters"
+    assert [(one.host, one.named) for one in find_misplaced_members(seen, found)] == [("n1", ("n2",)), ("n2", ("n1",))]
+    assert can_elect_leader(seen, found, ("n1", "n3", "n4"))
+    assert can_elect_leader(seen, found, ("n3", "n4", "n5"))
+    assert not can_elect_leader(seen, found, ("n3", "n4"))
+    assert can_elect_leader(seen, [replace(seat, learner=seat.id > 3) for seat in found], ("n1", "n3")), "two of three voters"
     # a leader that is where it belongs hears all, but must have a log that they vote for
-    assert can_elect(seen, found, ("n1", "n2", "n3"))
+    assert can_elect_leader(seen, found, ("n1", "n2", "n3"))
     third = fleet.node("n3")
     third.data = make_log(3, 5, 8)
-    assert not can_elect(fleet.survey(), found, ("n1", "n2", "n3"))
-    assert can_elect(fleet.survey(), found, ("n1", "n3", "n4"))
+    assert not can_elect_leader(fleet.survey(), found, ("n1", "n2", "n3"))
+    assert can_elect_leader(fleet.survey(), found, ("n1", "n3", "n4"))
 
 
 def test_swapped_members_cannot_elect_a_voter_whose_addition_they_have_not_committed() -> None:
     seen = fleet_with_swapped_disks(serving=False).survey()
     found = known(seen)
-    assert can_elect(seen, found, ("n1", "n2", "n3"))
+    assert can_elect_leader(seen, found, ("n1", "n2", "n3"))
 
     def unaware(node: NodeFacts) -> NodeFacts:
         assert node.log is not None
         before = replace(node.log.configuration, voters=frozenset({1, 2}))
         return replace(node, log=replace(node.log, configuration=before)) if node.name != "n3" else node
 
-    assert not can_elect(replace(seen, nodes=tuple(map(unaware, seen.nodes))), found, ("n1", "n2", "n3"))
+    assert not can_elect_leader(replace(seen, nodes=tuple(map(unaware, seen.nodes))), found, ("n1", "n2", "n3"))
 
 
 def test_all_peer_url_updates_go_through_one_member() -> None:
@@ -275,7 +275,7 @@ def test_a_member_is_in_place_even_if_another_hosts_old_container_has_its_addres
     [second] = seen.node("n2").containers
     old = replace(first, id="old", name="etcd-old", state="exited", restart_policy="no")
     nodes = tuple(replace(n, containers=(second, old)) if n.name == "n2" else n for n in seen.nodes)
-    assert misplaced(replace(seen, nodes=nodes), known(seen)) == ()
+    assert find_misplaced_members(replace(seen, nodes=nodes), known(seen)) == ()
 
 
 def learning(found: Log, number: int) -> Log:
@@ -315,7 +315,7 @@ def test_a_member_with_an_unknown_location_is_not_misplaced() -> None:
     """Nor is a member that has one URL of its host, or whose data is not on that host."""
     there = surveys.survey(*(surveys.node(n, log(n, [(2, 9)])) for n in (1, 2)))
     second = ClusterMember(2, "etcd2", (url(1),), False, "etcd2")
-    assert [one.host for one in misplaced(there, [second])] == ["etcd2"]
+    assert [one.host for one in find_misplaced_members(there, [second])] == ["etcd2"]
     for seat in (
         replace(second, host=None),
         replace(second, peer_urls=()),
@@ -323,7 +323,7 @@ def test_a_member_with_an_unknown_location_is_not_misplaced() -> None:
         replace(second, peer_urls=(url(1), url(2))),
         replace(second, id=7),
     ):
-        assert misplaced(there, [seat]) == ()
+        assert find_misplaced_members(there, [seat]) == ()
 
 
 def test_an_unhealthy_member_at_an_unknown_address_is_misplaced() -> None:
@@ -339,38 +339,38 @@ def test_an_unhealthy_member_at_an_unknown_address_is_misplaced() -> None:
         (replace(ill, status=surveys.status(2, healthy=True)), False, False),
         (replace(ill, containers=(both,)), False, False),
     ):
-        assert bool(misplaced(surveys.survey(surveys.node(1), there), [seat], sure=sure)) is wrong
+        assert bool(find_misplaced_members(surveys.survey(surveys.node(1), there), [seat], sure=sure)) is wrong
 
 
 def test_a_member_without_an_advertised_url_gets_no_update() -> None:
     found = seats(1, 2, urls={1: 9})
     [one] = wrong(found, 1)
-    assert changes([replace(one, wanted=())], found) == ((), ())
+    assert plan_peer_url_changes([replace(one, wanted=())], found) == ((), ())
 
 
 def test_a_member_on_a_temporary_url_gets_no_second_one() -> None:
     found = seats(1, 2, urls={1: 2, 2: 1})
     aside = tuple(replace(seat, peer_urls=("https://10.0.0.1:02380",)) if seat.id == 1 else seat for seat in found)
-    made, blocked = changes(wrong(aside, 1, 2), aside)
-    assert [change.seat.id for change in made] == [2, 1] and not blocked
+    made, blocked = plan_peer_url_changes(wrong(aside, 1, 2), aside)
+    assert [change.member.id for change in made] == [2, 1] and not blocked
 
 
 @pytest.mark.parametrize("host", ["10.0.0.1", "[fd00::1]", "etcd.example.org"])
 def test_a_temporary_url_has_the_same_host_and_port(host: str) -> None:
-    assert temporary_url(f"https://{host}:2380") == f"https://{host}:02380"
+    assert temporary_peer_url(f"https://{host}:2380") == f"https://{host}:02380"
 
 
 def test_a_member_left_on_a_temporary_url_is_still_misplaced() -> None:
-    seat = replace(seats(1)[0], peer_urls=(temporary_url(url(1)),))
-    [found] = misplaced(FakeFleet.broken(1).survey(), [seat])
+    seat = replace(seats(1)[0], peer_urls=(temporary_peer_url(url(1)),))
+    [found] = find_misplaced_members(FakeFleet.broken(1).survey(), [seat])
     assert (found.host, found.named, found.wanted) == ("n1", (address(1),), (url(1),))
 
 
 def test_a_stopped_member_that_advertises_localhost_is_not_misplaced() -> None:
     local = "http://localhost:2380"
-    config = EtcdConfig.of(from_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"]))
+    config = EtcdConfig.from_spec(parse_docker_run_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"]))
     one = surveys.node(1, log(1, [(2, 20)], voters=(1,)), containers=(surveys.container("exited", config=config),))
-    assert misplaced(surveys.survey(one), [ClusterMember(1, "default", (local,), False, "etcd1")]) == ()
+    assert find_misplaced_members(surveys.survey(one), [ClusterMember(1, "default", (local,), False, "etcd1")]) == ()
 
 
 @pytest.mark.parametrize(("engine", "nowhere"), [("20.10", [1]), (None, [])])
@@ -380,18 +380,18 @@ def test_an_empty_data_directory_proves_nothing_if_the_container_runtime_is_down
     """Its container may have the data elsewhere."""
     seen = surveys.survey(surveys.node(1, status=surveys.status(2, healthy=True)), surveys.node(2, cli_version=engine))
     one, two = seats(1, 2)
-    assert [seat.id for seat in displaced(seen, [replace(one, host=None), replace(two, host="etcd1")])] == nowhere
+    assert [seat.id for seat in find_displaced_members(seen, [replace(one, host=None), replace(two, host="etcd1")])] == nowhere
 
 
 def test_a_members_own_url_does_not_block_its_update() -> None:
     found = (replace(seats(1)[0], peer_urls=(url(1), url(9))),)
-    assert changes(wrong(found, 1), found) == ((PeerUrlChange(found[0], "n1", (url(1),)),), ())
+    assert plan_peer_url_changes(wrong(found, 1), found) == ((PeerUrlChange(found[0], "n1", (url(1),)),), ())
 
 
 def test_an_update_that_waits_for_a_blocked_update_is_blocked_too() -> None:
     found = seats(1, 2, 3, urls={1: 9, 2: 1, 3: 2})
-    _, blocked = changes(wrong(found, 1, 2), found)
-    assert {(one.seat.id, other.id) for one, other in blocked} == {(1, 2), (2, 3)}
+    _, blocked = plan_peer_url_changes(wrong(found, 1, 2), found)
+    assert {(one.member.id, other.id) for one, other in blocked} == {(1, 2), (2, 3)}
 
 
 @pytest.mark.parametrize(
@@ -407,7 +407,7 @@ def test_an_update_that_waits_for_a_blocked_update_is_blocked_too() -> None:
 )
 def test_two_of_three_voters_that_reach_each_other_can_elect(first: Log, third: Log) -> None:
     seen = surveys.survey(surveys.node(1, first), surveys.node(2), surveys.node(3, third))
-    assert can_elect(seen, members_of(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])
+    assert can_elect_leader(seen, members_of_configuration(seen, configuration((1, 2, 3))), ["etcd1", "etcd3"])
 
 
 def relocated(listed, listens, addresses, *, number=2, **more):
@@ -437,13 +437,13 @@ BOTH = ("10.0.0.2", "192.168.0.2")
 )
 def test_a_url_of_the_right_host_is_wrong_only_if_etcd_does_not_listen_there(listed, listens, addresses, is_misplaced):
     node, member = relocated(listed, listens, addresses)
-    assert bool(misplaced(surveys.survey(surveys.node(1), node), [member])) is is_misplaced
+    assert bool(find_misplaced_members(surveys.survey(surveys.node(1), node), [member])) is is_misplaced
 
 
 def test_a_sole_survivor_gets_the_url_that_it_listens_on_and_a_healthy_member_is_left_alone():
     node, member = relocated(url(2), "https://192.168.0.2:2380", BOTH, status=surveys.status(2, healthy=True))
-    assert misplaced(surveys.survey(node), [member]) == ()
-    [found] = misplaced(surveys.survey(replace(node, addresses=())), [member], sole=("etcd2",))
+    assert find_misplaced_members(surveys.survey(node), [member]) == ()
+    [found] = find_misplaced_members(surveys.survey(replace(node, addresses=())), [member], sole_member_hosts=("etcd2",))
     assert found.wanted == ("https://192.168.0.2:2380",)
 
 
@@ -461,5 +461,5 @@ def test_members_that_all_listen_elsewhere_are_named_and_rebuilt_with_the_advert
     assert named[0].startswith(f"n1 advertises https://192.168.0.1:2380, but the member list has {url(1)}")
     plan = plan_for_survey(seen)
     assert any(f"n2 at https://192.168.0.2:2380, not {url(2)}" in note for note in plan.notes)
-    [update] = plan.stage("place").steps
+    [update] = plan.find_stage("place").steps
     assert update.peer_urls == ("https://192.168.0.1:2380",)

@@ -11,13 +11,13 @@ import pytest
 from fleetrecover.cluster.interrupted import (
     post_reset_membership,
     seeded_nodes,
-    seeds_outlive_survivor,
-    survivor_lost_after_undo,
-    survivor_replaced,
+    is_seeded_and_survivor_gone,
+    was_survivor_lost_after_undo,
+    was_survivor_disk_replaced,
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.data_advice import without_survivor
+from fleetrecover.diagnosis.data_advice import lost_survivor_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
@@ -64,17 +64,17 @@ def test_each_added_voter_is_reachable_or_awaited_unless_it_is_dead_or_undone(
 ) -> None:
     found = post_reset_membership(survey(reset_survivor(), node(2), three), frozenset({dead} - {""}), RUN, "etcd1")
     assert found is not None
-    assert ([*found.at_hand], [seat.id for seat in found.away], found.enough) == (at_hand, away, enough)
-    assert not found.lost
+    assert ([*found.at_hand], [seat.id for seat in found.away], found.can_form_quorum) == (at_hand, away, enough)
+    assert not found.is_quorum_lost_for_good
 
 
 def test_voters_without_a_host_are_awaited_and_quorum_is_lost_once_they_are_declared_dead() -> None:
     seen = survey(reset_survivor(voters=(1, 2, 98, 99)), node(2))
     found = post_reset_membership(seen, frozenset(), RUN, "etcd1")
     assert found is not None and [seat.id for seat in found.away] == [98, 99]
-    assert (found.voters, found.enough, found.lost) == (4, False, False)
+    assert (found.voters, found.can_form_quorum, found.is_quorum_lost_for_good) == (4, False, False)
     found = post_reset_membership(seen, frozenset({"62", "63"}), RUN, "etcd1")
-    assert found is not None and found.lost
+    assert found is not None and found.is_quorum_lost_for_good
 
 
 def test_a_reseeded_voter_that_lost_its_data_no_longer_counts() -> None:
@@ -156,7 +156,7 @@ KEPT: dict[str, Any] = {"original": True, "proof": SURVIVOR_PROOF}
 def test_the_survivor_is_replaced_if_its_host_no_longer_has_the_runs_data(
     first: NodeFacts, others: tuple[NodeFacts, ...], is_so: bool
 ) -> None:
-    assert survivor_replaced(survey(first, *others), RESEEDS) is is_so
+    assert was_survivor_disk_replaced(survey(first, *others), RESEEDS) is is_so
 
 
 def test_the_survivor_is_lost_if_the_data_that_an_undo_restored_is_gone() -> None:
@@ -168,19 +168,19 @@ def test_the_survivor_is_lost_if_the_data_that_an_undo_restored_is_gone() -> Non
         (node(1), False),
         (replace(wiped_survivor(undone=True), reachable=False, cli_version=None), False),
     ):
-        assert survivor_lost_after_undo(survey(first, node(2)), RESEEDS) is lost
+        assert was_survivor_lost_after_undo(survey(first, node(2)), RESEEDS) is lost
 
 
 def test_a_reseed_outlives_its_survivor_only_if_every_copy_is_installed() -> None:
     here = survey(node(1), seeded_node(2), seeded_node(3))
     half = survey(node(1), seeded_node(2), staged_node(3))
-    assert seeds_outlive_survivor(here, frozenset(), RESEEDS) and not seeds_outlive_survivor(half, frozenset(), RESEEDS)
-    assert not seeds_outlive_survivor(here, frozenset(), replace(RESEEDS, method=RESET)), (
+    assert is_seeded_and_survivor_gone(here, frozenset(), RESEEDS) and not is_seeded_and_survivor_gone(half, frozenset(), RESEEDS)
+    assert not is_seeded_and_survivor_gone(here, frozenset(), replace(RESEEDS, method=RESET)), (
         "a reset gives nobody its data"
     )
-    assert not seeds_outlive_survivor(survey(node(1), node(2)), DEAD_SURVIVOR, RESEEDS)
+    assert not is_seeded_and_survivor_gone(survey(node(1), node(2)), DEAD_SURVIVOR, RESEEDS)
     there = survey(reset_survivor(method=RESEED), seeded_node(2), seeded_node(3))
-    assert seeds_outlive_survivor(there, DEAD_SURVIVOR, RESEEDS) and not seeds_outlive_survivor(
+    assert is_seeded_and_survivor_gone(there, DEAD_SURVIVOR, RESEEDS) and not is_seeded_and_survivor_gone(
         there, frozenset(), RESEEDS
     )
 
@@ -245,16 +245,16 @@ AWAY = replace(node(1), reachable=False, cli_version=None)
 def test_the_advice_for_a_missing_survivor_depends_on_where_its_data_is_left(
     seen: Survey, dead: frozenset[str], method: str, told: str
 ) -> None:
-    assert re.search(told, without_survivor(seen, dead, replace(RESEEDS, method=method)))
+    assert re.search(told, lost_survivor_advice(seen, dead, replace(RESEEDS, method=method)))
 
 
 def test_a_survivor_with_the_term_of_an_earlier_reseed_is_not_replaced() -> None:
-    assert not survivor_replaced(survey(seeded_node(1, original=False, no_data=True), node(2)), RESEEDS)
+    assert not was_survivor_disk_replaced(survey(seeded_node(1, original=False, no_data=True), node(2)), RESEEDS)
 
 
 def test_the_staged_copy_is_advised_if_the_survivor_lost_its_data_after_an_undo() -> None:
     seen = survey(node(1, keeps=(reseed_run_dir(undone=True),)), staged_node())
-    assert without_survivor(seen, frozenset(), RESEEDS).startswith("its data is already staged on etcd3")
+    assert lost_survivor_advice(seen, frozenset(), RESEEDS).startswith("its data is already staged on etcd3")
 
 
 @pytest.mark.parametrize(("name", "called", "word"), [("etcd2", "member 9", "9"), ("old", "old", "old")])

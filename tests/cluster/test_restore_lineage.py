@@ -7,11 +7,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import ahead_of_serving, compare_across_restores, restore_records, revision_bump
+from fleetrecover.cluster.lineage import compare_backups_with_cluster, compare_across_restores, list_restore_records, revision_bump_of_restore
 from fleetrecover.cluster.replica import Order
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
-from fleetrecover.planning.clean import AcceptedLoss, check_kept
+from fleetrecover.planning.clean import AcceptedLoss, refuse_unaccepted_loss
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey
 
@@ -46,7 +46,7 @@ def test_a_snapshots_raised_revision_does_not_clear_a_backup_with_other_keys() -
     def unknown(note: Restored, unmatched: int) -> tuple[str, ...]:
         run_dir = kept("r1", note, OLD, 45, 55)
         run_dir = replace(run_dir, kept=(replace(run_dir.kept[0], unmatched=unmatched),))
-        return ahead_of_serving(serving(FIRST, note.revision + BUMP, run_dir), "r1").unknown
+        return compare_backups_with_cluster(serving(FIRST, note.revision + BUMP, run_dir), "r1").unknown
 
     raised = replace(ONE, revision=10**12)
     assert (unknown(ONE, 3), unknown(raised, 0)) == ((), ())
@@ -65,39 +65,39 @@ def serving(cluster: int, revision: int, *keeps: RunDir) -> Survey:
 )
 def test_a_restores_backup_is_compared_with_the_snapshot(revision: int, written: int, ahead: tuple[int, int]) -> None:
     seen = serving(FIRST, 1090, kept("r1", ONE, OLD, revision, written))
-    found = ahead_of_serving(seen, "r1")
+    found = compare_backups_with_cluster(seen, "r1")
     assert ((found.revisions, found.entries), found.unknown) == (ahead, ())
-    assert revision_bump(seen) == BUMP
+    assert revision_bump_of_restore(seen) == BUMP
 
 
 def test_the_backup_of_an_older_restore_is_traced_through_the_newer_one() -> None:
     first, second = kept("r1", ONE, OLD, 57, 67), kept("r2", TWO, FIRST, 1074, 34)
     seen = serving(SECOND, 2100, first, second)
-    assert ahead_of_serving(seen, "r1").revisions == 7
-    assert ahead_of_serving(seen, "r2").revisions == 4
-    assert ahead_of_serving(serving(SECOND, 2100, first), "r1").unknown, "who has made what serves is no longer known"
+    assert compare_backups_with_cluster(seen, "r1").revisions == 7
+    assert compare_backups_with_cluster(seen, "r2").revisions == 4
+    assert compare_backups_with_cluster(serving(SECOND, 2100, first), "r1").unknown, "who has made what serves is no longer known"
 
 
 def test_the_same_snapshot_restored_again_loses_nothing() -> None:
     seen = serving(SECOND, 1050, kept("r1", ONE, OLD, 50, 60), kept("r2", AGAIN, FIRST, 1050, 0))
     for run in ("r1", "r2"):
-        found = ahead_of_serving(seen, run)
+        found = compare_backups_with_cluster(seen, run)
         assert (found.count, found.unknown) == (0, ()), run
     role = serving(SECOND, 1050, kept("r1", ONE, OLD, 50, 60), kept("r2", AGAIN, FIRST, 1050, 6))
-    assert ahead_of_serving(role, "r2").told == "3 log entries"
+    assert compare_backups_with_cluster(role, "r2").count_with_unit == "3 log entries"
 
 
 def test_data_withdrawn_by_undoing_a_restore_is_ahead_by_the_writes_since_the_restore() -> None:
     """The live cluster has none of those writes, whatever its revision."""
     for revision, written, ahead in ((1050, 0, 0), (1054, 9, 4)):
         seen = serving(OLD, 60, kept("r1", ONE, FIRST, revision, written, "withdrawn", undone=True))
-        found = ahead_of_serving(seen, "r1")
+        found = compare_backups_with_cluster(seen, "r1")
         assert (found.count, found.unknown) == (ahead, ())
 
 
 def test_the_lead_of_an_unrecorded_cluster_is_unknown_unless_it_is_empty() -> None:
-    assert ahead_of_serving(serving(FIRST, 1090, kept("r1", ONE, 77, 30, 40)), "r1").unknown
-    assert not ahead_of_serving(serving(FIRST, 1090, kept("r1", ONE, 77, 1, 0)), "r1").unknown, (
+    assert compare_backups_with_cluster(serving(FIRST, 1090, kept("r1", ONE, 77, 30, 40)), "r1").unknown
+    assert not compare_backups_with_cluster(serving(FIRST, 1090, kept("r1", ONE, 77, 1, 0)), "r1").unknown, (
         "nothing was ever written there"
     )
 
@@ -113,9 +113,9 @@ def test_only_a_finished_restore_that_was_not_undone_counts_for_the_live_cluster
     more: dict[str, Any], standing: int, ever: int
 ) -> None:
     seen = serving(FIRST, 1090, kept("r1", ONE, OLD, 50, 60, **more))
-    assert (len([*restore_records(seen)]), len([*restore_records(seen, standing=False)])) == (standing, ever)
-    assert revision_bump(seen) == (BUMP if standing else 0)
-    assert revision_bump(serving(OLD, 60, kept("r1", ONE, OLD, 50, 60, **more))) == 0
+    assert (len([*list_restore_records(seen)]), len([*list_restore_records(seen, standing=False)])) == (standing, ever)
+    assert revision_bump_of_restore(seen) == (BUMP if standing else 0)
+    assert revision_bump_of_restore(serving(OLD, 60, kept("r1", ONE, OLD, 50, 60, **more))) == 0
 
 
 @pytest.mark.parametrize(
@@ -165,7 +165,7 @@ def test_the_live_cluster_has_its_highest_revision_and_its_listed_voters() -> No
 
 def test_restores_are_traced_in_whatever_order_they_are_found() -> None:
     seen = serving(SECOND, 2100, kept("r2", TWO, FIRST, 1074, 34), kept("r1", ONE, OLD, 57, 67))
-    assert ahead_of_serving(seen, "r1").revisions == 7
+    assert compare_backups_with_cluster(seen, "r1").revisions == 7
 
 
 def test_data_without_writes_has_no_lead() -> None:
@@ -176,7 +176,7 @@ def test_clean_keeps_the_last_copy_of_the_v2_keys_after_a_restore():
     def check(has_v2_keys, accepted):
         run_dir = kept("r1", ONE, OLD, 50, 60)
         run_dir = replace(run_dir, kept=(replace(run_dir.kept[0], has_v2_keys=has_v2_keys),))
-        check_kept(serving(FIRST, 50 + BUMP, run_dir), "r1", accepted)
+        refuse_unaccepted_loss(serving(FIRST, 50 + BUMP, run_dir), "r1", accepted)
 
     check(False, AcceptedLoss())
     with pytest.raises(Refused, match="last copy of the v2 keys") as refusal:

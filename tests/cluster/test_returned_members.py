@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.returned import ReturnedMember, may_start, old_quorum, returned_members, split_brain
+from fleetrecover.cluster.returned import ReturnedMember, runs_or_autostarts_etcd, hosts_able_to_form_old_quorum, find_returned_members, find_split_brain_sides
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.verification import Expectation, best_seen, judge
+from fleetrecover.diagnosis.verification import Expectation, highest_retained_revision, run_verification_checks
 from fleetrecover.facts import NodeFacts, Survey
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -44,7 +44,7 @@ def test_two_returned_members_that_could_form_the_old_quorum_are_an_error() -> N
     loud = [f for f in found.findings if f.code == "returned-member"]
     assert [f.severity for f in loud] == [Severity.ERROR, Severity.ERROR]
     assert "n2, n3 could form the OLD quorum" in loud[0].message
-    checked = {c.name: c for c in judge(with_old_ones(2).survey(), None, Expectation(("n1",), {})).checks}
+    checked = {c.name: c for c in run_verification_checks(with_old_ones(2).survey(), None, Expectation(("n1",), {})).checks}
     assert not checked["no returned member"].ok
     assert "OLD quorum" in checked["no returned member"].detail
 
@@ -54,7 +54,7 @@ def test_a_member_counts_as_returned_only_to_a_cluster_with_a_healthy_member() -
     for healthy, hosts in ((False, []), (True, ["etcd3"])):
         other = replace(status(2, healthy=healthy), cluster_id=5)
         seen = survey(surveys.node(1, status=status(1, healthy=True)), surveys.node(2, status=other), back)
-        assert [found.node for found in returned_members(seen, frozenset({1, 2}), frozenset())] == hosts
+        assert [found.node for found in find_returned_members(seen, frozenset({1, 2}), frozenset())] == hosts
 
 
 def test_a_host_declared_dead_or_without_installed_data_is_not_a_returned_member() -> None:
@@ -67,31 +67,31 @@ def test_a_host_declared_dead_or_without_installed_data_is_not_a_returned_member
         (aside, frozenset[str](), 0),
     ):
         seen = survey(surveys.node(1, status=status(1, healthy=True)), node)
-        assert len(returned_members(seen, frozenset({1}), dead)) == count
+        assert len(find_returned_members(seen, frozenset({1}), dead)) == count
 
 
 def test_only_startable_members_that_list_each_other_form_an_old_quorum() -> None:
     three, alone = frozenset({1, 2, 3}), frozenset({7, 8})
     first, second = ReturnedMember("etcd1", 1, three, True), ReturnedMember("etcd2", 2, three, True)
     stranger = ReturnedMember("etcd3", 7, alone, True)
-    assert old_quorum([first, stranger, second]) == ("etcd1", "etcd2")
-    assert old_quorum([first, stranger]) == ()
-    assert old_quorum([first, replace(second, armed=False)]) == ()
+    assert hosts_able_to_form_old_quorum([first, stranger, second]) == ("etcd1", "etcd2")
+    assert hosts_able_to_form_old_quorum([first, stranger]) == ()
+    assert hosts_able_to_form_old_quorum([first, replace(second, armed=False)]) == ()
     five = frozenset({1, 2, 3, 4, 5})
     idle = ReturnedMember("etcd4", 4, three, False)
-    assert old_quorum([idle, replace(first, electorate=five), replace(second, electorate=five)]) == ()
+    assert hosts_able_to_form_old_quorum([idle, replace(first, electorate=five), replace(second, electorate=five)]) == ()
 
 
 def test_member_lists_that_differ_during_a_membership_change_are_no_split_brain() -> None:
     """A split brain needs a healthy member that is missing from the others' lists."""
     well = [surveys.node(n, status=status(n, healthy=True), members=members(1, 2, 3)) for n in (1, 2)]
-    assert split_brain(survey(*well)) == ()
-    assert split_brain(survey(well[0], replace(well[1], members=members(1, 2, 3, 4)))) == ()
+    assert find_split_brain_sides(survey(*well)) == ()
+    assert find_split_brain_sides(survey(well[0], replace(well[1], members=members(1, 2, 3, 4)))) == ()
     other = replace(well[1], members=members(2, 4))
-    assert split_brain(survey(well[0], other)) == (("etcd1",), ("etcd2",))
-    assert split_brain(survey(well[0], replace(other, status=status(2)))) == (), "it has a list of a moment before"
-    assert split_brain(survey(other)) == (("etcd2",),)[:0], "one list alone contradicts nobody"
-    assert split_brain(survey(replace(well[0], members=members(2, 3)))) == (), "one that was removed has heard of it"
+    assert find_split_brain_sides(survey(well[0], other)) == (("etcd1",), ("etcd2",))
+    assert find_split_brain_sides(survey(well[0], replace(other, status=status(2)))) == (), "it has a list of a moment before"
+    assert find_split_brain_sides(survey(other)) == (("etcd2",),)[:0], "one list alone contradicts nobody"
+    assert find_split_brain_sides(survey(replace(well[0], members=members(2, 3)))) == (), "one that was removed has heard of it"
 
 
 def beside(back: NodeFacts) -> Survey:
@@ -117,7 +117,7 @@ def test_a_host_of_the_cluster_before_a_restore_is_discarded_by_naming_a_healthy
     named = RecoverOptions(survivor="etcd1")
     found = diagnose(seen, named)
     assert found.remedy is Remedy.REPAIR
-    best = best_seen(seen, found, named)
+    best = highest_retained_revision(seen, found, named)
     assert best is not None and best.revision == 10, "the revisions of what was given up are no measure for what serves"
 
 
@@ -139,10 +139,10 @@ def test_a_node_of_another_cluster_that_reports_a_leader_blocks_despite_survivor
 def test_a_container_without_a_network_cannot_return() -> None:
     for network, starts in (("none", False), ("host", True)):
         one = surveys.node(1, containers=(surveys.container("exited", network=network),))
-        assert may_start(survey(one), one) is starts
+        assert runs_or_autostarts_etcd(survey(one), one) is starts
         idle = surveys.container("exited", id="i", name="idle", restart_policy="no")
         two = replace(one, containers=(*one.containers, idle))
-        assert may_start(survey(two), two) is starts
+        assert runs_or_autostarts_etcd(survey(two), two) is starts
 
 
 def test_stopped_returned_members_without_a_restart_policy_are_only_a_warning() -> None:

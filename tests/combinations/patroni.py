@@ -8,8 +8,8 @@ import sys
 from pathlib import Path
 
 from fleetrecover.lab import kubelets
-from fleetrecover.lab.install import services_stay_down
-from fleetrecover.lab.packages import cache_directory, renamed_into
+from fleetrecover.lab.install import block_service_starts
+from fleetrecover.lab.packages import cache_directory, create_directory_atomically
 from fleetrecover.lab.system import wait_until
 
 PACKAGES = ("patroni[etcd3]==4.1.5", "psycopg2-binary")
@@ -36,7 +36,7 @@ def postgres_programs():
     if not any(Path("/usr/lib/postgresql").glob("*/bin/initdb")):
         apt = ["apt-get", "-qq", "--yes", "-o", "DPkg::Lock::Timeout=300"]
         subprocess.run([*apt, "update"], check=True)
-        with services_stay_down():
+        with block_service_starts():
             environment = os.environ | {"DEBIAN_FRONTEND": "noninteractive"}
             subprocess.run([*apt, "install", "--no-install-recommends", "postgresql"], env=environment, check=True)
         if shutil.which("systemctl"):
@@ -46,10 +46,10 @@ def postgres_programs():
 
 def patroni_library():
     """Install Patroni into the cache, for the Python that the hosts have."""
-    python = kubelets.python()
+    python = kubelets.find_system_python()
     target = cache_directory() / f"patroni-{PACKAGES[0].rpartition('=')[2]}-{python.resolve().name}"
     if not target.is_dir():
-        with renamed_into(target) as tree:
+        with create_directory_atomically(target) as tree:
             pip = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--disable-pip-version-check"]
             subprocess.run([*pip, "--target", tree, *PACKAGES], check=True)
     return target
@@ -80,7 +80,7 @@ class Patroni:
         for file in (lab.tls.ca, lab.tls.certificate, lab.tls.key):
             lab.write(name, f"{HOME}/{file.name}", file.read_bytes(), "600")
         lab.write(name, f"{HOME}/patroni.yml", json.dumps(self._config(name)).encode())
-        lab.write(name, "/etc/systemd/system/patroni.service", UNIT.format(python=kubelets.python()).encode())
+        lab.write(name, "/etc/systemd/system/patroni.service", UNIT.format(python=kubelets.find_system_python()).encode())
         lab.shell(name, f"chown -R postgres {HOME}; systemctl enable --now patroni")
 
     def _config(self, name):

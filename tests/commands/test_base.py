@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import actions, containers, evidence, pods, probes, services
-from fleetrecover.commands.base import Action, snapshot_action
+from fleetrecover.commands.base import Action, action_with_default_umask
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import write_note
+from fleetrecover.commands.restore import write_run_json_file
 from fleetrecover.model import Command
 from tests.commands.shells import program, run
 
@@ -19,28 +19,28 @@ PATHS = RunPaths("/d.fleetrecover", "r1")
 
 
 def test_a_probe_depends_on_the_previous_one_only_on_request() -> None:
-    assert not probes.machine().command.after_good
-    assert probes.machine().after_good().command.after_good
+    assert not probes.read_machine_identity().command.after_good
+    assert probes.read_machine_identity().only_after_success().command.after_good
 
 
 @pytest.mark.parametrize(
     "make",
     [
-        lambda: Action.of("x", ["mv a b", "sync"]),
+        lambda: Action.from_lines("x", ["mv a b", "sync"]),
         lambda: pods._build_pod_action("x", ["mv a b", "sync"]),
         lambda: services._build_service_action("x", "mv a b", "sync"),
-        lambda: snapshot_action("x", ["mv a b", "sync"]),
+        lambda: action_with_default_umask("x", ["mv a b", "sync"]),
     ],
 )
 def test_a_displayed_action_omits_the_script_preamble(
     make: Callable[[], Action],
 ) -> None:
-    assert make().command.display == "mv a b\nsync"
+    assert make().command.display_text == "mv a b\nsync"
 
 
 @pytest.mark.parametrize(
     "write",
-    [partial(actions.open_run, PATHS), partial(actions.write_proof, PATHS), partial(write_note, PATHS, "n")],
+    [partial(actions.create_run_dir, PATHS), partial(actions.write_proof, PATHS), partial(write_run_json_file, PATHS, "n")],
 )
 def test_a_record_is_serialised_independently_of_key_order(
     write: Callable[[Mapping[str, object]], Action],
@@ -49,7 +49,7 @@ def test_a_record_is_serialised_independently_of_key_order(
 
 
 @pytest.mark.parametrize(
-    "make", [lambda: evidence.certificates([]).command, lambda: pods.record(PATHS, [], "/d").command]
+    "make", [lambda: evidence.read_certificate_files([]).command, lambda: pods.record_manifests(PATHS, [], "/d").command]
 )
 def test_a_script_for_an_empty_list_is_valid_in_a_subshell(make: Callable[[], Command]) -> None:
     assert run(["sh", "-n"], Command("x", f"(\n{make().script})\n")).returncode == 0
@@ -59,5 +59,5 @@ def test_a_script_for_an_empty_list_is_valid_in_a_subshell(make: Callable[[], Co
 def test_the_create_script_runs_unchanged_if_the_container_is_missing(
     tmp_path: Path, inspect: str, made: bytes
 ) -> None:
-    action = containers.unless_there("docker", "etcd", Action.of("create", ["echo 'set -eu\nexec etcd'"]))
+    action = containers.skip_if_container_exists("docker", "etcd", Action.from_lines("create", ["echo 'set -eu\nexec etcd'"]))
     assert run(["sh"], action.command, program(tmp_path, "docker", inspect)).stdout == made

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import actions
-from fleetrecover.commands.base import BUSY, LOST_HOLD, Action, busy_with
+from fleetrecover.commands.base import BUSY, LOST_HOLD, Action, parse_blocking_action
 from fleetrecover.commands.environment import LOGIN
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.model import Command, Result
@@ -28,7 +28,7 @@ def paths(tmp_path: Path) -> RunPaths:
 
 
 def take(shell: list[str], paths: RunPaths, token: str) -> None:
-    assert run(shell, actions.take_hold(paths, HOLDER | {"token": token}, token).command).returncode == 0
+    assert run(shell, actions.acquire_lock(paths, HOLDER | {"token": token}, token).command).returncode == 0
 
 
 def waiting(tmp_path: Path, *, name: str = "copy", timeout: float = 3600) -> Action:
@@ -50,12 +50,12 @@ def until(true: Callable[[], bool]) -> None:
 
 
 def mark(paths: RunPaths) -> Path:
-    return Path(paths.keep_root) / "busy"
+    return Path(paths.backup_root) / "busy"
 
 
 def running(shell: list[str], tmp_path: Path, paths: RunPaths, **how: object) -> subprocess.Popen[bytes]:
     take(shell, paths, "first")
-    process = begin(shell, waiting(tmp_path, **how).guarded(paths.hold, "first"))  # type: ignore[arg-type]
+    process = begin(shell, waiting(tmp_path, **how).guard_with_lock(paths.lock_dir, "first"))  # type: ignore[arg-type]
     until(mark(paths).exists)
     return process
 
@@ -68,7 +68,7 @@ def test_a_second_script_is_refused_with_the_name_and_timeout_of_the_running_one
     shell: list[str], tmp_path: Path, paths: RunPaths
 ) -> None:
     first = running(shell, tmp_path, paths)
-    found = busy_with(said(run(shell, quick(tmp_path).guarded(paths.hold, "first"))))
+    found = parse_blocking_action(said(run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "first"))))
     assert found is not None
     assert found.name == "copy"
     assert 3500 < found.seconds <= 3610
@@ -76,7 +76,7 @@ def test_a_second_script_is_refused_with_the_name_and_timeout_of_the_running_one
     (tmp_path / "go").touch()
     assert first.communicate()[0] == b"ended\n"
     assert not mark(paths).exists()
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "first")).returncode == 0
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "first")).returncode == 0
     assert (tmp_path / "done").exists()
 
 
@@ -85,14 +85,14 @@ def test_a_second_script_is_refused_with_the_name_and_timeout_of_the_running_one
 def test_the_busy_marker_outlives_the_lock(shell: list[str], tmp_path: Path, paths: RunPaths, how: str) -> None:
     """Ctrl-C lets the hold go, and a dead bastion's hold is broken: the script on the node goes on."""
     first = running(shell, tmp_path, paths)
-    end = actions.release_hold(paths, "first") if how == "released" else actions.break_hold(paths, "first")
+    end = actions.release_lock(paths, "first") if how == "released" else actions.break_lock(paths, "first")
     assert run(shell, end.command).returncode == 0
-    assert not Path(paths.hold).exists()
+    assert not Path(paths.lock_dir).exists()
     take(shell, paths, "second")
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == BUSY
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "second")).returncode == BUSY
     (tmp_path / "go").touch()
     first.communicate()
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == 0
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "second")).returncode == 0
 
 
 @pytest.mark.sampled(first=1)
@@ -105,16 +105,16 @@ def test_the_busy_marker_of_the_previous_release_is_honoured(
     old = subprocess.Popen(["sleep", "60"])
     try:
         born = Path(f"/proc/{old.pid}/stat").read_text().rpartition(") ")[2].split()[19]
-        (Path(paths.hold) / "busy").write_text(f"{old.pid}-{born}\n")
-        assert run(shell, quick(tmp_path).guarded(paths.hold, "first")).returncode == BUSY
-        end = actions.release_hold(paths, "first") if how == "released" else actions.break_hold(paths, "first")
+        (Path(paths.lock_dir) / "busy").write_text(f"{old.pid}-{born}\n")
+        assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "first")).returncode == BUSY
+        end = actions.release_lock(paths, "first") if how == "released" else actions.break_lock(paths, "first")
         assert run(shell, end.command).returncode == 0
         take(shell, paths, "second")
-        assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == BUSY
+        assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "second")).returncode == BUSY
     finally:
         old.kill()
         old.wait()
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "second")).returncode == 0
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "second")).returncode == 0
 
 
 @pytest.mark.sampled(first=2)
@@ -133,11 +133,11 @@ def test_the_busy_marker_of_a_dead_process_is_removed(
         "empty": "",
     }[what]
     mark(paths).write_text(line + "\n")
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "t")).returncode == 0
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "t")).returncode == 0
     assert (tmp_path / "done").exists()
-    assert [entry.name for entry in Path(paths.keep_root).iterdir()] == ["hold"]
+    assert [entry.name for entry in Path(paths.backup_root).iterdir()] == ["hold"]
     mark(paths).write_text(f"{me}-{born} {BOOT} 1 60 copy\n")
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "t")).returncode == BUSY, "this process lives"
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "t")).returncode == BUSY, "this process lives"
 
 
 def test_a_killed_scripts_marker_blocks_nothing_and_is_removed_with_the_lock(
@@ -147,16 +147,16 @@ def test_a_killed_scripts_marker_blocks_nothing_and_is_removed_with_the_lock(
     os.killpg(first.pid, 9)
     first.communicate()
     assert mark(paths).exists()
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "first")).returncode == 0
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "first")).returncode == 0
     mark(paths).write_text(f"4194399-1 {BOOT} 1 60 copy\n")
-    assert run(shell, actions.release_hold(paths, "first").command).returncode == 0
-    assert not Path(paths.keep_root).exists()
+    assert run(shell, actions.release_lock(paths, "first").command).returncode == 0
+    assert not Path(paths.backup_root).exists()
 
 
 def test_a_guarded_script_keeps_its_exit_code_and_traps(shell: list[str], tmp_path: Path, paths: RunPaths) -> None:
     take(shell, paths, "t")
     script = f"set -eu\ntrap ': > {tmp_path}/trapped' EXIT\nexit 7\n"
-    assert run(shell, Action(Command("x", script)).guarded(paths.hold, "t")).returncode == 7
+    assert run(shell, Action(Command("x", script)).guard_with_lock(paths.lock_dir, "t")).returncode == 7
     assert (tmp_path / "trapped").exists()
     assert not mark(paths).exists()
 
@@ -168,8 +168,8 @@ def test_a_script_that_lost_the_lock_while_waiting_writes_nothing(
     if shell[0] == "busybox":
         pytest.skip("its sh has an ln of its own")
     take(shell, paths, "t")
-    slow = program(tmp_path / "bin", "ln", f'echo other > {paths.token}\nexec /bin/ln "$@"')
-    assert run(shell, quick(tmp_path).guarded(paths.hold, "t"), slow).returncode == LOST_HOLD
+    slow = program(tmp_path / "bin", "ln", f'echo other > {paths.lock_token_file}\nexec /bin/ln "$@"')
+    assert run(shell, quick(tmp_path).guard_with_lock(paths.lock_dir, "t"), slow).returncode == LOST_HOLD
     assert not (tmp_path / "done").exists()
     assert not mark(paths).exists()
 
@@ -181,7 +181,7 @@ def test_concurrent_scripts_run_one_at_a_time(shell: list[str], tmp_path: Path, 
     script = f"mkdir {tmp_path}/one || exit 9\nsleep 0.2\nrmdir {tmp_path}/one\n"
     for _ in range(ROUNDS):
         mark(paths).write_text("4194304-1 - 1 1 copy\n")
-        each = [begin(shell, Action(Command("x", script)).guarded(paths.hold, "t")) for _ in range(8)]
+        each = [begin(shell, Action(Command("x", script)).guard_with_lock(paths.lock_dir, "t")) for _ in range(8)]
         codes = sorted(process.wait() for process in each)
         for process in each:
             process.communicate()
@@ -199,7 +199,7 @@ def test_a_process_that_died_while_removing_a_marker_blocks_nothing(
     take(shell, paths, "t")
     mark(paths).write_text("4194304-1 - 1 1 copy\n")
     mark(paths).with_name("busy.4194304-1").write_text("4194303-1 - 1 1 move\n")
-    assert run(shell, Action(Command("x", "echo done")).guarded(paths.hold, "t")).returncode == 0
+    assert run(shell, Action(Command("x", "echo done")).guard_with_lock(paths.lock_dir, "t")).returncode == 0
     assert not list(mark(paths).parent.glob("busy*"))
 
 
@@ -212,7 +212,7 @@ def test_a_copy_ends_with_its_connection(shell: list[str], tmp_path: Path, paths
     inner = tmp_path / "inner.sh"
     for ends_alone in (True, False):
         action = Action(Command("copy", f"echo $$ > {tmp_path}/pid; while :; do sleep 0.2; done\n"), "", ends_alone)
-        inner.write_text(action.guarded(paths.hold, "t").script)
+        inner.write_text(action.guard_with_lock(paths.lock_dir, "t").script)
         (tmp_path / "pid").unlink(missing_ok=True)
         line = f"setsid {' '.join(shell)} {inner} & wait"
         session = subprocess.Popen([server, "-c", line], start_new_session=True, stdout=subprocess.DEVNULL)
@@ -241,7 +241,7 @@ def test_a_copy_in_a_docker_root_shell_ends_with_the_clients_connection(
     assert session.stdout is not None
     client = session.stdout.readline().strip()
     action = Action(Command("copy", f"echo $$ > {tmp_path}/pid; while :; do sleep 0.2; done\n"), "", ends_alone=True)
-    copy = begin(shell, action.guarded(paths.hold, "t"), None, **{LOGIN: client})
+    copy = begin(shell, action.guard_with_lock(paths.lock_dir, "t"), None, **{LOGIN: client})
     until(lambda: (tmp_path / "pid").exists() and (tmp_path / "pid").read_text().strip() != "")
     session.kill()
     session.wait()

@@ -27,10 +27,10 @@ def parsed(probe, *lines):
     ],
 )
 def test_the_error_that_keeps_etcd_down_is_read_from_the_launchers_log(state, log, error):
-    assert parsed(causes.launcher(["kubelet"]), f"kubelet {state}", *log).error == error
+    assert parsed(causes.read_launcher_state(["kubelet"]), f"kubelet {state}", *log).error == error
 
 
 @pytest.mark.parametrize(("written", "outdated"), [(100, ()), (150, ("kube-scheduler",)), (999, ())])
 def test_only_a_renewal_between_the_start_and_now_calls_for_a_restart(written, outdated):
     lines = (f"file /etc/kubernetes/scheduler.conf {written} AAAA", "started kube-scheduler 100", "now 200")
-    assert parsed(causes.kubeadm_certificates(), *lines).outdated == outdated
+    assert parsed(causes.read_kubeadm_certificates(), *lines).outdated == outdated

@@ -24,7 +24,7 @@ _KNOWN: Mapping[str, Any] = {
     "ctl": etcdctl.Etcdctl(Containers(CLI), "etcd", "http://127.0.0.1:2379"),
     "tool": RestoreTool("etcdutl", True),
     "containers": [("a b", "c'd", True)],
-    "create_action": containers.make_container("a b", [CLI, "create"], [], []),
+    "create_action": containers.create_container_from_argv("a b", [CLI, "create"], [], []),
     "identity": RestoredIdentity("n", ("http://a",), (("n", ("http://a",)),), "t"),
 }
 _SIMPLE: Mapping[Any, Any] = {str: "a b", int: 5, bool: True, float: 1.0}

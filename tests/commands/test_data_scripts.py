@@ -27,9 +27,9 @@ def sh(command: Command | Action, path: str = "", cwd: Path | None = None) -> in
 
 
 def seen(data: Path, cwd: Path | None = None) -> DataListing:
-    script = probes.data_listing(str(data)).command.script
+    script = probes.list_data_dir(str(data)).command.script
     said = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True, cwd=cwd).stdout.decode()
-    return probes.parse_listing(str(data), said)
+    return probes.parse_data_listing(str(data), said)
 
 
 def make_data(root: Path) -> Path:
@@ -57,7 +57,7 @@ def paths(data: Path) -> RunPaths:
 
 
 def keep(data: Path, paths: RunPaths, work: Path, need: int = 4096) -> Action:
-    return actions.keep_elsewhere(Containers("true").quiet, paths, str(data), work=str(work), need=need)
+    return actions.back_up_to_work_dir(Containers("true").quiet, paths, str(data), work_dir=str(work), need=need)
 
 
 # --- --work-dir --------------------------------------------------------------------------------------------------------
@@ -71,15 +71,15 @@ def test_a_backup_in_the_work_dir_is_restored_by_a_repeatable_undo(data: Path, p
     for _ in range(2):
         assert sh(keep(data, paths, work)) == 0
     assert not (data / "member").exists()
-    assert content(work / "r1" / "original" / "member") == before == content(Path(paths.at("partial")) / "member")
+    assert content(work / "r1" / "original" / "member") == before == content(Path(paths.path_of("partial")) / "member")
     assert (work / "r1").stat().st_mode & 0o777 == 0o700
     [kept] = seen(data).keeps
     assert kept.original and kept.partial and kept.elsewhere == str(work / "r1" / "original")
-    Path(paths.at("partial")).rename(paths.at("reset"))
-    (Path(paths.at("reset")) / "member" / "new").write_text("written by the reset")
-    assert sh(actions.adopt(paths, str(data))) == 0
+    Path(paths.path_of("partial")).rename(paths.path_of("reset"))
+    (Path(paths.path_of("reset")) / "member" / "new").write_text("written by the reset")
+    assert sh(actions.install_verified_copy(paths, str(data))) == 0
     for _ in range(2):
-        assert sh(actions.put_data_back(Containers("true").quiet, paths, str(data))) == 0
+        assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
     assert content(data / "member") == before
     assert "new" in content(work / "r1" / "withdrawn" / "member")
     [kept] = seen(data).keeps
@@ -96,10 +96,10 @@ def test_undo_of_a_work_dir_run_before_installation_removes_only_the_runs_copies
     before, work = content(data / "member"), tmp_path / "spare"
     work.mkdir()
     assert sh(keep(data, paths, work)) == 0
-    (Path(paths.at("partial")) / "member" / "wal" / "0.wal").write_text("its commit was raised")
-    assert sh(actions.put_data_back(Containers("true").quiet, paths, str(data))) == 0
+    (Path(paths.path_of("partial")) / "member" / "wal" / "0.wal").write_text("its commit was raised")
+    assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
     assert content(data / "member") == before
-    assert not Path(paths.at("partial")).exists()
+    assert not Path(paths.path_of("partial")).exists()
 
 
 def test_an_interrupted_copy_to_the_work_dir_does_not_count_as_a_backup(
@@ -108,16 +108,16 @@ def test_an_interrupted_copy_to_the_work_dir_does_not_count_as_a_backup(
     """Until it is whole and compared it is no original; one that is not equal any more is kept, and made anew."""
     before, work = content(data / "member"), tmp_path / "spare"
     (work / "r1" / "original.new" / "member").mkdir(parents=True)
-    Path(paths.at("original")).symlink_to(work / "r1" / "original")
+    Path(paths.path_of("original")).symlink_to(work / "r1" / "original")
     [kept] = seen(data).keeps
     assert not kept.original and kept.elsewhere == str(work / "r1" / "original")
-    assert sh(actions.put_data_back(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
     assert content(data / "member") == before
-    Path(paths.at("original-elsewhere")).unlink(missing_ok=True)
+    Path(paths.path_of("original-elsewhere")).unlink(missing_ok=True)
     shutil.copytree(data / "member", work / "r1" / "original" / "member")
     (work / "r1" / "original" / "member" / "wal" / "0.wal").write_text("older")
-    if not Path(paths.at("original")).is_symlink():
-        Path(paths.at("original")).symlink_to(work / "r1" / "original")
+    if not Path(paths.path_of("original")).is_symlink():
+        Path(paths.path_of("original")).symlink_to(work / "r1" / "original")
     assert sh(keep(data, paths, work)) == 0
     assert content(work / "r1" / "original" / "member") == before
     assert (work / "r1" / "superseded" / "member" / "wal" / "0.wal").read_text() == "older"
@@ -128,14 +128,14 @@ def test_a_full_work_dir_changes_nothing(data: Path, paths: RunPaths, tmp_path: 
     before = content(data)
     assert sh(keep(data, paths, tmp_path / "spare", need=1 << 60)) == actions.NO_SPACE
     assert content(data) == before
-    assert sh(actions.copy_original(paths, str(data), need=1 << 60)) == actions.NO_SPACE
+    assert sh(actions.make_working_copy(paths, str(data), need=1 << 60)) == actions.NO_SPACE
 
 
 def test_clean_does_not_follow_a_foreign_symlink(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """Only one that bears the run's name."""
     precious = tmp_path / "precious" / "original"
     precious.mkdir(parents=True)
-    Path(paths.at("original")).symlink_to(precious)
+    Path(paths.path_of("original")).symlink_to(precious)
     assert seen(data).keeps[0].elsewhere is None
     assert sh(actions.remove_run(paths)) == 0
     assert precious.is_dir()
@@ -145,11 +145,11 @@ def test_a_missing_or_world_writable_work_dir_is_reported(tmp_path: Path) -> Non
     """Not there, or open to everybody: said before anything is changed."""
     for mode, problem in ((0o700, None), (0o777, "everybody may write there")):
         tmp_path.chmod(mode)
-        probe = probes.work_dir(str(tmp_path))
+        probe = probes.probe_work_dir(str(tmp_path))
         said = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
         found = probe.parse(_result(probe.command, said.stdout))
         assert (found.problem, found.free > 0) == (problem, True)
-    probe = probes.work_dir(str(tmp_path / "none"))
+    probe = probes.probe_work_dir(str(tmp_path / "none"))
     said = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
     assert probe.parse(_result(probe.command, said.stdout)).problem == "there is no such directory"
 
@@ -176,7 +176,7 @@ def test_backups_of_a_symlinked_data_directory_go_beside_its_target(data: Path, 
     link = tmp_path / "link"
     link.symlink_to(data)
     found = seen(link).data
-    assert (found.real, found.symlink, found.keep_root) == (str(data), True, f"{data}.fleetrecover")
+    assert (found.real, found.symlink, found.backup_root) == (str(data), True, f"{data}.fleetrecover")
 
 
 def test_the_copy_gets_the_selinux_label_of_the_data(data: Path, paths: RunPaths, tmp_path: Path) -> None:
@@ -185,18 +185,18 @@ def test_the_copy_gets_the_selinux_label_of_the_data(data: Path, paths: RunPaths
     tools.mkdir()
     (tools / "chcon").write_text(f'#!/bin/sh\necho "$@" >> {tmp_path}/chcon.log\n')
     (tools / "chcon").chmod(0o755)
-    assert sh(actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
-    assert sh(actions.copy_original(paths, str(data), need=4096), str(tools)) == 0
+    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.make_working_copy(paths, str(data), need=4096), str(tools)) == 0
     made = tmp_path / "var" / "etcd"
     label = "system_u:object_r:container_file_t:s0"
     assert sh(actions.ensure_data_dir(str(made), None, "700", label), str(tools)) == 0
     assert (tmp_path / "chcon.log").read_text().splitlines() == [
-        f"--reference={data} {paths.at('partial')}",
+        f"--reference={data} {paths.path_of('partial')}",
         f"{label} {made}",
     ]
     listing = f"real=/d\nlabel={label}\n"
-    assert probes.parse_listing("/d", listing).data.label == label
-    assert probes.parse_listing("/d", "real=/d\nlabel=?\n").data.label == ""
+    assert probes.parse_data_listing("/d", listing).data.label == label
+    assert probes.parse_data_listing("/d", "real=/d\nlabel=?\n").data.label == ""
 
 
 def test_the_copy_omits_wal_segments_that_etcd_does_not_need(data: Path, paths: RunPaths) -> None:
@@ -206,13 +206,13 @@ def test_the_copy_omits_wal_segments_that_etcd_does_not_need(data: Path, paths: 
     (data / "member" / "wal").chmod(0o750)
     files = {path.relative_to(data): path.read_bytes() for path in data.rglob("*") if path.is_file()}
     (data / "member" / "wal" / "1.tmp").write_bytes(bytes(64))
-    assert sh(actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
-    assert sh(actions.copy_original(paths, str(data), need=4096, first_segment=names[1])) == 0
-    copy = Path(paths.at("partial"))
+    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.make_working_copy(paths, str(data), need=4096, first_segment=names[1])) == 0
+    copy = Path(paths.path_of("partial"))
     del files[Path("member/wal", names[0])]
     assert {path.relative_to(copy): path.read_bytes() for path in copy.rglob("*") if path.is_file()} == files
     assert (copy / "member" / "wal").stat().st_mode & 0o777 == 0o750
-    assert Path(paths.at("original"), "member/wal", names[0]).exists()
+    assert Path(paths.path_of("original"), "member/wal", names[0]).exists()
 
 
 def test_the_copy_has_the_owner_of_the_data(data: Path, paths: RunPaths) -> None:
@@ -221,12 +221,12 @@ def test_the_copy_has_the_owner_of_the_data(data: Path, paths: RunPaths) -> None
         for path in (data, *data.rglob("*")):
             os.chown(path, 1717, 1718)
     data.chmod(0o750)
-    assert sh(actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
-    assert sh(actions.copy_original(paths, str(data), need=4096)) == 0
-    for path in (Path(paths.at("partial")), Path(paths.at("partial")) / "member" / "wal" / "0.wal"):
+    assert sh(actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
+    assert sh(actions.make_working_copy(paths, str(data), need=4096)) == 0
+    for path in (Path(paths.path_of("partial")), Path(paths.path_of("partial")) / "member" / "wal" / "0.wal"):
         assert (path.stat().st_uid, path.stat().st_gid) == (data.stat().st_uid, data.stat().st_gid)
-    assert Path(paths.at("partial")).stat().st_mode & 0o777 == 0o750
-    assert Path(paths.at("original")).stat().st_mode & 0o777 == 0o700
+    assert Path(paths.path_of("partial")).stat().st_mode & 0o777 == 0o750
+    assert Path(paths.path_of("original")).stat().st_mode & 0o777 == 0o700
 
 
 # --- hostile names -----------------------------------------------------------------------------------------------------
@@ -257,7 +257,7 @@ def test_file_names_cannot_inject_lines_into_the_listing(data: Path, tmp_path: P
 def test_a_path_with_a_line_feed_is_refused(tmp_path: Path) -> None:
     """Of the link's target only the first line would be seen."""
     data = make_data(tmp_path / "a\nb")
-    script = probes.data_listing(str(data)).command.script
+    script = probes.list_data_dir(str(data)).command.script
     assert subprocess.run(["sh"], input=script.encode(), capture_output=True, check=False).returncode != 0
 
 
@@ -268,26 +268,26 @@ def test_paths_with_shell_syntax_are_never_executed(tmp_path: Path) -> None:
     data = make_data(tmp_path / NASTY.replace("\n", ""))
     found = seen(data, cwd)
     assert found.data.real == str(data) and found.data.has_member
-    paths = RunPaths(found.data.keep_root, "r1")
+    paths = RunPaths(found.data.backup_root, "r1")
     Path(paths.root).mkdir(parents=True)
     work = tmp_path / f"work {NASTY}"
     work.mkdir()
     nasty = [
-        actions.take_hold(paths, {"token": NASTY, "run": NASTY}, NASTY),
-        actions.copy_original(paths, str(data), need=1 << 60),
-        actions.keep_elsewhere(Containers("true").quiet, paths, str(data), work=str(work), need=4096),
-        actions.rename_part(paths, "partial", "work"),
-        actions.rename_part(paths, "work", "reset"),
-        actions.adopt(paths, str(data)),
-        actions.put_data_back(Containers("true").quiet, paths, str(data)),
+        actions.acquire_lock(paths, {"token": NASTY, "run": NASTY}, NASTY),
+        actions.make_working_copy(paths, str(data), need=1 << 60),
+        actions.back_up_to_work_dir(Containers("true").quiet, paths, str(data), work_dir=str(work), need=4096),
+        actions.rename_run_subdir(paths, "partial", "work"),
+        actions.rename_run_subdir(paths, "work", "reset"),
+        actions.install_verified_copy(paths, str(data)),
+        actions.restore_original_data(Containers("true").quiet, paths, str(data)),
         containers.remove_container("true", NASTY, "fleetrecover.run", NASTY),
-        containers.fence("true", NASTY, NASTY, NASTY),
-        containers.start_original("true", NASTY, NASTY, NASTY),
-        containers.give_name_back("true", NASTY, NASTY, NASTY),
-        containers.make_container(NASTY, ["true", NASTY], [f"A={NASTY}".replace("\n", "")], ["true"]),
+        containers.fence_container("true", NASTY, NASTY, NASTY),
+        containers.start_original_container("true", NASTY, NASTY, NASTY),
+        containers.restore_container_name("true", NASTY, NASTY, NASTY),
+        containers.create_container_from_argv(NASTY, ["true", NASTY], [f"A={NASTY}".replace("\n", "")], ["true"]),
         actions.ensure_data_dir(str(data), None, None, NASTY),
         actions.remove_run(paths),
-        actions.release_hold(paths, NASTY),
+        actions.release_lock(paths, NASTY),
     ]
     for action in nasty:
         sh(action, cwd=cwd)
@@ -303,20 +303,20 @@ def test_a_backup_directory_created_by_another_user_is_refused(data: Path, tmp_p
     root.symlink_to(victim)
     (victim / "r1").mkdir()
     paths = RunPaths(str(root), "r1")
-    assert sh(actions.take_hold(paths, {}, "token")) == actions.NOT_OURS
+    assert sh(actions.acquire_lock(paths, {}, "token")) == actions.NOT_OURS
     assert seen(data).keeps == ()
     assert [entry.name for entry in victim.iterdir()] == ["r1"]
     root.unlink()
     if os.geteuid() == 0:
         (root / "r1").mkdir(parents=True)
         os.chown(root, 1717, 1717)
-        assert sh(actions.take_hold(paths, {}, "token")) == actions.NOT_OURS
+        assert sh(actions.acquire_lock(paths, {}, "token")) == actions.NOT_OURS
         assert seen(data).keeps == ()
 
 
 def test_an_invalid_real_path_is_a_format_error() -> None:
     with pytest.raises(FormatError):
-        probes.parse_listing("/d", "real=d\n")
+        probes.parse_data_listing("/d", "real=d\n")
 
 
 def _result(command: Command, stdout: bytes) -> Result:

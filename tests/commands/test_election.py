@@ -10,23 +10,23 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import election
-from fleetrecover.commands.election import ElectionCandidate, call, request
+from fleetrecover.commands.election import ElectionCandidate, trigger_election, build_timeout_now_request
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.etcd.messages import timeout_now
-from fleetrecover.etcd.protobuf import fields as read
+from fleetrecover.etcd.messages import encode_timeout_now
+from fleetrecover.etcd.protobuf import iter_fields as read
 
 FILES = CertificateFiles("/k/p.pem", "/k/p key.pem", "/k/ca.pem")
 MEMBER = ElectionCandidate("https://10.0.0.1:2380", 0xA1, 0xB2, 0xC3, 1_000_000_007, 1, (2380,), FILES)
 
 
 def test_the_election_trigger_is_a_raft_timeout_now_message() -> None:
-    found = {field.number: field.value for field in read(timeout_now(0xA1, 1 << 63, 7))}
+    found = {field.number: field.value for field in read(encode_timeout_now(0xA1, 1 << 63, 7))}
     assert found == {1: 14, 2: 0xA1, 3: 1 << 63, 4: 7}
 
 
 def test_the_request_names_cluster_and_sender() -> None:
-    head, _, body = request(MEMBER).partition(b"\r\n\r\n")
-    assert body == timeout_now(0xA1, 0xB2, 1_000_000_007)
+    head, _, body = build_timeout_now_request(MEMBER).partition(b"\r\n\r\n")
+    assert body == encode_timeout_now(0xA1, 0xB2, 1_000_000_007)
     lines = head.decode().split("\r\n")
     assert lines[0] == "POST /raft HTTP/1.1"
     assert {f"Content-Length: {len(body)}", "X-Etcd-Cluster-ID: c3", "X-Server-From: b2"} <= set(lines)
@@ -45,7 +45,7 @@ def run(tmp_path: Path, candidate: ElectionCandidate, openssl: str = HEARD) -> s
         fake = tools / "openssl"
         fake.write_text(f'#!/bin/sh\nprintf "%s\\n" "$@" >{tmp_path}/argv\ncat >{tmp_path}/sent\n{openssl}\n')
         fake.chmod(0o755)
-    script = call(candidate).command.script
+    script = trigger_election(candidate).command.script
     ran = subprocess.run(
         ["/bin/sh"], input=script, env={"PATH": str(tools)}, text=True, capture_output=True, check=True
     )
@@ -67,7 +67,7 @@ def test_the_election_trigger_is_sent_once_the_peers_are_connected(tmp_path: Pat
         port = server.getsockname()[1]
         with socket.create_connection(("127.0.0.1", port)):
             assert run(tmp_path, replace(MEMBER, ports=(port,)), answers) == told
-    assert (tmp_path / "sent").read_bytes() == request(MEMBER)
+    assert (tmp_path / "sent").read_bytes() == build_timeout_now_request(MEMBER)
     argv = (tmp_path / "argv").read_text().splitlines()
     assert argv[argv.index("-connect") + 1] == "10.0.0.1:2380"
     assert argv[argv.index("-key") + 1] == "/k/p key.pem"
@@ -102,5 +102,5 @@ def test_a_sole_voter_gets_the_election_trigger_once_it_listens(
 
 
 def test_the_displayed_command_names_the_term_if_one_is_set() -> None:
-    assert call(MEMBER).command.display.endswith("start an election now, in term 1000000007")
-    assert call(replace(MEMBER, term=0)).command.display.endswith("start an election now")
+    assert trigger_election(MEMBER).command.display_text.endswith("start an election now, in term 1000000007")
+    assert trigger_election(replace(MEMBER, term=0)).command.display_text.endswith("start an election now")

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands.kubernetes import EncryptionKeys, encryption_keys
+from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.model import Result
 
 SECRET = "c2VjcmV0IGlzIHNlY3VyZQ=="
@@ -29,7 +29,7 @@ def read(tmp_path: Path, arguments: str, config: str | None) -> EncryptionKeys |
         f"#!/bin/sh\ncase $1 in inspect) printf '%s\\n' {arguments} ;; cp) tar -C {tmp_path} -c config ;; esac\n"
     )
     cli.chmod(0o700)
-    probe = encryption_keys(str(cli))
+    probe = read_encryption_key_names(str(cli))
     out = subprocess.run(["sh", "-c", probe.command.script], capture_output=True, check=True).stdout
     assert SECRET.encode() not in out
     return probe.meaning(Result(probe.command, 0, out, b""))

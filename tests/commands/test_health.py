@@ -31,7 +31,7 @@ GOOD = b"http://127.0.0.1:54081 is healthy: successfully committed proposal: too
 def test_the_health_probe_reports_whether_there_is_quorum(
     code: int, stdout: bytes, stderr: bytes, healthy: bool
 ) -> None:
-    probe = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379").health()
+    probe = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379").query_health()
     assert probe.parse(Result(probe.command, code, stdout, stderr)) is healthy
 
 
@@ -46,7 +46,7 @@ def test_health_on_etcd_3_6_0_falls_back_to_a_read(tmp_path: Path, read: str, he
         f"#!/bin/sh\ncase $* in inspect*) exit 1 ;; *'get health'*) {read} ;; *) echo '{fatal}' >&2; exit 1 ;; esac\n"
     )
     docker.chmod(0o755)
-    probe = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379").health()
+    probe = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379").query_health()
     environment = {"PATH": f"{tmp_path}:/usr/bin:/bin"}
     done = subprocess.run(["sh", "-c", probe.command.script], env=environment, capture_output=True, check=False)
     assert probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr)) is healthy

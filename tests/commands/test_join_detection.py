@@ -49,7 +49,7 @@ def test_a_slow_member_is_queried_again_with_a_longer_timeout(tmp_path: Path) ->
 
     def asked(*, insist: bool, code: int = 1) -> list[float]:
         (tmp_path / "asked").write_text("")
-        assert run(["sh"], ctl.status(insist=insist).command, tools).returncode == code
+        assert run(["sh"], ctl.query_status(insist=insist).command, tools).returncode == code
         lines = (tmp_path / "asked").read_text().splitlines()
         return [float(line.partition("--command-timeout=")[2].partition("s")[0]) for line in lines]
 

@@ -23,9 +23,9 @@ def sh(command: Command | Action) -> int:
 
 
 def seen(data: Path) -> Lease | None:
-    script = probes.data_listing(str(data)).command.script
+    script = probes.list_data_dir(str(data)).command.script
     said = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True).stdout.decode()
-    return probes.parse_listing(str(data), said).hold
+    return probes.parse_data_listing(str(data), said).hold
 
 
 @pytest.fixture
@@ -41,9 +41,9 @@ def paths(data: Path) -> RunPaths:
 
 def test_the_lock_is_exclusive_and_reentrant(data: Path) -> None:
     """And whoever has it may take it twice."""
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
-    assert sh(actions.take_hold(paths(data), HOLDER | {"token": "other"}, "other")) == actions.HELD
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == 0
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == 0
+    assert sh(actions.acquire_lock(paths(data), HOLDER | {"token": "other"}, "other")) == actions.HELD
     hold = seen(data)
     assert hold is not None
     assert (hold.token, hold.who, hold.since) == ("mine", "ann", "now")
@@ -51,32 +51,32 @@ def test_the_lock_is_exclusive_and_reentrant(data: Path) -> None:
 
 def test_an_empty_lock_left_by_a_power_cut_can_be_listed_and_broken(data: Path) -> None:
     """The directory was made, nothing had been written into it: it would block every run for ever."""
-    Path(paths(data).hold).mkdir(parents=True)
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == actions.HELD
+    Path(paths(data).lock_dir).mkdir(parents=True)
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == actions.HELD
     hold = seen(data)
     assert hold is not None
     assert hold.token == ""
-    assert sh(actions.break_hold(paths(data), hold.token)) == 0
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
+    assert sh(actions.break_lock(paths(data), hold.token)) == 0
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == 0
 
 
 def test_breaking_a_stale_lock_spares_a_new_holders_lock(data: Path) -> None:
     """Somebody else may have taken it meanwhile."""
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
-    assert sh(actions.break_hold(paths(data), "dead")) == actions.HELD
-    assert sh(actions.release_hold(paths(data), "dead")) == 0
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == 0
+    assert sh(actions.break_lock(paths(data), "dead")) == actions.HELD
+    assert sh(actions.release_lock(paths(data), "dead")) == 0
     assert seen(data) is not None
 
 
 def test_a_run_that_lost_the_lock_writes_nothing(data: Path) -> None:
     """The guard is in each write."""
-    assert sh(actions.take_hold(paths(data), HOLDER, "mine")) == 0
-    mark = actions.mark(paths(data), "finished")
+    assert sh(actions.acquire_lock(paths(data), HOLDER, "mine")) == 0
+    mark = actions.mark_run_state(paths(data), "finished")
     Path(paths(data).root).mkdir()
-    assert sh(mark.guarded(paths(data).hold, "theirs")) == LOST_HOLD
-    assert not Path(paths(data).at("finished")).exists()
-    assert sh(mark.guarded(paths(data).hold, "mine")) == 0
-    assert Path(paths(data).at("finished")).exists()
+    assert sh(mark.guard_with_lock(paths(data).lock_dir, "theirs")) == LOST_HOLD
+    assert not Path(paths(data).path_of("finished")).exists()
+    assert sh(mark.guard_with_lock(paths(data).lock_dir, "mine")) == 0
+    assert Path(paths(data).path_of("finished")).exists()
 
 
 def test_undo_restores_the_data_from_every_intermediate_state(data: Path) -> None:
@@ -91,13 +91,13 @@ def test_undo_restores_the_data_from_every_intermediate_state(data: Path) -> Non
                 (where / "member").mkdir()
                 (where / "member" / "f").write_text("new")
             if before == "original":
-                (Path(p.at("original")) / "member").mkdir(parents=True)
-                (Path(p.at("original")) / "member" / "f").write_text("old")
+                (Path(p.path_of("original")) / "member").mkdir(parents=True)
+                (Path(p.path_of("original")) / "member" / "f").write_text("old")
             else:
-                Path(p.no_data).touch()
+                Path(p.no_data_marker).touch()
             for _ in range(2):
-                assert sh(actions.put_data_back(Containers("true").quiet, p, str(where))) == 0
-            kept = Path(p.at("withdrawn")) / "member" / "f"
+                assert sh(actions.restore_original_data(Containers("true").quiet, p, str(where))) == 0
+            kept = Path(p.path_of("withdrawn")) / "member" / "f"
             assert kept.exists() == (now == "new")
             if before == "original":
                 assert (where / "member" / "f").read_text() == "old"
@@ -109,7 +109,7 @@ def test_data_that_the_run_never_moved_stays(data: Path) -> None:
     """No original and no mark that there was none: it was not touched."""
     Path(paths(data).root).mkdir(parents=True)
     (data / "member").mkdir()
-    assert sh(actions.put_data_back(Containers("true").quiet, paths(data), str(data))) == 0
+    assert sh(actions.restore_original_data(Containers("true").quiet, paths(data), str(data))) == 0
     assert (data / "member").is_dir()
 
 
@@ -124,22 +124,22 @@ def with_tool(tmp_path: Path, tool: str, body: str, action: Action) -> subproces
 
 
 def test_a_full_disk_is_not_mistaken_for_another_runs_lock(data: Path, tmp_path: Path) -> None:
-    Path(paths(data).keep_root).mkdir()
+    Path(paths(data).backup_root).mkdir()
     full = 'case " $* " in *" -p "*) exec /bin/mkdir "$@" ;; esac; echo "mkdir: x: No space left on device" >&2; exit 1'
-    done = with_tool(tmp_path, "mkdir", full, actions.take_hold(paths(data), HOLDER, "mine"))
+    done = with_tool(tmp_path, "mkdir", full, actions.acquire_lock(paths(data), HOLDER, "mine"))
     assert done.returncode == 1
     assert b"No space left" in done.stderr
 
 
 def test_a_file_is_flushed_without_a_global_sync(data: Path, tmp_path: Path) -> None:
     """A `sync` of all filesystems waits for whatever else the host is writing, and for ever where a network's disk is gone."""
-    action = actions.take_hold(paths(data), HOLDER, "mine")
+    action = actions.acquire_lock(paths(data), HOLDER, "mine")
     assert with_tool(tmp_path, "sync", "[ $# != 0 ]", action).returncode == 0
 
 
 def test_a_failed_lock_write_leaves_nothing_behind(data: Path, tmp_path: Path) -> None:
-    action = actions.take_hold(paths(data), HOLDER, "mine")
+    action = actions.acquire_lock(paths(data), HOLDER, "mine")
     assert with_tool(tmp_path, "mv", "exit 1", action).returncode not in (0, actions.HELD)
-    assert not Path(paths(data).hold).exists()
+    assert not Path(paths(data).lock_dir).exists()
     assert sh(action) == 0
-    assert Path(paths(data).token).read_text() == "mine"
+    assert Path(paths(data).lock_token_file).read_text() == "mine"

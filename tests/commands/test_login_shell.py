@@ -15,11 +15,11 @@ from fleetrecover.commands.login_shell import (
     PLAIN,
     SUDO,
     RootAccess,
-    engine_offer,
-    is_root,
-    not_enough,
-    through_engine,
-    without_root,
+    probe_root_via_engine,
+    probe_root_access,
+    describe_engine_root_failure,
+    root_shell_via_engine,
+    unprivileged_shell,
 )
 from fleetrecover.errors import FormatError
 from fleetrecover.model import Command, Result
@@ -50,7 +50,7 @@ def engine(directory: Path, more: str = "") -> Path:
 
 def fed(login: str, cli: Path, script: str, source: Path | None = None) -> subprocess.CompletedProcess[bytes]:
     """What a session of that login's shell answers to a script on its standard input, a pipe unless it is a file."""
-    shell = through_engine(str(cli), RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"))
+    shell = root_shell_via_engine(str(cli), RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"))
     argv = [login, "-c", " ".join(shell.words)]
     if source is None:
         return subprocess.run(argv, input=script.encode(), capture_output=True, check=False)
@@ -136,7 +136,7 @@ def test_the_probe_reports_how_a_host_can_provide_root(case: str, shell: list[st
     uid, docker, wanted = OFFERS[case]
     path = program(program(tmp_path, "id", uid), "docker", docker)
     program(path, "nsenter", "exit 1")
-    probe = engine_offer("docker")
+    probe = probe_root_via_engine("docker")
     done = run(shell, probe.command, path)
     assert done.returncode == 0, done.stderr
     text = done.stdout.replace(str(path / "nsenter").encode(), b"/usr/bin/nsenter")
@@ -158,13 +158,13 @@ def test_the_probe_reports_how_a_host_can_provide_root(case: str, shell: list[st
     ],
 )
 def test_a_malformed_root_access_response_is_a_format_error(text: str) -> None:
-    probe = engine_offer("docker")
+    probe = probe_root_via_engine("docker")
     with pytest.raises(FormatError):
         probe.parse(Result(probe.command, 0, text.encode(), b""))
 
 
 def test_the_root_probe_distinguishes_root_from_other_users() -> None:
-    probe = is_root()
+    probe = probe_root_access()
     assert probe.parse(Result(probe.command, 0, b"root=1\n", b""))
     assert not probe.parse(Result(probe.command, 1, b"", b""))
 
@@ -172,7 +172,7 @@ def test_the_root_probe_distinguishes_root_from_other_users() -> None:
 @pytest.mark.parametrize("login", LOGIN_SHELLS)
 def test_the_reason_for_lacking_root_is_passed_in_the_shells_environment(login: str) -> None:
     """It goes into the environment of what runs there, so that whoever finds something forbidden can say it."""
-    shell = without_root(not_enough("docker", "it's `denied`!\nby $(policy)"))
+    shell = unprivileged_shell(describe_engine_root_failure("docker", "it's `denied`!\nby $(policy)"))
     told = subprocess.run([login, "-c", " ".join(shell.words)], input=WHO.encode(), capture_output=True, check=True)
     assert (
         "no-engine=being in the group of docker is not enough there: it s denied by (policy)\n" in told.stdout.decode()
@@ -183,15 +183,15 @@ def test_the_reason_for_lacking_root_is_passed_in_the_shells_environment(login: 
 
 
 def test_the_plain_and_sudo_shells_use_no_container_runtime() -> None:
-    assert (" ".join(PLAIN.words), PLAIN.sudo, PLAIN.engine) == ("sh", False, "")
-    assert (" ".join(SUDO.words), SUDO.sudo, SUDO.engine) == ("env LC_ALL=C sudo -n sh", True, "")
+    assert (" ".join(PLAIN.words), PLAIN.uses_sudo, PLAIN.engine_cli) == ("sh", False, "")
+    assert (" ".join(SUDO.words), SUDO.uses_sudo, SUDO.engine_cli) == ("env LC_ALL=C sudo -n sh", True, "")
 
 
 def test_the_root_helper_container_is_never_listed_as_etcd() -> None:
     """It may have etcd's own image."""
     helper = {"Name": "/fleetrecover-1", "Config": {"Image": "etcd", "Labels": {HELPER_LABEL: "root"}}}
     etcd = {"Name": "/etcd", "Config": {"Image": "etcd", "Labels": None}}
-    probe = containers.containers("docker", "etcd")
+    probe = containers.inspect_etcd_containers("docker", "etcd")
     assert probe.parse(Result(Command("x", ""), 0, json.dumps([helper, etcd]).encode(), b"")) == (etcd,)
 
 
@@ -200,7 +200,7 @@ def test_a_container_with_a_live_process_is_running_whatever_docker_reports() ->
 
     def told(status: str, runs: str) -> object:
         text = json.dumps([{"Id": "a", "State": {"Status": status, "ExitCode": 128}}]) + f"\nruns: {runs}\n"
-        [doc] = containers.containers("docker", "etcd").parse(Result(Command("x", ""), 0, text.encode(), b""))
+        [doc] = containers.inspect_etcd_containers("docker", "etcd").parse(Result(Command("x", ""), 0, text.encode(), b""))
         return doc["State"]
 
     assert told("exited", "b a ") == {"Status": "running", "Running": True, "Unseen": True, "ExitCode": 128}
@@ -209,4 +209,4 @@ def test_a_container_with_a_live_process_is_running_whatever_docker_reports() ->
 
 
 def test_a_long_reason_for_lacking_root_is_truncated() -> None:
-    assert without_root("x" * 5000) == without_root("x" * 300) != without_root("x" * 299)
+    assert unprivileged_shell("x" * 5000) == unprivileged_shell("x" * 300) != unprivileged_shell("x" * 299)

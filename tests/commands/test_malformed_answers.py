@@ -14,9 +14,9 @@ from fleetrecover import commands
 from fleetrecover.commands import containers, evidence, probes, snapshots as snapshot_commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import neighbours, restore_state
+from fleetrecover.commands.restore import inspect_dependents, read_restore_progress
 from fleetrecover.errors import FleetRecoverError, FormatError
-from fleetrecover.runtime.container_facts import container_facts
+from fleetrecover.runtime.container_facts import parse_container_facts
 from tests.odd import SEED, answer, every_probe, odd_answer, odd_value
 
 PROBES = dict(every_probe())
@@ -53,7 +53,7 @@ def test_any_inspect_output_gives_a_container_or_a_handled_error() -> None:
         value = odd_value(rng)
         document: dict[str, Any] = {**sound, **(value if isinstance(value, dict) else {"State": value})}
         try:
-            container_facts(document, document if rng.random() < 0.3 else None)
+            parse_container_facts(document, document if rng.random() < 0.3 else None)
         except FleetRecoverError as error:
             assert error.message
 
@@ -79,7 +79,7 @@ ODD_KEEPS = {
 
 @pytest.mark.parametrize("what", ODD_LISTINGS)
 def test_a_listing_that_cannot_be_read_is_a_format_error(what: str) -> None:
-    probe = probes.data_listing("/d")
+    probe = probes.list_data_dir("/d")
     with pytest.raises(FormatError, match=r"data|number|real"):
         probe.parse(answer(probe, ODD_LISTINGS[what].encode()))
 
@@ -87,11 +87,11 @@ def test_a_listing_that_cannot_be_read_is_a_format_error(what: str) -> None:
 @pytest.mark.parametrize("what", ODD_KEEPS)
 def test_a_malformed_run_file_affects_only_that_run(what: str) -> None:
     """The listing is read all the same: the other runs, the hold and the data do not depend on it."""
-    probe = probes.data_listing("/d")
+    probe = probes.list_data_dir("/d")
     found = probe.parse(answer(probe, f"real=/d\nkeep=/d.fleetrecover/r1\n{ODD_KEEPS[what]}\n".encode()))
     [keep] = found.keeps
     assert keep.problem
-    assert keep.pin is None
+    assert keep.manifest is None
     assert keep.proof is None
     assert not keep.policies
 
@@ -99,23 +99,23 @@ def test_a_malformed_run_file_affects_only_that_run(what: str) -> None:
 def test_an_unreadable_lock_record_still_counts_as_a_lock() -> None:
     """A record that cannot be read still means that somebody holds the node."""
     for text in ("{}", '{"pid": 1e999}', "[]", '{"token":"t","run":"r","who":"w","host":"h","pid":[],"since":"s"}'):
-        probe = probes.data_listing("/d")
+        probe = probes.list_data_dir("/d")
         hold = probe.parse(answer(probe, f"real=/d\nhold={text}\n".encode())).hold
         assert hold is not None
         assert "cannot be read" in hold.who
 
 
 SMALL: dict[str, tuple[Probe[Any], bytes]] = {
-    "uid not finite": (probes.machine(), b"clock=1\nuid=inf\n"),
-    "clock not finite": (probes.machine(), b"clock=inf\nuid=0\n"),
-    "restarts a word": (neighbours("docker", ["x"]), b"/x id running always 2026 many\n"),
-    "file size a word": (snapshot_commands.file_size("/x"), b"many\n"),
-    "last written a word": (snapshot_commands.last_written("/x"), b"long ago\n"),
-    "free a word": (snapshot_commands.listing("/x"), b"real=/x\nfree=much\n"),
-    "note nested": (restore_state(RunPaths("/d", "r1")), b"note=" + b"[" * 100_000 + b"\n"),
-    "pieces not hexadecimal": (probes.ranges("/x", [(0, 4)]), b"xyz\n"),
-    "inspect of words": (containers.containers("docker", "etcd"), b'["x"]'),
-    "State a list": (containers.container_state("docker", "etcd"), b'[{"State":[1]}]'),
+    "uid not finite": (probes.read_machine_identity(), b"clock=1\nuid=inf\n"),
+    "clock not finite": (probes.read_machine_identity(), b"clock=inf\nuid=0\n"),
+    "restarts a word": (inspect_dependents("docker", ["x"]), b"/x id running always 2026 many\n"),
+    "file size a word": (snapshot_commands.read_file_size("/x"), b"many\n"),
+    "last written a word": (snapshot_commands.read_last_write_time("/x"), b"long ago\n"),
+    "free a word": (snapshot_commands.list_snapshot_dir("/x"), b"real=/x\nfree=much\n"),
+    "note nested": (read_restore_progress(RunPaths("/d", "r1")), b"note=" + b"[" * 100_000 + b"\n"),
+    "pieces not hexadecimal": (probes.read_byte_ranges("/x", [(0, 4)]), b"xyz\n"),
+    "inspect of words": (containers.inspect_etcd_containers("docker", "etcd"), b'["x"]'),
+    "State a list": (containers.inspect_container("docker", "etcd"), b'[{"State":[1]}]'),
 }
 
 
@@ -128,7 +128,7 @@ def test_a_format_error_names_the_probe_or_its_source(what: str) -> None:
 
 
 def test_a_non_ascii_digit_is_not_parsed_as_a_time() -> None:
-    probe = evidence.signs("/d")
+    probe = evidence.read_last_write_times("/d")
     assert probe.parse(answer(probe, "² x\n".encode())) == ()
 
 
@@ -136,7 +136,7 @@ def test_a_parser_bug_is_named_in_the_format_error() -> None:
     def broken(_: Any) -> None:
         raise ZeroDivisionError("a fault of ours")
 
-    probe = Probe(probes.machine().command, broken)
+    probe = Probe(probes.read_machine_identity().command, broken)
     with pytest.raises(FormatError, match=r"machine: .*ZeroDivisionError at .*\.py:\d+: a fault of ours") as caught:
         probe.parse(answer(probe, b""))
     assert isinstance(caught.value.__cause__, ZeroDivisionError)

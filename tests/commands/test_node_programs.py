@@ -12,9 +12,9 @@ import pytest
 from fleetrecover.commands import node_programs
 from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN
 from fleetrecover.commands.node_programs import PROGRAMS, Need
-from fleetrecover.commands.shell import command_words
+from fleetrecover.commands.shell import find_command_names
 from fleetrecover.model import Command, Result
-from fleetrecover.remote.script import OPENING, Cutter, batch_script
+from fleetrecover.remote.script import OPENING, Cutter, build_batch_script
 from tests.commands.shells import EACH_SHELL, program
 from tests.golden.test_lint import scripts
 
@@ -53,7 +53,7 @@ def programs_run_by(script):
     patterns = re.findall(r"(?:\bin|;;|\n)\s*\(?([\w *'|-]+)\)\s", script)
     sums = re.findall(r"\$\(\(((?:[^$\n]|\$\w)*)\)\)", script)
     others = {*own, *SHELL_WORDS, *re.findall(r"[\w-]+", " ".join([*patterns, *sums]))}
-    return {word for word in command_words(script) if re.fullmatch(r"[a-z][a-z0-9-]*", word)} - others
+    return {word for word in find_command_names(script) if re.fullmatch(r"[a-z][a-z0-9-]*", word)} - others
 
 
 def test_every_program_that_a_script_runs_is_in_the_table():
@@ -78,7 +78,7 @@ def test_the_manual_lists_the_table():
 
 def on_a_node(shell, path, *commands):
     """Run one batch in a node's shell, with the programs in `path` before the machine's."""
-    script = batch_script(commands)
+    script = build_batch_script(commands)
     environment = {"PATH": f"{path}:/usr/bin:/bin"}
     done = subprocess.run(shell, input=OPENING.encode() + script.text, capture_output=True, env=environment, check=True)
     out, err = Cutter(script.nonce), Cutter(script.nonce)
@@ -112,9 +112,9 @@ def test_an_optional_program_that_fails_counts_as_missing(shell, in_place, tmp_p
 
 @pytest.mark.parametrize("shell", EXTERNAL)
 def test_the_probe_names_the_programs_that_fail_although_they_have_a_substitute(shell, tmp_path):
-    probe = node_programs.missing_programs()
+    probe = node_programs.find_missing_programs()
     before = probe.parse(*on_a_node(shell, tmp_path, probe.command))
-    assert node_programs.required(before) == ()
+    assert node_programs.filter_required_programs(before) == ()
     for name in ("awk", "base64", "diff"):
         program(tmp_path, name, "exit 0" if name == "awk" else "exit 1")
     __, result = on_a_node(shell, tmp_path, Command("uses", "base64 </dev/null"), probe.command)

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.commands import ownership
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import adopt_restored
+from fleetrecover.commands.restore import install_restored_data
 from tests.commands import shells
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="only root can give files away")
@@ -46,9 +46,9 @@ def test_new_data_and_its_directory_get_the_owner(data, tools):
     home.mkdir(mode=0o750)
     copy.mkdir(mode=0o700)
     lines = [
-        *ownership.give_data(str(data), "52034:52035"),
-        ownership.admit(str(data / "member"), str(home)),
-        *ownership.copy_access(str(home), str(copy)),
+        *ownership.chown_data_dir(str(data), "52034:52035"),
+        ownership.chown_data_dir_like_member(str(data / "member"), str(home)),
+        *ownership.copy_owner_and_mode(str(home), str(copy)),
     ]
     assert run(data, lines).returncode == 0
     assert owners(data) == owners(home) == owners(copy) == {(52034, 52035)}
@@ -57,13 +57,13 @@ def test_new_data_and_its_directory_get_the_owner(data, tools):
 
 def test_a_name_is_resolved_on_the_host(data):
     user = pwd.getpwnam("daemon")
-    assert run(data, ownership.give_data(str(data), "daemon")).returncode == 0
+    assert run(data, ownership.chown_data_dir(str(data), "daemon")).returncode == 0
     assert owners(data) == {(user.pw_uid, user.pw_gid)}
 
 
 def test_an_unknown_name_gives_the_owner_of_the_previous_data(data):
     os.chown(data.parent / "bin", 7, 8)
-    assert run(data, ownership.give_data(str(data), "no-such-user", str(data.parent / "bin"))).returncode == 0
+    assert run(data, ownership.chown_data_dir(str(data), "no-such-user", str(data.parent / "bin"))).returncode == 0
     assert owners(data) == {(7, 8)}
 
 
@@ -72,9 +72,9 @@ def test_a_chown_that_changes_nothing_fails_the_script(data, exit_code):
     chown = data.parent / "bin" / "chown"
     chown.write_text(f"#!/bin/sh\nexit {exit_code}\n")
     chown.chmod(0o755)
-    done = run(data, ownership.give_data(str(data), "52034:52034"))
+    done = run(data, ownership.chown_data_dir(str(data), "52034:52034"))
     assert (done.returncode, done.stderr) == (1, f"cannot change the owner to 52034:52034: {data}\n")
-    assert run(data, ownership.give_data(str(data), "0:0")).returncode == 0
+    assert run(data, ownership.chown_data_dir(str(data), "0:0")).returncode == 0
 
 
 @pytest.mark.parametrize(
@@ -95,7 +95,7 @@ def test_restored_data_is_labelled_for_selinux_before_it_moves_in(tmp_path, befo
         (tmp_path / directory).mkdir(parents=True)
     for name in ("chcon", "restorecon"):
         tools = shells.program(tmp_path / "bin", name, f'echo {name} "$@"')
-    action = adopt_restored(RunPaths(str(tmp_path / "keep"), "r1"), str(tmp_path / "etcd"), label)
+    action = install_restored_data(RunPaths(str(tmp_path / "keep"), "r1"), str(tmp_path / "etcd"), label)
     done = shells.run(["sh"], action.command, tools)
     assert done.stdout.decode().replace(str(tmp_path), "").splitlines() == labelled
     assert (tmp_path / "etcd/member/snap").is_dir()

@@ -25,11 +25,11 @@ def test_the_ca_file_may_hold_only_an_intermediate_certificate(tmp_path: Path) -
     issue(tmp_path, "intermediate", "keyUsage=keyCertSign", "root")
     files = issue(tmp_path, "peer", "subjectAltName=IP:127.0.0.1", "intermediate")
     route, paths = peer_copy.PeerRoute("127.0.0.1", *free_ports(1), files, files), RunPaths(str(tmp_path), "run")
-    bundle = Path(seed.bundle(paths, "partial"))
+    bundle = Path(seed.bundle_path(paths, "partial"))
     bundle.parent.mkdir(parents=True)
     (tmp_path / "db").write_bytes(b"content")
-    with subprocess.Popen(["sh", "-c", peer_copy.receive(paths, "partial", 7, route).command.script]) as receiver:
-        subprocess.run(["sh", "-c", peer_copy.send(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
+    with subprocess.Popen(["sh", "-c", peer_copy.receive_from_peer(paths, "partial", 7, route).command.script]) as receiver:
+        subprocess.run(["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
     assert (receiver.returncode, bundle.read_bytes()) == (0, b"content")
 
 
@@ -41,11 +41,11 @@ def test_the_receiver_accepts_only_a_certificate_that_names_the_sender(tmp_path,
     sender = issue(tmp_path, "sender", f"subjectAltName={names}", "root")
     route = peer_copy.PeerRoute("127.0.0.1", *free_ports(1), sender, receiver, origin="127.0.0.2")
     paths = RunPaths(str(tmp_path), "run")
-    bundle = Path(seed.bundle(paths, "partial"))
+    bundle = Path(seed.bundle_path(paths, "partial"))
     bundle.parent.mkdir(parents=True)
     (tmp_path / "db").write_bytes(b"content")
-    with subprocess.Popen(["sh", "-c", peer_copy.receive(paths, "partial", 7, route).command.script]):
-        subprocess.run(["sh", "-c", peer_copy.send(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
+    with subprocess.Popen(["sh", "-c", peer_copy.receive_from_peer(paths, "partial", 7, route).command.script]):
+        subprocess.run(["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
     assert bundle.read_bytes() == (b"content" if accepted else b"")
 
 
@@ -55,6 +55,6 @@ def test_an_openssl_whose_help_omits_naccept_is_judged_by_its_version(
 ) -> None:
     (tmp_path / "openssl").write_text(f'#!/bin/sh\n[ "$1" = version ] && echo "OpenSSL {version} 26 Jan 2017"\n')
     (tmp_path / "openssl").chmod(0o755)
-    script = peer_copy.has_openssl().command.script
+    script = peer_copy.probe_openssl().command.script
     said = subprocess.run(["sh", "-c", script], env={"PATH": f"{tmp_path}:/usr/bin"}, capture_output=True, check=True)
     assert bool(said.stdout) is usable

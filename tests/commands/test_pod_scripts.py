@@ -88,10 +88,10 @@ def world(shell: list[str], tmp_path: Path) -> Iterator[World]:
 
 def test_the_kubelets_settings_decide_the_container_runtime(shell: list[str], tmp_path: Path, world: World) -> None:
     """containerd's `ctr` is there as well, as where docker lies beside CRI-O."""
-    assert world.ask(pods.version().command).stdout == b"CRI-O 1.33.4\n"
+    assert world.ask(pods.read_pod_runtime_version().command).stdout == b"CRI-O 1.33.4\n"
     settings = tmp_path / "kubelet/config.yaml"
     settings.write_text(settings.read_text().replace("crio", "containerd"))
-    assert world.ask(pods.version().command).stdout.startswith(b"containerd ")
+    assert world.ask(pods.read_pod_runtime_version().command).stdout.startswith(b"containerd ")
 
 
 @pytest.mark.parametrize(
@@ -114,14 +114,14 @@ def test_the_kubelets_settings_tell_docker_from_the_containerd_below_it(shell, t
     (tmp_path / "kubelet/kubeadm-flags.env").write_text(f'KUBELET_KUBEADM_ARGS="{flags}"\n')
     program(tmp_path / "bin", "docker", "echo 20.10.7")
     program(tmp_path / "bin", "kubelet", f"echo Kubernetes {version}")
-    assert world.ask(pods.version().command).stdout.decode().lower().startswith(unit)
+    assert world.ask(pods.read_pod_runtime_version().command).stdout.decode().lower().startswith(unit)
     assert world.ask(Command("unit", f'{pods.ENGINE_UNIT}echo "$unit"')).stdout.decode() == f"{unit}\n"
 
 
 def test_a_docker_that_does_not_respond_is_not_a_host_without_pods_or_images(shell, tmp_path, world):
     (tmp_path / "kubelet/kubeadm-flags.env").write_text("--container-runtime-endpoint=unix:///run/cri-dockerd.sock")
     program(tmp_path / "bin", "docker", "echo 'Cannot connect to the Docker daemon' >&2; exit 1")
-    for asked in (pods.version(), pods.listing(), pods.has_image("etcd:1"), pods.fence("1", "etcd", "kept")):
+    for asked in (pods.read_pod_runtime_version(), pods.list_manifests(), pods.read_image_digest("etcd:1"), pods.fence_pod("1", "etcd", "kept")):
         done = world.ask(asked.command)
         assert done.returncode != 0 and b"Docker daemon" in done.stderr, asked.command.name
 
@@ -131,8 +131,8 @@ def test_on_docker_a_fence_restarts_the_kubelet_even_if_etcd_is_down_for_the_mom
     (tmp_path / "kubelet/kubeadm-flags.env").write_text("--container-runtime-endpoint=unix:///run/dockershim.sock")
     program(tmp_path / "bin", "docker", "exit 0")
     program(tmp_path / "bin", "systemctl", '[ "$1" = is-active ] || echo "$*" >>"$WORLD/systemctl"')
-    listed = world.ask(pods.listing().command).stdout.decode().splitlines()[1].split()
-    assert world.ask(pods.fence(listed[3], "etcd", "etcd.kept").command).returncode == 0
+    listed = world.ask(pods.list_manifests().command).stdout.decode().splitlines()[1].split()
+    assert world.ask(pods.fence_pod(listed[3], "etcd", "etcd.kept").command).returncode == 0
     assert (tmp_path / "systemctl").read_text() == "stop kubelet\nstart kubelet\n"
 
 
@@ -141,7 +141,7 @@ def test_the_crio_version_reports_a_missing_podman(shell: list[str], tmp_path: P
         (tmp_path / "bin" / name).symlink_to(shutil.which(name) or name)
     (tmp_path / "bin/podman").unlink()
     world.shell = [shutil.which(shell[0]) or shell[0], *shell[1:]]
-    said = world.ask(pods.version().command, PATH=str(world.tools))
+    said = world.ask(pods.read_pod_runtime_version().command, PATH=str(world.tools))
     assert said.stdout.decode() == f"CRI-O 1.33.4{pods.NO_PODMAN}\n"
 
 
@@ -149,7 +149,7 @@ def test_an_unresponsive_crio_is_an_error_and_not_an_empty_listing(
     shell: list[str], tmp_path: Path, world: World
 ) -> None:
     (tmp_path / "mute").touch()
-    for command in (pods.version().command, pods.listing().command, pods.fence("1", "etcd", "kept").command):
+    for command in (pods.read_pod_runtime_version().command, pods.list_manifests().command, pods.fence_pod("1", "etcd", "kept").command):
         done = world.ask(command)
         assert done.returncode != 0 and b"crio.sock" in done.stderr, command.name
 
@@ -160,7 +160,7 @@ def test_the_listing_includes_kubelet_pods_and_pods_run_by_podman(
     """A manifest of ours that lies aside is what podman runs under its name."""
     (tmp_path / "manifests.fleetrecover").mkdir()
     (tmp_path / "manifests.fleetrecover/copy.yaml").write_text("image: etcd\n")
-    found = pods.listing()
+    found = pods.list_manifests()
     done = world.ask(found.command)
     rows = {row["file"]: row for row in found.parse(Result(found.command, done.returncode, done.stdout, done.stderr))}
     assert [(rows[name]["placed"], rows[name]["running"]) for name in ("etcd.yaml", "copy.yaml")] == [
@@ -171,8 +171,8 @@ def test_the_listing_includes_kubelet_pods_and_pods_run_by_podman(
 
 
 def test_a_fence_stops_the_pod_and_moves_its_manifest_away(shell: list[str], tmp_path: Path, world: World) -> None:
-    listed = world.ask(pods.listing().command).stdout.decode().splitlines()[1].split()
-    done = world.ask(pods.fence(listed[3], "etcd", "etcd.kept").command)
+    listed = world.ask(pods.list_manifests().command).stdout.decode().splitlines()[1].split()
+    done = world.ask(pods.fence_pod(listed[3], "etcd", "etcd.kept").command)
     assert done.returncode == 0, done.stderr
     assert world.etcd.wait(10) == -signal.SIGTERM
     assert [each.name for each in (tmp_path / "manifests.fleetrecover").iterdir()] == ["etcd.kept.yaml"]
@@ -180,7 +180,7 @@ def test_a_fence_stops_the_pod_and_moves_its_manifest_away(shell: list[str], tmp
 
 def test_on_crio_a_temporary_pod_is_run_by_podman(shell: list[str], tmp_path: Path, world: World) -> None:
     """From the image that is there, its environment over a pipe."""
-    action = pods.run("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["--name=copy", "etcd:1", "a b"], ["A=b c"], "shown")
+    action = pods.run_temporary_container("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["--name=copy", "etcd:1", "a b"], ["A=b c"], "shown")
     done = world.ask(action.command)
     assert done.returncode == 0, done.stderr
     assert "run --pull never" in world.told() and world.told().endswith("--name=copy etcd:1 a b\n")
@@ -191,14 +191,14 @@ def test_on_crio_a_temporary_pod_is_run_by_podman(shell: list[str], tmp_path: Pa
 def test_a_pod_that_fails_to_start_leaves_no_manifest(shell: list[str], tmp_path: Path, world: World) -> None:
     """The manifest that lies aside would pass for it."""
     (tmp_path / "broken").touch()
-    done = world.ask(pods.run("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["etcd:1"], [], "shown").command)
+    done = world.ask(pods.run_temporary_container("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["etcd:1"], [], "shown").command)
     assert (done.returncode, done.stderr) == (125, b"Error: no space left on device\n")
     assert not list((tmp_path / "manifests.fleetrecover").iterdir())
 
 
 def test_an_image_that_is_gone_is_named(shell: list[str], tmp_path: Path, world: World) -> None:
     """As where CRI-O has thrown its images away after a power cut."""
-    done = world.ask(pods.run("copy", "kind: Pod\n", "etcd:2", ["by-ctr"], ["etcd:2"], [], "shown").command)
+    done = world.ask(pods.run_temporary_container("copy", "kind: Pod\n", "etcd:2", ["by-ctr"], ["etcd:2"], [], "shown").command)
     assert done.returncode == 1 and done.stderr.endswith(b"crictl pull etcd:2\n")
     assert not (tmp_path / "manifests.fleetrecover").exists()
 
@@ -207,7 +207,7 @@ def test_a_program_is_run_in_the_pods_namespaces_with_nsenter(shell: list[str], 
     if shell[0] == "busybox":
         pytest.skip("it has an nsenter of its own")
     for name, pid in (("etcd", str(world.etcd.pid)), (pods.OWN, str(world.etcd.pid)), ("copy", "77")):
-        _, _, script, *words = pods.inside(name, [("A", "b")], ["etcdctl", "x y"])
+        _, _, script, *words = pods.build_pod_exec_argv(name, [("A", "b")], ["etcdctl", "x y"])
         asked = script.replace("/var/lib/kubelet", f"{tmp_path}/kubelet")
         environment = os.environ | {"PATH": f"{world.tools}:{os.environ['PATH']}", "WORLD": str(tmp_path)}
         done = subprocess.run([*shell, "-c", asked, *words], env=environment, capture_output=True, check=False)
@@ -215,8 +215,8 @@ def test_a_program_is_run_in_the_pods_namespaces_with_nsenter(shell: list[str], 
 
 
 def test_a_loaded_image_must_be_present_under_its_name(shell: list[str], tmp_path: Path, world: World) -> None:
-    assert world.ask(pods.has_image("etcd:1").command).stdout == b"48a8\n"
-    assert world.ask(pods.has_image("etcd:2").command).stdout == b""
+    assert world.ask(pods.read_image_digest("etcd:1").command).stdout == b"48a8\n"
+    assert world.ask(pods.read_image_digest("etcd:2").command).stdout == b""
     assert world.ask(pods.load_image("etcd:1").command).returncode == 0
     assert world.ask(pods.load_image("etcd:2").command).returncode != 0, "it must be there then under that name"
 
@@ -240,10 +240,10 @@ esac
         program(tmp_path / "bin", "crictl", CRICTL.replace("shift 6\n", f"shift 6\n{cases}"))
         try:
             if shell[0] != "busybox":  # it has an nsenter of its own
-                asked = Command("inside", shlex.join(pods.inside(pods.OWN, [], ["etcdctl"])))
+                asked = Command("inside", shlex.join(pods.build_pod_exec_argv(pods.OWN, [], ["etcdctl"])))
                 assert world.ask(asked).stdout.decode() == f"-t {world.etcd.pid} -m -n -r -- etcdctl\n"
-            listed = world.ask(pods.listing("etcd").command).stdout.decode().splitlines()[1].split()
-            assert world.ask(pods.fence(listed[3], "etcd", "etcd.kept").command).returncode == 0
+            listed = world.ask(pods.list_manifests("etcd").command).stdout.decode().splitlines()[1].split()
+            assert world.ask(pods.fence_pod(listed[3], "etcd", "etcd.kept").command).returncode == 0
             assert (world.etcd.wait(10), other.poll()) == (-signal.SIGTERM, None)
         finally:
             other.kill()

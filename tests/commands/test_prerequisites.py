@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.commands import actions
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import node_script
+from fleetrecover.commands.shell import load_node_script
 from fleetrecover.model import Command
 from tests.commands import shells
 
@@ -42,7 +42,7 @@ def test_etcdctl_is_found_beside_the_program_of_a_stopped_unit(shell, start, tmp
     tools = shells.program(
         tmp_path / "bin", "systemctl", f"echo MainPID=0; echo 'ExecStart={{ {start.format(home=home)} --name=a }}'"
     )
-    command = Command("find", node_script("service-etcdctl.sh") + "find_etcdctl etcd && etcdctl\n")
+    command = Command("find", load_node_script("service-etcdctl.sh") + "find_etcdctl etcd && etcdctl\n")
     if shells.run(shell, Command("has", "PATH=$PATH:/usr/local/bin:/opt/bin; command -v etcdctl")).returncode == 0:
         pytest.skip("this machine has an etcdctl of its own")
     assert shells.run(shell, command, tools).stdout == b"beside\n"
@@ -58,7 +58,7 @@ def test_a_record_moves_to_the_disk_without_its_claim_that_there_was_no_data(she
     (tmp_path / "disk").mkdir()
     for name in ("no-data", *kept):
         (record / name).touch()
-    action = actions.bring_record(RunPaths(str(tmp_path / "disk"), "r2"), str(record))
+    action = actions.move_run_dir_to_data_disk(RunPaths(str(tmp_path / "disk"), "r2"), str(record))
     assert shells.run(shell, action.command).returncode == 0
     assert sorted(each.name for each in (tmp_path / "disk/r1").iterdir()) == kept
     assert ((record / "fenced").exists(), record.parent.exists()) == (holds_unit, holds_unit)

@@ -18,12 +18,12 @@ from tests.commands.shells import program, run
 def test_a_program_counts_as_present_only_in_the_requested_version(tmp_path: Path, name: str, there: bool) -> None:
     program(tmp_path, "etcd", "echo 'etcd Version: 3.5.30'")
     reference = f"{tmp_path}/{name}"
-    assert run(["sh"], programs.has(reference).command).stdout.decode().strip() == (reference if there else "")
+    assert run(["sh"], programs.probe_etcd_binary(reference).command).stdout.decode().strip() == (reference if there else "")
 
 
 def test_etcd_is_archived_with_the_tools_in_its_directory(tmp_path: Path) -> None:
     for name in ("etcd", "etcdctl", "kubectl"):
         program(tmp_path, name, "true")
-    sent = run(["sh"], programs.save(f"{tmp_path}/etcd:v3.5.30")).stdout
+    sent = run(["sh"], programs.export_etcd_binaries(f"{tmp_path}/etcd:v3.5.30")).stdout
     with tarfile.open(fileobj=io.BytesIO(sent)) as archive:
         assert archive.getnames() == ["etcd", "etcdctl"]

@@ -20,21 +20,21 @@ def read(probe: Probe[T], text: str) -> T:
 
 
 def test_the_state_of_a_service_is_parsed_by_name() -> None:
-    assert read(services.state("etcd"), "etcd.service+7\nrunning\nr1\n") == ("etcd.service+7", "running", "r1")
-    assert read(services.state("etcd"), "etcd.service+7\nexited") == ("etcd.service+7", "exited", "")
-    assert read(services.state("etcd"), "") is None
+    assert read(services.read_service_state("etcd"), "etcd.service+7\nrunning\nr1\n") == ("etcd.service+7", "running", "r1")
+    assert read(services.read_service_state("etcd"), "etcd.service+7\nexited") == ("etcd.service+7", "exited", "")
+    assert read(services.read_service_state("etcd"), "") is None
 
 
 def test_a_dependent_service_is_parsed_from_a_line_of_six_fields() -> None:
     said = "apiserver apiserver.service running always 77 0\nsomething else\n\n"
-    assert read(services.neighbours(["apiserver"]), said) == (
+    assert read(services.read_dependent_services(["apiserver"]), said) == (
         Dependent("apiserver", "apiserver.service", "running", "always", "77", 0),
     )
-    assert services.neighbours([]).command.script == "true\n"
+    assert services.read_dependent_services([]).command.script == "true\n"
 
 
 def test_a_wrong_number_of_file_ranges_is_a_format_error() -> None:
-    asked = seed.contents("/d", [("wal", 0, 2)], [("db", 0, 9), ("snap", 0, 9)])
+    asked = seed.read_and_hash_ranges("/d", [("wal", 0, 2)], [("db", 0, 9), ("snap", 0, 9)])
     assert read(asked, "6162\nhash1\nhash2\n") == (b"ab", "hash1", "hash2")
     for said in ("6162\nhash1\n", "6162\nhash1\nhash2\nhash3\n"):
         with pytest.raises(FormatError, match="lines, expected 3"):
@@ -42,7 +42,7 @@ def test_a_wrong_number_of_file_ranges_is_a_format_error() -> None:
 
 
 def test_the_root_probe_accepts_exit_codes_0_and_1() -> None:
-    probe = login_shell.is_root()
+    probe = login_shell.probe_root_access()
     assert (read(probe, "root=1\n"), read(probe, "")) == (True, False)
     assert probe.command.ok_codes == (0, 1)
 

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.commands.etcdctl import ALARMED, REFUSED, insisting
+from fleetrecover.commands.etcdctl import ALARMED, REFUSED, with_retries_on_node
 from fleetrecover.model import Command
 
 COUNT = "echo x >>tries; n=$(wc -l <tries)\n"
@@ -16,7 +16,7 @@ COUNT = "echo x >>tries; n=$(wc -l <tries)\n"
 
 def run(directory: Path, script: str, **how: object) -> tuple[int, str, str, int]:
     """Exit code, output, errors, and how often it was tried."""
-    command = insisting(Command("x", COUNT + script, 10), **how)  # type: ignore[arg-type]
+    command = with_retries_on_node(Command("x", COUNT + script, 10), **how)  # type: ignore[arg-type]
     done = subprocess.run(["sh"], input=command.script, cwd=directory, capture_output=True, text=True, check=False)
     assert command.timeout == 10 + limits.INSIST
     return done.returncode, done.stdout, done.stderr, len((directory / "tries").read_text().splitlines())

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.commands.search import traces
+from fleetrecover.commands.search import find_etcd_processes_and_units
 from fleetrecover.model import Result
 from tests.commands.shells import EACH_SHELL, program, run
 
@@ -34,7 +34,7 @@ def test_only_a_process_with_wal_and_database_and_a_unit_that_starts_a_server_co
         (tmp_path / "units" / name).write_text(f"[Service]\n{text}\n")
     program(tmp_path / "bin", "ls", f"cat <<'END'\n{OPEN_FILES}END")
     path = program(tmp_path / "bin", "systemctl", f"echo UnitPath={tmp_path}/units")
-    probe = traces()
+    probe = find_etcd_processes_and_units()
     done = run(shell, probe.command, path)
     found = probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
     assert done.returncode == 0

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import bounds
-from fleetrecover.commands.probes import wal_file
+from fleetrecover.commands.probes import read_wal_file
 from fleetrecover.model import Result
 from tests.commands.shells import EACH_SHELL, program, run
 
@@ -53,7 +53,7 @@ def test_a_segment_is_transferred_with_all_its_written_bytes(
         "odd words": 'echo "File size of x is 9 (1 block of 4096 bytes)"; echo "x: 1 extent"',
     }
     path = program(tmp_path / "bin", "filefrag", stands_in[tool]) if tool in stands_in else None
-    probe = wal_file(str(segment))
+    probe = read_wal_file(str(segment))
     done = run(shell, probe.command, path)
     assert done.returncode == 0, done.stderr
     assert len(done.stdout) < len(content) + MIB + 100

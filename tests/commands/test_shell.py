@@ -37,7 +37,7 @@ def test_printf_prints_exactly_these_bytes(data: bytes) -> None:
 def test_large_payloads_and_every_byte() -> None:
     data = bytes(range(256)) * 40
     assert sh(shell.printf(data)).stdout == data
-    assert set(shell.octal(data)) <= set("\\01234567")
+    assert set(shell.encode_octal_escapes(data)) <= set("\\01234567")
 
 
 @pytest.mark.parametrize(
@@ -119,7 +119,7 @@ def flushed_by(script: str, tools: Path, sh: str = "sh") -> list[str]:
 def test_an_old_sync_is_replaced_by_a_flush_of_each_file_and_directory(tmp_path: Path, old_sync: Path, sh: str) -> None:
     (tmp_path / "run/a b").mkdir(parents=True)
     (tmp_path / "run/a b/db").write_text("data")
-    assert flushed_by(shell.synced("run"), old_sync, sh) == ["", "/run", "/run/a b", "/run/a b/db"]
+    assert flushed_by(shell.flush_path("run"), old_sync, sh) == ["", "/run", "/run/a b", "/run/a b/db"]
     assert (tmp_path / "run/a b/db").read_text() == "data"
 
 
@@ -128,7 +128,7 @@ def test_with_an_old_sync_a_written_file_is_flushed_with_its_directory(old_sync:
 
 
 def test_with_an_old_sync_a_missing_path_flushes_only_its_directory(old_sync: Path) -> None:
-    assert flushed_by(shell.synced("gone"), old_sync) == [""]
+    assert flushed_by(shell.flush_path("gone"), old_sync) == [""]
 
 
 def test_everything_is_flushed_if_dd_cannot_flush_either(old_sync: Path) -> None:

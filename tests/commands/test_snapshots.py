@@ -15,19 +15,19 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.codes import DIFFERS, OCCUPIED
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import ON_HOST, adopt_restored, restore_state
+from fleetrecover.commands.restore import ON_HOST, install_restored_data, read_restore_progress
 from fleetrecover.commands.schedule import (
     LOOP,
     PREFIX,
     Schedule,
     SchedulePaths,
     install_schedule,
-    schedule_script,
-    schedule_status,
+    build_schedule_script,
+    read_schedule_status,
 )
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.snapshots.schedule import problem_of
+from fleetrecover.snapshots.schedule import describe_schedule_problem
 from tests.commands import shells
 from tests.commands.shells import EACH_SHELL
 from tests.snapshots.files import rke_zip, snapshot
@@ -60,12 +60,12 @@ def test_a_symlinked_snapshot_directory_with_unusual_file_names_is_listed(shell:
     (real / "sub").mkdir()
     (real / "dangling").symlink_to("nowhere")
     (tmp_path / "link").symlink_to(real)
-    probe = commands.listing(str(tmp_path / "link"))
+    probe = commands.list_snapshot_dir(str(tmp_path / "link"))
     found = probe.parse(run(shell, probe.command))
     assert (found.real, found.symlink, found.exists) == (str(real), True, True)
     assert sorted(file.name for file in found.files) == sorted(names)
     assert all(file.size == len(WHOLE) and file.head == WHOLE[:128] for file in found.files)
-    nothing = commands.listing(str(tmp_path / "nothing" / "there"))
+    nothing = commands.list_snapshot_dir(str(tmp_path / "nothing" / "there"))
     assert not nothing.parse(run(shell, nothing.command)).exists
 
 
@@ -81,12 +81,12 @@ def test_the_checksum_is_checked_on_the_node(shell: list[str], tmp_path: Path, o
     whole.write_bytes(WHOLE)
     flipped.write_bytes(WHOLE[:99] + bytes([WHOLE[99] ^ 1]) + WHOLE[100:])
     raw.write_bytes(WHOLE[:-32])
-    probes = [commands.digest(str(file), file.stat().st_size) for file in (whole, flipped, raw)]
+    probes = [commands.hash_snapshot_file(str(file), file.stat().st_size) for file in (whole, flipped, raw)]
     found = [probe.parse(run(shell, probe.command, path=path)) for probe in probes]
-    assert [digest.sound for digest in found] == [True, False, False]
+    assert [digest.has_valid_checksum for digest in found] == [True, False, False]
     assert found[0].body == hashlib.sha256(WHOLE[:-32]).hexdigest() == found[2].body
     assert found[2].trailer == ""
-    grown = commands.digest(str(whole), 5)
+    grown = commands.hash_snapshot_file(str(whole), 5)
     assert run(shell, grown.command).exit_code == 1
 
 
@@ -94,7 +94,7 @@ def test_a_received_snapshot_is_stored_completely_or_not_at_all(shell: list[str]
     target = tmp_path / "new dir" / "snap:shot.zip"
     data = rke_zip("x", WHOLE)
     digest = hashlib.sha256(data).hexdigest()
-    action = commands.receive(str(target), len(data), digest)
+    action = commands.receive_snapshot(str(target), len(data), digest)
     assert run(shell, action.command, data[:-1]).exit_code == DIFFERS
     assert run(shell, action.command, data[:-1] + b"x").exit_code == DIFFERS
     assert list(target.parent.iterdir()) == []
@@ -102,7 +102,7 @@ def test_a_received_snapshot_is_stored_completely_or_not_at_all(shell: list[str]
     assert target.read_bytes() == data
     assert target.stat().st_mode & 0o777 == 0o600
     assert run(shell, action.command, data).ok, "the same again is no harm"
-    other = commands.receive(str(target), 3, hashlib.sha256(b"abc").hexdigest())
+    other = commands.receive_snapshot(str(target), 3, hashlib.sha256(b"abc").hexdigest())
     assert run(shell, other.command, b"abc").exit_code == commands.EXISTS
     assert target.read_bytes() == data
 
@@ -110,8 +110,8 @@ def test_a_received_snapshot_is_stored_completely_or_not_at_all(shell: list[str]
 def test_the_save_timeout_grows_with_the_database_size() -> None:
     """etcdctl's own limit is 5 s where it is only asked something: 1 GB takes longer to save on a busy machine."""
     ctl = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
-    inside = commands.save_in_data_dir(ctl, "/data/x", "/var/lib/etcd/x", "/snapshots/x", need=10**9)
-    outside = commands.save_by_copy("docker", ctl, "/tmp/x", "/snapshots/x", need=10**9)
+    inside = commands.save_snapshot_via_data_dir(ctl, "/data/x", "/var/lib/etcd/x", "/snapshots/x", need=10**9)
+    outside = commands.save_snapshot_via_cp("docker", ctl, "/tmp/x", "/snapshots/x", need=10**9)
     for action in (inside, outside):
         assert "--command-timeout=1060s" in action.command.script
         assert action.command.timeout > 1060
@@ -121,18 +121,18 @@ def test_restored_data_is_installed_once_and_never_over_existing_data(shell: lis
     data = tmp_path / "etcd"
     data.mkdir()
     paths = RunPaths(str(tmp_path / "etcd.fleetrecover"), "r1")
-    source = Path(paths.at("restored")) / "member"
+    source = Path(paths.path_of("restored")) / "member"
     source.mkdir(parents=True)
     (source / "x").write_text("new")
     (data / "member").mkdir()
-    adopt = adopt_restored(paths, str(data)).command
+    adopt = install_restored_data(paths, str(data)).command
     assert run(shell, adopt).exit_code == OCCUPIED
     (data / "member").rmdir()
     assert run(shell, adopt).ok
     assert (data / "member" / "x").read_text() == "new"
     assert run(shell, adopt).ok, "done already"
-    probe = restore_state(paths)
-    assert probe.parse(run(shell, probe.command)).adopted
+    probe = read_restore_progress(paths)
+    assert probe.parse(run(shell, probe.command)).is_installed
 
 
 # --- the schedule's own script ---
@@ -168,7 +168,7 @@ class Node:
         ctl = Etcdctl(Containers(str(docker)), "abc", "https://127.0.0.1:2379", ("/ca", "/cert", "/key"))
         file = str(self.data / ".fleetrecover-scheduled")
         wanted = Schedule(1, keep, keep_for)
-        Path(self.paths.script).write_text(schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted))
+        Path(self.paths.script).write_text(build_schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted))
         self.shell = shell
 
     def run(self, word: str = "now") -> int:
@@ -210,7 +210,7 @@ def test_the_schedule_saves_verifies_and_prunes_only_its_own_snapshots(shell: li
     [new] = ours - set(first)
     assert (node.snapshots / new).read_bytes() == WHOLE
     assert (node.snapshots / new).stat().st_mode & 0o777 == 0o600
-    probe = schedule_status(node.paths)
+    probe = read_schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
     assert (status.outcome, status.name, status.every, status.keep, status.failures) == ("saved", new, 1, 3, 0)
 
@@ -228,7 +228,7 @@ def test_the_schedule_prunes_nothing_while_saves_fail(shell: list[str], tmp_path
     for count in (1, 2):
         assert node.run() == 1
         assert node.names == kept
-        probe = schedule_status(node.paths)
+        probe = read_schedule_status(node.paths)
         status = probe.parse(run(shell, probe.command))
         assert (status.outcome, status.failures) == ("failed", count)
     assert not list(node.data.glob(".fleet*")), "nothing is left in etcd's directory"
@@ -262,10 +262,10 @@ def test_the_schedule_prunes_nothing_after_the_cluster_was_wiped(shell: list[str
     (tmp_path / "revision").write_text("3")
     assert [node.run() for _ in range(3)] == [0, 0, 0]
     assert before < node.names
-    probe = schedule_status(node.paths)
+    probe = read_schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
     assert (status.outcome, status.revision, status.most) == ("saved", 3, 50000)
-    assert "pruning is paused" in problem_of(replace(status, means="cron"))
+    assert "pruning is paused" in describe_schedule_problem(replace(status, means="cron"))
     (tmp_path / "revision").write_text("50001")
     assert node.run() == 0
     assert len(node.names) == 2, "what was there serves again"
@@ -337,7 +337,7 @@ def named(node: Node, *times: str) -> list[str]:
 
 def newest(node: Node) -> str:
     """The name that the schedule's state gives."""
-    lines = Path(node.paths.state).read_text().splitlines()
+    lines = Path(node.paths.state_file).read_text().splitlines()
     return dict(line.partition("=")[::2] for line in lines)["name"]
 
 
@@ -408,7 +408,7 @@ def test_pruning_by_age_is_skipped_right_after_a_clock_jump(shell: list[str], tm
     kept = node.old(1, 2, 3)
     for name in kept:
         os.utime(node.snapshots / name, (1_600_000_000, 1_600_000_000))
-    Path(node.paths.state).write_text("last=1600000100\noutcome=saved\n")
+    Path(node.paths.state_file).write_text("last=1600000100\noutcome=saved\n")
     assert node.run() == 0
     assert set(kept) < node.names
     (node.snapshots / newest(node)).touch()
@@ -426,7 +426,7 @@ def test_values_that_resemble_template_placeholders_are_not_expanded(
     ctl = Etcdctl(Containers(cli), "etcd", f"http://x y;touch {touched};", ("/c' a", mark, "$(touch x)"))
     evil = f"/d b/{mark}/.fleetrecover-scheduled"
     paths = SchedulePaths(f"{tmp_path}/{mark}/snap shots")
-    text = schedule_script(cli, ctl, f"et cd {mark}", evil, evil, paths, Schedule(3600, 6))
+    text = build_schedule_script(cli, ctl, f"et cd {mark}", evil, evil, paths, Schedule(3600, 6))
     asked = 'printf "%s|" "$cli" "$container" "$dir" "$home" "$inside" "$onhost" "$prefix"; exit 0\n'
     head = text.split("state=$home/state")[0] + asked
     done = subprocess.run([*shell, "-c", head], capture_output=True, text=True, check=True, timeout=60)
@@ -439,7 +439,7 @@ def test_values_that_resemble_template_placeholders_are_not_expanded(
 def test_a_snapshot_directory_named_like_a_placeholder_is_listed(shell: list[str], tmp_path: Path) -> None:
     (tmp_path / "@MAX@").mkdir()
     (tmp_path / "@MAX@" / "x").write_bytes(WHOLE)
-    probe = commands.listing(str(tmp_path / "@MAX@"))
+    probe = commands.list_snapshot_dir(str(tmp_path / "@MAX@"))
     assert [file.name for file in probe.parse(run(shell, probe.command)).files] == ["x"]
 
 
@@ -448,14 +448,14 @@ def test_a_snapshot_directory_named_like_a_placeholder_is_listed(shell: list[str
 )
 def test_the_hosts_etcdctl_gets_no_empty_variables(tls: tuple[str, ...], told: str) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379", tls)
-    text = schedule_script(ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
+    text = build_schedule_script(ON_HOST, ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(60, 1))
     assert f"env ETCDCTL_ENDPOINTS=n1:2379 ETCDCTL_API=3 {told}etcdctl" in text.replace("'", "")
 
 
 @pytest.mark.parametrize(("every", "pause"), [(1, 1), (30, 30), (3600, 60)])
 def test_the_loop_wakes_at_the_interval_and_at_least_every_minute(every: int, pause: int) -> None:
     ctl = Etcdctl(Containers(), "etcd", "n1:2379")
-    text = schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
+    text = build_schedule_script("docker", ctl, "etcd", "/x", "/x", SchedulePaths("/s"), Schedule(every, 1))
     assert f" tick={pause}\n" in text
 
 
@@ -464,4 +464,4 @@ def test_without_systemd_or_cron_a_loop_is_started_and_its_pid_recorded(tmp_path
     install = install_schedule(paths, f'echo "$$ $1" >{started}\n', LOOP, 60).command
     script = install.script.replace("/etc/", f"{tmp_path}/etc/") + "wait\n"
     assert shells.run(["sh"], Command("x", script), shells.program(tmp_path / "bin", "sync", "true")).returncode == 0
-    assert started.read_text().split() == [Path(paths.pid).read_text().partition("-")[0], "loop"]
+    assert started.read_text().split() == [Path(paths.pid_file).read_text().partition("-")[0], "loop"]

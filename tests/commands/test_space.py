@@ -12,7 +12,7 @@ from fleetrecover.commands import actions, probes, snapshots
 from fleetrecover.commands.codes import NO_SPACE
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.space import free_kib, kib_for, unless_free
+from fleetrecover.commands.space import read_free_kib, kib_with_margin, check_free_kib
 from fleetrecover.commands.trial import copy_for_trial
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
@@ -36,28 +36,28 @@ def df(tmp_path: Path, line: str) -> Path:
 
 @pytest.mark.parametrize("line", LINES)
 def test_free_space_is_parsed_with_every_awk(tmp_path: Path, line: str) -> None:
-    said = run(SH, Command("x", free_kib("/d")), df(tmp_path, line))
+    said = run(SH, Command("x", read_free_kib("/d")), df(tmp_path, line))
     assert int(said.stdout) == LINES[line]
     if not shutil.which("busybox"):
         pytest.skip("busybox is not installed")
     busybox = program(tmp_path / "bin", "awk", 'exec busybox awk "$@"')
-    assert int(run(SH, Command("x", free_kib("/d")), busybox).stdout) == LINES[line]
+    assert int(run(SH, Command("x", read_free_kib("/d")), busybox).stdout) == LINES[line]
 
 
 @pytest.mark.parametrize("line", ["", "df: /d: Stale file handle", "a b c d"])
 def test_the_space_check_fails_if_df_is_unreadable(tmp_path: Path, line: str) -> None:
-    script = "\n".join(["set -eu", *unless_free("/d", "1", "exit 69"), "exit 0", ""])
+    script = "\n".join(["set -eu", *check_free_kib("/d", "1", "exit 69"), "exit 0", ""])
     assert run(SH, Command("x", script), df(tmp_path, line)).returncode == 69
 
 
 def test_the_space_check_passes_at_exactly_the_required_size(tmp_path: Path) -> None:
     for need, code in (("600000", 0), ("600001", 69)):
-        script = "\n".join(["set -eu", *unless_free("/d", need, "exit 69"), "exit 0", ""])
+        script = "\n".join(["set -eu", *check_free_kib("/d", need, "exit 69"), "exit 0", ""])
         assert run(SH, Command("x", script), df(tmp_path, next(iter(LINES)))).returncode == code
 
 
 def test_required_space_includes_a_margin_of_one_mebibyte() -> None:
-    assert kib_for(5 << 10) == 5 + 1024
+    assert kib_with_margin(5 << 10) == 5 + 1024
 
 
 @pytest.mark.parametrize(("free", "code"), [(1_957_220, NO_SPACE), (1_957_221, 0)])
@@ -67,7 +67,7 @@ def test_a_snapshot_is_saved_where_it_fits_twice(tmp_path: Path, free: int, code
     program(tools, "docker", 'for last; do :; done\n[ "$1" != cp ] || : >"$last"')
     work = tmp_path / "snapshots" / "x"
     ctl = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
-    done = run(SH, snapshots.save_by_copy("docker", ctl, "/tmp/x", str(work), need=10**9).command, tools)
+    done = run(SH, snapshots.save_snapshot_via_cp("docker", ctl, "/tmp/x", str(work), need=10**9).command, tools)
     assert (done.returncode, work.exists()) == (code, code == 0)
     assert (b"1957221 KiB needed" in done.stderr) is (code != 0)
 
@@ -78,23 +78,23 @@ def test_every_script_reads_free_space_on_a_mount_point_with_a_blank_in_its_name
     data = tmp_path / "etcd"
     paths = RunPaths(f"{data}.fleetrecover", "r1")
     (data / "member").mkdir(parents=True)
-    (Path(paths.at("original")) / "member").mkdir(parents=True)
-    Path(paths.keep_root, "r2").mkdir()
+    (Path(paths.path_of("original")) / "member").mkdir(parents=True)
+    Path(paths.backup_root, "r2").mkdir()
     for probe in (
-        probes.data_listing(str(data)),
-        probes.work_dir(str(tmp_path)),
-        snapshots.listing(str(tmp_path / "none")),
+        probes.list_data_dir(str(data)),
+        probes.probe_work_dir(str(tmp_path)),
+        snapshots.list_snapshot_dir(str(tmp_path / "none")),
     ):
         done = run(SH, probe.command, tools)
         assert b"free=10\n" in done.stdout, probe.command.name
     member = str(data / "member")
     for action in (
-        actions.copy_original(paths, str(data), need=1),
-        actions.keep_elsewhere(
-            Containers("true").quiet, RunPaths(paths.keep_root, "r2"), str(data), work=str(tmp_path), need=1
+        actions.make_working_copy(paths, str(data), need=1),
+        actions.back_up_to_work_dir(
+            Containers("true").quiet, RunPaths(paths.backup_root, "r2"), str(data), work_dir=str(tmp_path), need=1
         ),
-        copy_for_trial(RunPaths(paths.keep_root, "trial-1"), member, str(data), need=1),
-        snapshots.receive(str(tmp_path / "snap"), 1, "0" * 64),
+        copy_for_trial(RunPaths(paths.backup_root, "trial-1"), member, str(data), need=1),
+        snapshots.receive_snapshot(str(tmp_path / "snap"), 1, "0" * 64),
     ):
         done = run(SH, action.command, tools)
         assert done.returncode == actions.NO_SPACE, (action.command.name, done.stderr)

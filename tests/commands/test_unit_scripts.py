@@ -14,7 +14,7 @@ import pytest
 from fleetrecover.commands import services, units
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.supervisors import starters
+from fleetrecover.commands.supervisors import find_supervisors
 from fleetrecover.facts import Supervisor
 from fleetrecover.model import Command, Result
 from tests.commands.shells import EACH_SHELL, program, run
@@ -96,7 +96,7 @@ class World:
         return done.returncode, done.stdout.decode().strip()
 
     def hold(self, paths: RunPaths | None = None) -> int:
-        return self.act(units.hold_unit(paths or self.paths, UNIT))[0]
+        return self.act(units.block_unit_start(paths or self.paths, UNIT))[0]
 
     def stop(self, *containers: tuple[str, str, bool]) -> int:
         return self.act(units.stop_unit("docker", self.paths, UNIT, "etcd1", containers))[0]
@@ -115,7 +115,7 @@ class World:
 
     @property
     def mark(self) -> Path:
-        return Path(self.paths.at("fenced"))
+        return Path(self.paths.path_of("fenced"))
 
 
 @pytest.fixture
@@ -170,20 +170,20 @@ def test_a_units_original_state_is_recorded_once(world: World, state: str, was: 
         .endswith(f"r1: this unit is held while the run is under way; before, it was {was}")
     )
     world.write("state", "inactive" if was == "active" else "active")
-    later = RunPaths(world.paths.keep_root, "r2")
+    later = RunPaths(world.paths.backup_root, "r2")
     assert world.hold() == 0
     assert world.hold(later) == 0
     first = world.conf.read_text().splitlines()
     assert (first[0].split()[2], first[0].endswith(was)) == ("r2:", True)
-    assert Path(later.at("fenced")).exists()
+    assert Path(later.path_of("fenced")).exists()
     assert not Path(world.paths.root).exists(), "a run that never came further leaves nothing"
 
 
 def test_a_run_keeps_its_files_when_another_run_takes_over_the_unit(world: World) -> None:
     assert world.hold() == 0
-    Path(world.paths.at("run.json")).write_text("{}")
-    assert world.hold(RunPaths(world.paths.keep_root, "r2")) == 0
-    assert Path(world.paths.at("run.json")).exists()
+    Path(world.paths.path_of("run.json")).write_text("{}")
+    assert world.hold(RunPaths(world.paths.backup_root, "r2")) == 0
+    assert Path(world.paths.path_of("run.json")).exists()
     assert not world.mark.exists()
 
 
@@ -206,7 +206,7 @@ def test_a_hold_waits_for_an_activating_unit(world: World) -> None:
 @pytest.mark.sampled(first=0)
 def test_a_unit_stuck_in_activating_is_refused(world: World) -> None:
     world.write("sub", "\n".join(["start"] * 100))
-    held = units.hold_unit(world.paths, UNIT)
+    held = units.block_unit_start(world.paths, UNIT)
     brief = replace(held, command=replace(held.command, script=held.command.script.replace("-le 60", "-le 1")))
     assert world.act(brief)[0] == units.STARTING
 
@@ -267,13 +267,13 @@ def test_a_released_unit_runs_again_and_the_hold_leaves_no_files(world: World) -
     world.container("abc", "etcd1")
     assert world.hold() == 0
     assert world.stop() == units.MADE_ANEW  # its container still has the name
-    Path(world.paths.at("run.json")).write_text("{}")
+    Path(world.paths.path_of("run.json")).write_text("{}")
     assert world.release() == (0, units.STARTED)
     assert world.told[-4:] == ["docker stop etcd1", f"reset-failed {UNIT}", f"start {UNIT}", "daemon-reload"]
     assert world.read("state") == "active"
     assert not world.conf.parent.exists()
     assert not world.mark.exists()
-    assert Path(world.paths.at("run.json")).exists()
+    assert Path(world.paths.path_of("run.json")).exists()
     assert world.release() == (0, "")
 
 
@@ -317,10 +317,10 @@ def test_a_release_whose_start_fails_is_reported_and_can_be_repeated(world: Worl
 
 
 def test_a_hold_left_by_another_run_is_fully_released(world: World) -> None:
-    assert world.hold(RunPaths(world.paths.keep_root, "r0")) == 0
+    assert world.hold(RunPaths(world.paths.backup_root, "r0")) == 0
     world.write("state", "inactive")
     assert world.release() == (0, units.STARTED)
-    assert not Path(world.paths.keep_root, "r0", "fenced").exists()
+    assert not Path(world.paths.backup_root, "r0", "fenced").exists()
 
 
 # --- and seen by the survey ---
@@ -341,7 +341,7 @@ def seen(shell: list[str], root: Path, settings: Path) -> tuple[Supervisor, ...]
         "#!/bin/sh\n/usr/bin/docker run \\\n  --restart=on-failure:5 \\\n  --name=etcd1 \\\n  quay.io/coreos/etcd\n"
     )
     tools = program(root / "tools", "systemctl", LISTS.replace("@SCRIPT@", str(script)))
-    probe = starters()
+    probe = find_supervisors()
     text = probe.command.script.replace(units.SETTINGS, str(settings)).replace("/etc/cron", "/nowhere/cron")
     done = run(shell, Command("x", text), tools)
     return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
@@ -350,11 +350,11 @@ def seen(shell: list[str], root: Path, settings: Path) -> tuple[Supervisor, ...]
 def test_the_probe_reports_a_units_script_and_hold(world: World, shell: list[str], tmp_path: Path) -> None:
     settings = world.root / "settings"
     [free] = [each for each in seen(shell, tmp_path, settings) if each.name == UNIT]
-    assert (free.service, free.settings, free.held_by, free.to_run) == ("simple", True, "", False)
+    assert (free.service, free.settings, free.held_by, free.was_active_before_run) == ("simple", True, "", False)
     assert any("run" in line and "--name=etcd1" in line for line in free.commands.splitlines()), free.commands
     assert world.hold() == 0
     [held] = [each for each in seen(shell, tmp_path, settings) if each.name == UNIT]
-    assert (held.held_by, held.was_active, held.to_run) == ("r1", True, True)
+    assert (held.held_by, held.was_active, held.was_active_before_run) == ("r1", True, True)
     shutil.rmtree(settings)
     [shut] = [each for each in seen(shell, tmp_path, settings) if each.name == UNIT]
     assert not shut.settings
@@ -382,7 +382,7 @@ def test_the_error_of_systemctl_is_kept_if_a_restart_policy_cannot_be_set(shell,
   show) printf '%s\\n' LoadState=loaded UnitFileState={state} ;;
   enable|disable) echo "Failed to $1 unit: Read-only file system" >&2; exit 1 ;;
 esac"""
-    script = services.autostart("etcd", policy).command.script
+    script = services.set_service_autostart("etcd", policy).command.script
     for directory in ("/var/lib/fleetrecover/services", "/etc/systemd/system", "/run/systemd/system"):
         script = script.replace(directory, f"{tmp_path}{directory}")
     done = run(shell, Command("x", script), program(tmp_path / "bin", "systemctl", systemctl))

@@ -25,7 +25,7 @@ NOW = Dependent("apiserver", "id", "running", "always", "2026-01-02", 0)
     ],
 )
 def test_a_dependent_that_restarted_has_not_stayed_up(now: Dependent, before: Dependent | None, stayed: bool) -> None:
-    assert now.stayed_since(before) is stayed
+    assert now.has_stayed_up_since(before) is stayed
 
 
 @pytest.mark.parametrize(
@@ -33,16 +33,16 @@ def test_a_dependent_that_restarted_has_not_stayed_up(now: Dependent, before: De
     [("running", True), ("restarting", True), ("paused", True), ("exited", False), ("created", False)],
 )
 def test_a_dependent_about_to_restart_counts_as_running(state: str, runs: bool) -> None:
-    assert replace(NOW, state=state).running is runs
+    assert replace(NOW, state=state).is_running is runs
 
 
 def test_a_node_without_data_gets_the_default_run_directory() -> None:
     """Also where it is not known which directory is etcd's."""
-    assert RunPaths.of(None, "r1").root == "/var/lib/etcd.fleetrecover/r1"
+    assert RunPaths.from_data_dir(None, "r1").root == "/var/lib/etcd.fleetrecover/r1"
     there = DataDir("/d", "/srv/d", True, True, "/srv/d.fleetrecover", wal="/fast/wal")
-    assert RunPaths.of(there, "r1") == RunPaths("/srv/d.fleetrecover", "r1", "/fast/wal")
+    assert RunPaths.from_data_dir(there, "r1") == RunPaths("/srv/d.fleetrecover", "r1", "/fast/wal")
 
 
 def test_a_manifest_file_name_keeps_a_known_extension() -> None:
     names = ("etcd", "etcd.yml", "etcd.json", "etcd.manifest", "etcd.yaml.bak", "my.etcd")
-    assert [pods.file_of(name) for name in names] == ["etcd.yaml", *names[1:5], "my.etcd.yaml"]
+    assert [pods.manifest_file_name(name) for name in names] == ["etcd.yaml", *names[1:5], "my.etcd.yaml"]

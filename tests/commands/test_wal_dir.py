@@ -15,7 +15,7 @@ from fleetrecover.commands import actions, containers, probes, wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import DataListing
-from fleetrecover.commands.restore import adopt_restored
+from fleetrecover.commands.restore import install_restored_data
 from fleetrecover.commands.trial import copy_for_trial
 from fleetrecover.facts import RunDir
 from fleetrecover.runtime.containers import Containers
@@ -78,9 +78,9 @@ class Place:
         return code == 0
 
     def seen(self, wal: str | None = None) -> DataListing:
-        script = probes.data_listing(str(self.data), str(self.wal) if wal is None else wal).command.script
+        script = probes.list_data_dir(str(self.data), str(self.wal) if wal is None else wal).command.script
         said = subprocess.run(["sh"], input=script.encode(), capture_output=True, check=True).stdout.decode()
-        return probes.parse_listing(str(self.data), said)
+        return probes.parse_data_listing(str(self.data), said)
 
     def keep(self) -> RunDir:
         [found] = self.seen().keeps
@@ -94,11 +94,11 @@ class Place:
 
     def copied(self) -> None:
         """As it is after a reset: the original kept, a copy of it changed and proven."""
-        assert self.run(actions.move_aside(Containers("true").quiet, self.paths, str(self.data))) == 0
-        assert self.run(actions.copy_original(self.paths, str(self.data), need=1)) == 0
-        Path(self.paths.at("partial")).rename(self.paths.at("reset"))
-        (Path(self.paths.at("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
-        (Path(self.paths.at("reset")) / "wal").mkdir()  # as the engine makes it for a mount
+        assert self.run(actions.move_data_to_backup(Containers("true").quiet, self.paths, str(self.data))) == 0
+        assert self.run(actions.make_working_copy(self.paths, str(self.data), need=1)) == 0
+        Path(self.paths.path_of("partial")).rename(self.paths.path_of("reset"))
+        (Path(self.paths.path_of("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
+        (Path(self.paths.path_of("reset")) / "wal").mkdir()  # as the engine makes it for a mount
 
 
 WHOLE = {"db": "the database", "0.wal": "the log", "1.wal": "more of the log"}
@@ -123,20 +123,20 @@ def place(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Place]:
 @pytest.mark.parametrize("place", ["beside", "inside", "another filesystem"], indirect=True)
 def test_a_backup_killed_at_any_point_can_be_finished_or_undone(place: Place) -> None:
     """Whole or not at all to whoever looks; given again it ends; what starts an etcd, or undo, puts all back before."""
-    move = actions.move_aside(Containers("true").quiet, place.paths, str(place.data))
+    move = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))
     for stop in range(1, MOST):
         ended = place.ended(move, stop)
         assert place.read() == WHOLE, stop
         assert place.keep().original == ended or place.keep().original
         if not place.keep().original:
             assert place.seen().data.has_member
-            assert place.run(actions.reunite(Containers("true").quiet, place.paths, str(place.data))) == 0
+            assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
             assert place.picture() == place.before, stop
             assert not place.ended(move, stop) or ended
         assert place.run(move) == 0
         assert place.picture() == {} and place.read() == WHOLE, "moved, and nothing left behind"
         assert place.keep().wal_bytes > 0 and place.keep().bytes > place.keep().wal_bytes
-        assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
         assert place.picture() == place.before, stop
         if ended:
             break
@@ -146,10 +146,10 @@ def test_a_backup_killed_at_any_point_can_be_finished_or_undone(place: Place) ->
 @pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
 def test_an_undo_killed_at_any_point_still_restores_data_and_wal(place: Place) -> None:
     """Byte for byte as it was, whenever and however often; what was in place is withdrawn, with its log."""
-    back = actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))
+    back = actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))
     for stop in range(1, MOST):
         place.copied()
-        assert place.run(actions.adopt(place.paths, str(place.data))) == 0
+        assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
         assert place.read() == WHOLE
         ended = place.ended(back, stop)
         if place.keep().original:
@@ -159,7 +159,7 @@ def test_an_undo_killed_at_any_point_still_restores_data_and_wal(place: Place) -
         assert place.picture() == place.before, stop
         assert not place.keep().original
         [*_, withdrawn] = place.keep().withdrawn
-        assert (Path(place.paths.at(withdrawn)) / "member" / "snap" / "db").read_text() == "the database"
+        assert (Path(place.paths.path_of(withdrawn)) / "member" / "snap" / "db").read_text() == "the database"
         assert (Path(place.paths.wal_link(withdrawn)) / "2.wal").read_text() == "written by the reset", stop
         assert place.run(actions.remove_run(place.paths)) == 0
         Path(place.paths.root).mkdir(mode=0o700, parents=True)
@@ -172,7 +172,7 @@ def test_an_undo_killed_at_any_point_still_restores_data_and_wal(place: Place) -
 @pytest.mark.parametrize("place", ["inside"], indirect=True)
 def test_an_installation_killed_at_any_point_can_be_finished(place: Place) -> None:
     """The copy's log comes to its own place before its data; nothing of it stays in `member`."""
-    adopt = actions.adopt(place.paths, str(place.data))
+    adopt = actions.install_verified_copy(place.paths, str(place.data))
     for stop in range(1, MOST):
         place.copied()
         ended = place.ended(adopt, stop)
@@ -180,12 +180,12 @@ def test_an_installation_killed_at_any_point_can_be_finished(place: Place) -> No
         assert place.run(adopt) == 0
         listing = place.seen()
         assert {Path(f.path).name: Path(f.path).read_text() for f in listing.files} == OURS
-        assert not (place.data / "member" / "wal").exists() and not Path(place.paths.at("reset")).exists()
+        assert not (place.data / "member" / "wal").exists() and not Path(place.paths.path_of("reset")).exists()
         assert not listing.keeps[0].reset and listing.data.has_member and not listing.data.others
-        assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
         assert place.picture() == place.before
         assert place.run(actions.remove_run(place.paths)) == 0
-        assert not Path(place.paths.wal_keep_root).exists(), "clean leaves nothing"
+        assert not Path(place.paths.wal_backup_root).exists(), "clean leaves nothing"
         Path(place.paths.root).mkdir(mode=0o700, parents=True)
         if ended:
             break
@@ -195,20 +195,20 @@ def test_an_installation_killed_at_any_point_can_be_finished(place: Place) -> No
 def test_undo_of_a_half_installed_copy_restores_the_original(place: Place) -> None:
     """The copy's log alone is in place: it is taken out like all that is ours."""
     place.copied()
-    lines = "\n".join(["set -eu", *wal_dir.put(place.paths, "reset")])
+    lines = "\n".join(["set -eu", *wal_dir.install_wal_of_copy(place.paths, "reset")])
     subprocess.run(["sh"], input=lines.encode(), check=True)
     assert place.seen().data.has_member and not (place.data / "member").exists()
-    assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.picture() == place.before
 
 
 @pytest.mark.parametrize("place", [pytest.param("another filesystem", marks=pytest.mark.slow)], indirect=True)
 def test_with_a_work_dir_the_wal_is_backed_up_beside_its_own_directory(place: Place) -> None:
     """With --work-dir, killed anywhere: the copy to be worked on is in one piece, and undo gives everything back."""
-    keep = actions.keep_elsewhere(
-        Containers("true").quiet, place.paths, str(place.data), work=str(place.root / "spare"), need=1
+    keep = actions.back_up_to_work_dir(
+        Containers("true").quiet, place.paths, str(place.data), work_dir=str(place.root / "spare"), need=1
     )
-    back = actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))
+    back = actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))
     for stop in range(1, MOST):
         (place.root / "spare").mkdir()
         code = place.run(keep, stop)
@@ -220,8 +220,8 @@ def test_with_a_work_dir_the_wal_is_backed_up_beside_its_own_directory(place: Pl
             assert place.run(actions.remove_run(place.paths)) == 0
             Path(place.paths.root).mkdir(mode=0o700, parents=True)
         assert place.run(keep) == 0
-        files = {p.name: p.read_text() for p in Path(place.paths.at("partial")).rglob("*") if p.is_file()}
-        assert files == WHOLE and (Path(place.paths.at("partial")) / "member" / "wal" / "0.wal").exists(), stop
+        files = {p.name: p.read_text() for p in Path(place.paths.path_of("partial")).rglob("*") if p.is_file()}
+        assert files == WHOLE and (Path(place.paths.path_of("partial")) / "member" / "wal" / "0.wal").exists(), stop
         assert place.run(back, stop) in (0, -9)
         assert place.run(back) == 0
         assert place.picture() == place.before, stop
@@ -240,19 +240,19 @@ def test_the_separate_wal_scripts_work_in_every_shell(place: Place, shell: list[
     spare = place.root / "spare"
     spare.mkdir()
     for keep in (
-        actions.move_aside(Containers("true").quiet, place.paths, str(place.data)),
-        actions.keep_elsewhere(Containers("true").quiet, place.paths, str(place.data), work=str(spare), need=1),
+        actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)),
+        actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=str(spare), need=1),
     ):
         back = [
-            actions.put_data_back(Containers("true").quiet, place.paths, str(place.data)),
+            actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data)),
             actions.remove_run(place.paths),
         ]
         copy = (
             []
             if keep.command.name == "keep-elsewhere"
-            else [actions.copy_original(place.paths, str(place.data), need=1)]
+            else [actions.make_working_copy(place.paths, str(place.data), need=1)]
         )
-        onward = [actions.rename_part(place.paths, "partial", "reset"), actions.adopt(place.paths, str(place.data))]
+        onward = [actions.rename_run_subdir(place.paths, "partial", "reset"), actions.install_verified_copy(place.paths, str(place.data))]
         for action in (keep, *copy, *onward, *back):
             assert place.run(action, shell=" ".join(shell)) == 0, action.command.name
         assert place.picture() == place.before
@@ -264,14 +264,14 @@ def test_undo_with_a_work_dir_withdraws_the_installed_data_and_wal(place: Place)
     (place.root / "spare").mkdir()
     work = str(place.root / "spare")
     assert (
-        place.run(actions.keep_elsewhere(Containers("true").quiet, place.paths, str(place.data), work=work, need=1))
+        place.run(actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=work, need=1))
         == 0
     )
-    Path(place.paths.at("partial")).rename(place.paths.at("reset"))
-    (Path(place.paths.at("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
-    assert place.run(actions.adopt(place.paths, str(place.data))) == 0
+    Path(place.paths.path_of("partial")).rename(place.paths.path_of("reset"))
+    (Path(place.paths.path_of("reset")) / "member" / "wal" / "2.wal").write_text("written by the reset")
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
     for _ in range(2):
-        assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.picture() == place.before
     assert (Path(place.paths.wal_link("withdrawn")) / "2.wal").read_text() == "written by the reset"
 
@@ -283,28 +283,28 @@ def test_a_wal_without_a_data_directory_is_backed_up_and_restored(place: Place) 
     assert place.seen().data.has_member
     assert place.run(containers.record_containers("true", place.paths, [], str(place.data))) == 0
     assert not place.keep().no_data
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.keep().original and place.picture() == {} and not place.seen().data.has_member
     assert place.run(actions.ensure_data_dir(str(place.data), None, None, "", place.paths)) == 0
     assert place.wal.stat().st_mode & 0o777 == 0o700, "as the one before it"
     (place.data / "member").mkdir()  # a new member has begun, and not yet its log
-    assert place.run(actions.reunite(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert list(place.wal.iterdir()) == [], "the old log is not the new member's"
-    assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.picture() == before
 
 
 def test_a_wal_created_after_an_interruption_is_not_overwritten(place: Place) -> None:
     """Parted by an interruption, and then somebody started an etcd, which has begun a log: refused, nothing is lost."""
-    move = actions.move_aside(Containers("true").quiet, place.paths, str(place.data))
+    move = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))
     stop = next(n for n in range(1, MOST) if place.ended(move, n) or not place.wal.exists())
     assert stop and (place.data / "member").exists()
     place.wal.mkdir()
     (place.wal / "9.wal").write_text("begun anew")
-    for action in (move, actions.reunite(Containers("true").quiet, place.paths, str(place.data))):
+    for action in (move, actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))):
         assert place.run(action) == actions.OCCUPIED
     assert (place.wal / "9.wal").read_text() == "begun anew"
-    assert (Path(place.paths.wal_at("original")) / "0.wal").read_text() == "the log"
+    assert (Path(place.paths.wal_backup_path("original")) / "0.wal").read_text() == "the log"
 
 
 def test_a_running_container_that_mounts_only_the_wal_blocks_the_move(place: Place) -> None:
@@ -314,20 +314,20 @@ def test_a_running_container_that_mounts_only_the_wal_blocks_the_move(place: Pla
         said = f"is=/etcd x etcd /etcd\ntrue {source}"
         program(place.root / "engine", "docker", f'case $1 in ps) echo c1 ;; *) printf "%s\\n" "{said}" ;; esac')
         assert (
-            place.run(actions.move_aside(Containers(docker).quiet, place.paths, str(place.data)))
+            place.run(actions.move_data_to_backup(Containers(docker).quiet, place.paths, str(place.data)))
             == actions.STILL_RUNNING
         )
         assert place.picture() == place.before
     said = f"is=/etcd x etcd /etcd\ntrue {place.root}/elsewhere"
     program(place.root / "engine", "docker", f'case $1 in ps) echo c1 ;; *) printf "%s\\n" "{said}" ;; esac')
-    assert place.run(actions.move_aside(Containers(docker).quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers(docker).quiet, place.paths, str(place.data))) == 0
 
 
 def test_a_symlink_as_wal_backup_directory_is_refused(place: Place) -> None:
     """Whoever may write beside the WAL could put one there for us to move it into."""
     (place.root / "trap").mkdir()
-    Path(place.paths.wal_keep_root).symlink_to(place.root / "trap")
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
+    Path(place.paths.wal_backup_root).symlink_to(place.root / "trap")
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
     assert place.picture() == place.before and list((place.root / "trap").iterdir()) == []
 
 
@@ -344,12 +344,12 @@ def test_clean_does_not_follow_a_foreign_symlink(place: Place) -> None:
 def test_a_killed_clean_does_not_affect_the_live_data_and_wal(place: Place) -> None:
     """A finished run's log that outlives its data for a moment is not taken for one astray."""
     place.copied()
-    assert place.run(actions.adopt(place.paths, str(place.data))) == 0
-    assert place.run(actions.mark(place.paths, "finished")) == 0
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
+    assert place.run(actions.mark_run_state(place.paths, "finished")) == 0
     served = place.picture()
     for stop in range(1, MOST):
         ended = place.ended(actions.remove_run(place.paths), stop)
-        assert place.run(actions.reunite(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
         assert place.picture() == served
         if ended:
             break
@@ -357,10 +357,10 @@ def test_a_killed_clean_does_not_affect_the_live_data_and_wal(place: Place) -> N
 
 def test_without_a_container_the_wal_is_found_by_the_runs_symlink(place: Place) -> None:
     """The run's own link says where the WAL was, and the listing goes by it."""
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
     assert place.seen("").data.wal == str(place.wal)
     assert {Path(f.path).name for f in place.seen("").kept_files[RUN]} == set(WHOLE)
-    assert place.run(actions.mark(place.paths, "undone")) == 0
+    assert place.run(actions.mark_run_state(place.paths, "undone")) == 0
     assert place.seen("").data.wal == "", "a closed run says nothing of what is"
 
 
@@ -368,10 +368,10 @@ def test_without_a_container_the_wal_is_found_by_the_runs_symlink(place: Place) 
 @pytest.mark.slow
 def test_a_restore_installs_the_wal_in_its_separate_directory(place: Place) -> None:
     """A snapshot is restored into one directory; killed anywhere, it comes to its two places."""
-    adopt = adopt_restored(place.paths, str(place.data))
+    adopt = install_restored_data(place.paths, str(place.data))
     for stop in range(1, MOST):
-        assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
-        restored = Path(place.paths.at("restored")) / "member"
+        assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+        restored = Path(place.paths.path_of("restored")) / "member"
         for name, file, text in (("snap", "db", "the snapshot"), ("wal", "0.wal", "a new log")):
             (restored / name).mkdir(parents=True)
             (restored / name / file).write_text(text)
@@ -379,7 +379,7 @@ def test_a_restore_installs_the_wal_in_its_separate_directory(place: Place) -> N
         assert place.run(adopt) == 0
         assert (place.data / "member" / "snap" / "db").read_text() == "the snapshot"
         assert (place.wal / "0.wal").read_text() == "a new log" and not (place.data / "member" / "wal").exists()
-        assert place.run(actions.put_data_back(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data))) == 0
         assert place.picture() == place.before
         assert place.run(actions.remove_run(place.paths)) == 0
         Path(place.paths.root).mkdir(mode=0o700, parents=True)
@@ -392,11 +392,11 @@ def test_a_trial_copies_the_separate_wal_and_leaves_the_original(place: Place) -
     (place.data / "member" / "wal").mkdir()
     (place.data / "member" / "wal" / "0.wal").write_text("stale")
     before = place.picture()
-    paths = RunPaths(place.paths.keep_root, "trial-1", str(place.wal))
+    paths = RunPaths(place.paths.backup_root, "trial-1", str(place.wal))
     action = copy_for_trial(paths, str(place.data / "member"), str(place.data), need=1, wal=str(place.wal))
     assert place.run(action) == 0
     assert place.picture() == before
-    copy = Path(paths.at("partial")) / "member"
+    copy = Path(paths.path_of("partial")) / "member"
     assert {p.name: p.read_text() for p in copy.rglob("*") if p.is_file()} == WHOLE
 
 
@@ -404,19 +404,19 @@ def test_a_full_wal_filesystem_stops_the_installation(place: Place) -> None:
     """It is looked at on its own filesystem, before anything is put there."""
     place.copied()
     program(place.tools, "df", "echo h; echo none 100 100 0 100% /")
-    assert place.run(actions.adopt(place.paths, str(place.data))) == actions.NO_SPACE
-    assert not place.wal.exists() and (Path(place.paths.at("reset")) / "member" / "wal" / "2.wal").exists()
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.NO_SPACE
+    assert not place.wal.exists() and (Path(place.paths.path_of("reset")) / "member" / "wal" / "2.wal").exists()
 
 
 def test_a_half_moved_data_directory_and_wal_move_together_under_a_new_backup_name(place: Place) -> None:
     """A plan that is made anew may call what it discards otherwise: data and log go there together."""
-    first = actions.move_aside(Containers("true").quiet, place.paths, str(place.data), "discarded-1")
+    first = actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-1")
     stop = next(n for n in range(1, MOST) if place.ended(first, n) or not place.wal.exists())
     assert stop and (place.data / "member").exists()
     assert place.keep().parted
     assert {Path(file.path).name for file in place.seen().files} == set(WHOLE), "it is read as one log all the same"
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data), "discarded-2")) == 0
-    assert (Path(place.paths.at("discarded-2")) / "member" / "snap" / "db").exists()
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-2")) == 0
+    assert (Path(place.paths.path_of("discarded-2")) / "member" / "snap" / "db").exists()
     assert (Path(place.paths.wal_link("discarded-2")) / "0.wal").read_text() == "the log"
     assert not place.keep().parted
 
@@ -424,13 +424,13 @@ def test_a_half_moved_data_directory_and_wal_move_together_under_a_new_backup_na
 def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
     """Somebody has removed half of what it kept, by hand: the other half is not this etcd's log."""
     place.copied()
-    assert place.run(actions.adopt(place.paths, str(place.data))) == 0
-    shutil.rmtree(place.paths.at("original"))
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == 0
+    shutil.rmtree(place.paths.path_of("original"))
     shutil.rmtree(place.wal)
     for word in ("finished", "undone"):
         (Path(place.paths.root) / word).touch()
         assert not place.keep().parted
-        assert place.run(actions.reunite(Containers("true").quiet, place.paths, str(place.data))) == 0
+        assert place.run(actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))) == 0
         assert not place.wal.exists()
         (Path(place.paths.root) / word).unlink()
     assert place.keep().parted
@@ -438,29 +438,29 @@ def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
 
 @pytest.mark.skipif(os.getuid() != 0, reason="only root can give a directory away")
 def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None:
-    Path(place.paths.wal_keep_root).mkdir()
-    os.chown(place.paths.wal_keep_root, 65534, 65534)
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
+    Path(place.paths.wal_backup_root).mkdir()
+    os.chown(place.paths.wal_backup_root, 65534, 65534)
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
     assert place.picture() == place.before
-    Path(place.paths.wal_link("original")).symlink_to(place.paths.wal_at("original"))
-    (Path(place.paths.wal_at("original"))).mkdir(parents=True)
-    (Path(place.paths.wal_at("original")) / "9.wal").write_text("planted")
+    Path(place.paths.wal_link("original")).symlink_to(place.paths.wal_backup_path("original"))
+    (Path(place.paths.wal_backup_path("original"))).mkdir(parents=True)
+    (Path(place.paths.wal_backup_path("original")) / "9.wal").write_text("planted")
     assert place.read() == WHOLE and not place.keep().parted, "nor is it looked into"
 
 
 def test_a_wal_copy_that_differs_from_its_source_fails(place: Place) -> None:
     """Both ways: into the copy that is worked on, and out of it."""
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
     real = shutil.which("cp")
     spoil = f'{real} "$@"; for last; do :; done; for f in "$last"/*.wal; do [ ! -f "$f" ] || echo spoilt >> "$f"; done'
-    copy = actions.copy_original(place.paths, str(place.data), need=1)
+    copy = actions.make_working_copy(place.paths, str(place.data), need=1)
     program(place.tools, "cp", spoil)
     assert place.run(copy) == actions.DIFFERS
     program(place.tools, "cp", f'exec {real} "$@"')
     assert place.run(copy) == 0
-    Path(place.paths.at("partial")).rename(place.paths.at("reset"))
+    Path(place.paths.path_of("partial")).rename(place.paths.path_of("reset"))
     program(place.tools, "cp", spoil)
-    assert place.run(actions.adopt(place.paths, str(place.data))) == actions.DIFFERS
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.DIFFERS
     assert place.picture() == {}, "nothing was put in place"
 
 
@@ -469,20 +469,20 @@ def test_a_copy_is_not_installed_over_an_existing_wal(place: Place) -> None:
     place.copied()
     place.wal.mkdir()
     (place.wal / "9.wal").write_text("begun anew")
-    assert place.run(actions.adopt(place.paths, str(place.data))) == actions.OCCUPIED
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.OCCUPIED
     assert (place.wal / "9.wal").read_text() == "begun anew" and not (place.data / "member").exists()
 
 
 def test_a_wal_directory_that_changed_during_the_run_is_refused(place: Place) -> None:
     """Somebody has changed the command meanwhile: nothing is copied, adopted or put back without the log that was kept."""
-    assert place.run(actions.move_aside(Containers("true").quiet, place.paths, str(place.data))) == 0
-    other = RunPaths(place.paths.keep_root, RUN, str(place.root / "another"))
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == 0
+    other = RunPaths(place.paths.backup_root, RUN, str(place.root / "another"))
     for action in (
-        actions.copy_original(other, str(place.data), need=1),
-        actions.adopt(other, str(place.data)),
-        actions.put_data_back(Containers("true").quiet, other, str(place.data)),
-        actions.reunite(Containers("true").quiet, other, str(place.data)),
-        actions.move_aside(Containers("true").quiet, other, str(place.data)),
+        actions.make_working_copy(other, str(place.data), need=1),
+        actions.install_verified_copy(other, str(place.data)),
+        actions.restore_original_data(Containers("true").quiet, other, str(place.data)),
+        actions.restore_separated_wal(Containers("true").quiet, other, str(place.data)),
+        actions.move_data_to_backup(Containers("true").quiet, other, str(place.data)),
     ):
         assert place.run(action) == actions.ELSEWHERE
     assert place.read() == WHOLE and place.picture() == {}

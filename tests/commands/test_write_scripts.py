@@ -65,7 +65,7 @@ def test_data_is_not_moved_from_under_a_running_etcd(
     (tmp_path / "link").symlink_to(data)
     source = "/" if where == "/" else f"{tmp_path}/{where}"
     tools = container(tmp_path, source)
-    assert code(shell, actions.move_aside(Containers("docker").quiet, paths, str(data)), tools) == actions.STILL_RUNNING
+    assert code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == actions.STILL_RUNNING
     assert (data / "member").is_dir()
 
 
@@ -83,7 +83,7 @@ def test_unrelated_containers_do_not_block_the_move(
 ) -> None:
     """Beside it; the whole host read-only; an agent with the whole host, which is no etcd."""
     tools = container(tmp_path, f"{tmp_path}/{where}", writes=writes, what=what)
-    assert code(shell, actions.move_aside(Containers("docker").quiet, paths, str(data)), tools) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == 0
     assert not (data / "member").exists()
 
 
@@ -93,7 +93,7 @@ def test_a_running_etcd_is_detected_through_a_symlinked_data_directory(
     (tmp_path / "link").symlink_to(data)
     tools = container(tmp_path, str(data))
     assert (
-        code(shell, actions.move_aside(Containers("docker").quiet, paths, f"{tmp_path}/link"), tools)
+        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, f"{tmp_path}/link"), tools)
         == actions.STILL_RUNNING
     )
 
@@ -102,7 +102,7 @@ def test_a_container_that_cannot_be_inspected_blocks_the_move(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths
 ) -> None:
     """One that has ended meanwhile does not; and an engine that does not answer is no "nothing runs"."""
-    move = actions.move_aside(Containers("docker").quiet, paths, str(data))
+    move = actions.move_data_to_backup(Containers("docker").quiet, paths, str(data))
     assert code(shell, move, docker(tmp_path, "[ $1 = ps ] && echo abc")) == actions.STILL_RUNNING
     assert code(shell, move, docker(tmp_path, "exit 1")) not in (0, actions.STILL_RUNNING)
     assert (data / "member").is_dir()
@@ -118,10 +118,10 @@ def test_a_copy_that_differs_from_its_source_fails(
 ) -> None:
     if shell[0] == "busybox":
         pytest.skip("its sh has a cp of its own")
-    assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
     tools = program(tmp_path / "bin", "cp", 'for last; do :; done; /bin/cp "$@" && echo x >> "$last/wal/0.wal"')
-    assert code(shell, actions.copy_original(paths, str(data), need=1), tools) == actions.DIFFERS
-    assert code(shell, actions.copy_original(paths, str(data), need=1)) == 0
+    assert code(shell, actions.make_working_copy(paths, str(data), need=1), tools) == actions.DIFFERS
+    assert code(shell, actions.make_working_copy(paths, str(data), need=1)) == 0
 
 
 @pytest.mark.parametrize("damaged", ["snap", "wal/0.wal"])
@@ -133,36 +133,36 @@ def test_a_copy_fails_with_either_of_its_halves(
         pytest.skip("its sh has a cp of its own")
     (data / "member" / "snap").mkdir()
     (data / "member" / "snap" / "db").write_bytes(b"keys")
-    assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == 0
+    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
     script = (
         f'for last; do :; done; /bin/cp "$@"; file=$(find "$last" -type f); case $last in */{damaged}) {fault};; esac'
     )
-    copy = actions.copy_original(paths, str(data), need=1, first_segment=f"{1:016x}-{0:016x}.wal")
+    copy = actions.make_working_copy(paths, str(data), need=1, first_segment=f"{1:016x}-{0:016x}.wal")
     assert code(shell, copy, program(tmp_path / "bin", "cp", script)) == expected
     assert code(shell, copy) == 0
 
 
 def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, paths: RunPaths) -> None:
     """An original is kept already, and there is data again: neither is touched."""
-    (Path(paths.at("original")) / "member").mkdir(parents=True)
-    assert code(shell, actions.move_aside(Containers("true").quiet, paths, str(data))) == actions.OCCUPIED
-    reset = Path(paths.at("reset")) / "member"
+    (Path(paths.path_of("original")) / "member").mkdir(parents=True)
+    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == actions.OCCUPIED
+    reset = Path(paths.path_of("reset")) / "member"
     reset.mkdir(parents=True)
-    assert code(shell, actions.adopt(paths, str(data))) == actions.OCCUPIED
+    assert code(shell, actions.install_verified_copy(paths, str(data))) == actions.OCCUPIED
     assert reset.is_dir()
     assert (data / "member" / "wal").is_dir()
     (data / "member").rename(data / "away")
     (reset.parent / ".isolated.pem").touch()  # left by the isolated boot of a cluster with authentication
-    assert code(shell, actions.adopt(paths, str(data))) == 0
+    assert code(shell, actions.install_verified_copy(paths, str(data))) == 0
     assert not reset.parent.exists()
-    assert code(shell, actions.adopt(paths, str(data))) == 0, "and it can be given again"
+    assert code(shell, actions.install_verified_copy(paths, str(data))) == 0, "and it can be given again"
 
 
 def test_a_run_subdirectory_is_not_renamed_over_another(shell: list[str], paths: RunPaths) -> None:
     for name in ("work", "booted"):
-        Path(paths.at(name)).mkdir()
-    assert code(shell, actions.rename_part(paths, "work", "booted")) == actions.OCCUPIED
-    assert Path(paths.at("work")).is_dir()
+        Path(paths.path_of(name)).mkdir()
+    assert code(shell, actions.rename_run_subdir(paths, "work", "booted")) == actions.OCCUPIED
+    assert Path(paths.path_of("work")).is_dir()
 
 
 # --- the raised commit ----------------------------------------------------------------------------------------------------
@@ -173,7 +173,7 @@ def appending() -> Append:
 
 
 def wal(paths: RunPaths, content: bytes) -> Path:
-    path = Path(paths.at("partial")) / "member" / "wal" / "0.wal"
+    path = Path(paths.path_of("partial")) / "member" / "wal" / "0.wal"
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_bytes(content)
     return path
@@ -218,7 +218,7 @@ def test_a_fenced_container_has_no_restart_policy_before_it_is_stopped(
 ) -> None:
     """Else the engine starts it again, at the next boot at the latest. One that has ended for good needs no stop."""
     tools = docker(tmp_path, f"[ $1 = inspect ] && echo {restarts} {status} /etcd; true")
-    assert code(shell, containers.fence("docker", ID, "etcd", "etcd.kept"), tools) == 0
+    assert code(shell, containers.fence_container("docker", ID, "etcd", "etcd.kept"), tools) == 0
     assert [line.split(" -f ")[0] for line in told(tmp_path)] == [
         f"update --restart=no {ID}",
         "inspect",  # how often the engine has started it again, whether it runs, and its name
@@ -247,16 +247,16 @@ def test_a_container_without_the_runs_label_is_not_removed(shell: list[str], tmp
 def test_a_container_is_not_restored_if_its_name_is_taken(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, 'case "$*" in *.Id*) echo abc /x false false; echo other /etcd false false ;; esac')
     for action in (
-        containers.put_container_back("docker", "abc", "etcd", "always", start=True),
-        containers.start_original("docker", "abc", "etcd", "always"),
-        containers.give_name_back("docker", "abc", "etcd-old", "etcd"),
+        containers.restore_container("docker", "abc", "etcd", "always", start=True),
+        containers.start_original_container("docker", "abc", "etcd", "always"),
+        containers.restore_container_name("docker", "abc", "etcd-old", "etcd"),
     ):
         assert code(shell, action, tools) == actions.NAME_TAKEN
     assert not any(line.startswith(("rename", "update", "start")) for line in told(tmp_path))
 
 
 def test_restoring_a_container_name_renames_once_and_does_nothing_else(shell: list[str], tmp_path: Path) -> None:
-    back = containers.give_name_back("docker", "abc", "etcd-old", "etcd")
+    back = containers.restore_container_name("docker", "abc", "etcd-old", "etcd")
     for now, done in (("etcd-old", ["rename abc etcd"]), ("etcd", [])):
         (tmp_path / "told").unlink(missing_ok=True)
         tools = docker(tmp_path, f'case "$*" in *.Name*) echo abc /{now} false false ;; esac')
@@ -266,7 +266,7 @@ def test_restoring_a_container_name_renames_once_and_does_nothing_else(shell: li
 
 def test_renaming_a_missing_container_returns_dockers_error(shell: list[str], tmp_path: Path) -> None:
     """Unless another one has its name by now."""
-    back = containers.give_name_back("docker", "abc", "etcd-old", "etcd")
+    back = containers.restore_container_name("docker", "abc", "etcd-old", "etcd")
     assert code(shell, back, docker(tmp_path, "[ $1 != rename ] || exit 7")) == 7
     assert code(shell, back, docker(tmp_path, "echo other /etcd false false")) == actions.NAME_TAKEN
 
@@ -274,7 +274,7 @@ def test_renaming_a_missing_container_returns_dockers_error(shell: list[str], tm
 def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, "[ $1 != inspect ] || echo 0")
     for name in ("etcd", "f" * 64):
-        script = containers.ask_inside("docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x")
+        script = containers.exec_via_nsenter("docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x")
         assert run(shell, Command("ask", script), tools).returncode == 0
         assert told(tmp_path)[-1] == f"exec {name} etcdctl x"
 
@@ -282,13 +282,13 @@ def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: li
 def test_a_restored_container_is_started_only_on_request(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, 'case "$*" in *.Name*) echo abc /etcd false false ;; esac')
     for start in (False, True):
-        assert code(shell, containers.put_container_back("docker", "abc", "etcd", "no", start=start), tools) == 0
+        assert code(shell, containers.restore_container("docker", "abc", "etcd", "no", start=start), tools) == 0
         assert ("start abc" in told(tmp_path)) is start
 
 
 def test_a_paused_container_is_unpaused_before_it_is_started(shell: list[str], tmp_path: Path) -> None:
     """`docker start` refuses one that is paused."""
-    start = containers.start_original("docker", "abc", "etcd", "always")
+    start = containers.start_original_container("docker", "abc", "etcd", "always")
     for paused in ("true", "false"):
         (tmp_path / "told").unlink(missing_ok=True)
         tools = docker(tmp_path, f'case "$*" in *.Name*) echo abc /etcd {paused} false ;; esac')
@@ -298,7 +298,7 @@ def test_a_paused_container_is_unpaused_before_it_is_started(shell: list[str], t
 
 
 def test_a_running_backup_container_is_not_removed(shell: list[str], tmp_path: Path) -> None:
-    kept = containers.remove_kept_container("docker", "abc", "etcd.kept")
+    kept = containers.remove_backup_container("docker", "abc", "etcd.kept")
     runs = docker(tmp_path, 'case "$*" in *-f*) echo "/etcd.kept true" ;; esac')
     assert code(shell, kept, runs) == actions.STILL_RUNNING
     assert not any(line.startswith("rm") for line in told(tmp_path))
@@ -309,33 +309,33 @@ def test_a_running_backup_container_is_not_removed(shell: list[str], tmp_path: P
 
 def test_undo_withdraws_the_proof_together_with_the_reset_copy(shell: list[str], data: Path, paths: RunPaths) -> None:
     """When the original lies in place again nothing says that it is the reset copy; wherever that was interrupted."""
-    (Path(paths.at("original")) / "member").mkdir(parents=True)
-    Path(paths.proof).write_text("{}")
+    (Path(paths.path_of("original")) / "member").mkdir(parents=True)
+    Path(paths.proof_file).write_text("{}")
     for _ in range(2):
-        assert code(shell, actions.put_data_back(Containers("true").quiet, paths, str(data))) == 0
-        assert not Path(paths.proof).exists()
-        assert Path(paths.proof + ".undone").exists()
-        assert (Path(paths.at("withdrawn")) / "member" / "wal").is_dir()
+        assert code(shell, actions.restore_original_data(Containers("true").quiet, paths, str(data))) == 0
+        assert not Path(paths.proof_file).exists()
+        assert Path(paths.proof_file + ".undone").exists()
+        assert (Path(paths.path_of("withdrawn")) / "member" / "wal").is_dir()
 
 
 def test_reopening_an_undone_run_records_the_state_again(shell: list[str], paths: RunPaths) -> None:
     """What was before it is recorded again; of one that was not undone the record stays."""
     names = ("containers.json", "proof.json", "no-data", "finished", "undoing", "undone")
     for name in names:
-        Path(paths.at(name)).write_text("old")
-    assert code(shell, actions.open_run(paths, {"run": "r1"})) == 0
+        Path(paths.path_of(name)).write_text("old")
+    assert code(shell, actions.create_run_dir(paths, {"run": "r1"})) == 0
     assert sorted(path.name for path in Path(paths.root).iterdir()) == [
         "containers.json.undone",
         "proof.json.undone",
         "run.json",
     ]
-    Path(paths.containers).write_text("new")
-    assert code(shell, actions.open_run(paths, {"run": "r1"})) == 0
-    assert Path(paths.containers).read_text() == "new"
+    Path(paths.containers_file).write_text("new")
+    assert code(shell, actions.create_run_dir(paths, {"run": "r1"})) == 0
+    assert Path(paths.containers_file).read_text() == "new"
 
 
 def test_finishing_a_run_clears_its_undoing_marker(shell: list[str], paths: RunPaths) -> None:
-    assert code(shell, actions.mark(paths, "undoing")) == 0
-    assert code(shell, actions.mark(paths, "finished")) == 0
-    assert not Path(paths.at("undoing")).exists()
-    assert Path(paths.at("finished")).exists()
+    assert code(shell, actions.mark_run_state(paths, "undoing")) == 0
+    assert code(shell, actions.mark_run_state(paths, "finished")) == 0
+    assert not Path(paths.path_of("undoing")).exists()
+    assert Path(paths.path_of("finished")).exists()

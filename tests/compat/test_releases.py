@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.flows import offline
-from fleetrecover.util.codec import hints_of
+from fleetrecover.util.codec import field_type_hints
 from tests import forked
 from tests.compat import stored, surface
 
@@ -114,7 +114,7 @@ def saved_fields(hint, found: set[str]) -> set[str]:
     """Add the fields of every class that a saved value of this type can hold, as CLASS.FIELD, and the values of its enums."""
     if isinstance(hint, type) and issubclass(hint, enum.Enum):
         found.update(f"{hint.__name__}={each.value}" for each in hint)
-    for name, inner in hints_of(hint).items() if dataclasses.is_dataclass(hint) else ():
+    for name, inner in field_type_hints(hint).items() if dataclasses.is_dataclass(hint) else ():
         if f"{hint.__name__}.{name}" not in found:
             found.add(f"{hint.__name__}.{name}")
             saved_fields(inner, found)

@@ -73,7 +73,7 @@ def called(words: list[str]) -> None:
     """Read a command line with the program's own parser; see tests/golden/test_hints.py."""
     from tests.golden.test_hints import parsed
 
-    parsed([word for word in root.hoist(words) if word != "--json"])
+    parsed([word for word in root.hoist_global_options(words) if word != "--json"])
 
 
 @pytest.mark.long

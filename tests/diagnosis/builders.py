@@ -9,7 +9,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Container, NodeFacts, Problem, Supervisor, SupervisorKind, Survey
 from fleetrecover.lab import layout, rke
-from fleetrecover.runtime.container_facts import container_facts
+from fleetrecover.runtime.container_facts import parse_container_facts
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
@@ -77,8 +77,8 @@ HOST_DATA_DIR, CONTAINER_DATA_DIR = "/var/lib/etcd", "/var/lib/rancher/etcd"
 
 def container_with_flags(version: str, *words: str, environment: tuple[str, ...] = ()) -> Container:
     """Return a stopped container like the lab's, with extra flags in its command."""
-    spec = layout.make_hosts("10.77.1.0/24", 1)
-    flags = [*rke.etcd_flags(spec[0], spec, "3.5.16"), *words]
+    spec = layout.build_host_specs("10.77.1.0/24", 1)
+    flags = [*rke.build_rke_etcd_flags(spec[0], spec, "3.5.16"), *words]
     doc = {
         "Id": "a" * 64,
         "Name": "/etcd",
@@ -98,4 +98,4 @@ def container_with_flags(version: str, *words: str, environment: tuple[str, ...]
         },
         "Mounts": [{"Type": "bind", "Source": HOST_DATA_DIR, "Destination": CONTAINER_DATA_DIR, "RW": True}],
     }
-    return container_facts(doc, None)
+    return parse_container_facts(doc, None)

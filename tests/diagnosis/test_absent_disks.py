@@ -7,12 +7,12 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster._disks import can_ignore_absent_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.paths import spare_root
+from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
-from fleetrecover.flows.observe import with_runs
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.flows.observe import reconcile_with_earlier_runs
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import make_log
@@ -33,7 +33,7 @@ ALL = ("n1", "n2", "n3")
 
 def bypassed(survey, *names, **disk):
     for name in names:
-        survey = with_data_dir(survey, name, absent=replace(DISK, bypassed=True, **disk), keep_root=spare_root(DATA))
+        survey = with_data_dir(survey, name, absent=replace(DISK, bypassed=True, **disk), keep_root=runs_root_for_absent_disk(DATA))
     return survey
 
 
@@ -50,7 +50,7 @@ def test_stopped_members_below_an_absent_mount_are_not_started(names):
 def test_a_quorum_with_its_disks_is_started_without_the_host_that_lacks_one():
     survey = with_node(stopped_survey(3, 0), "n2", log=make_log(2, 3, 19))
     plan = plan_for_survey(bypassed(survey, "n3"))
-    assert (plan.remedy, plan.unable) == (Remedy.START, ("n3",))
+    assert (plan.remedy, plan.hosts_unable_to_join) == (Remedy.START, ("n3",))
     assert "n3" not in {step.node for step in plan.steps}
 
 
@@ -69,17 +69,17 @@ def test_a_crash_looping_etcd_is_stopped_before_the_mount():
 
 
 def test_a_survivor_gives_the_disks_up_and_is_only_the_best_available():
-    survey, options = with_runs(bypassed(stopped_survey(3, 0), *ALL), RecoverOptions(survivor="n1"))
+    survey, options = reconcile_with_earlier_runs(bypassed(stopped_survey(3, 0), *ALL), RecoverOptions(survivor="n1"))
     found, plan = diagnose(survey, options), plan_for_survey(survey, options)
     assert (found.choice.proof, plan.revision.action, plan.left_out) == (ProofKind.BEST, RevisionAction.RAISE, {})
-    assert {step.paths.keep_root for step in plan.steps if isinstance(step, s.OpenRun)} == {f"{DATA}.fleetrecover"}
+    assert {step.paths.backup_root for step in plan.steps if isinstance(step, s.OpenRun)} == {f"{DATA}.fleetrecover"}
     assert [each.advice for each in found.findings if each.code == "disk-given-up"] == [
         f"remove {DATA} from /etc/fstab on n1, n2, n3 before the next boot, and do not mount it"
     ]
 
 
 def test_the_line_of_a_disk_that_was_given_up_is_left_to_do():
-    found = conclude(with_data_dir(healthy_survey(3), "n2", unused_mount=DISK), RecoverOptions())
+    found = diagnose_and_verify(with_data_dir(healthy_survey(3), "n2", unused_mount=DISK), RecoverOptions())
     assert found.exit_code == 10
     assert found.next.startswith(f"Left to do: (1) remove {DATA} from /etc/fstab on n2")
 

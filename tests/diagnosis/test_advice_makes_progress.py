@@ -8,21 +8,21 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover.cluster.declared_dead import dead_argument_for, resolved
-from fleetrecover.cluster.members import ClusterMember, live_seats
+from fleetrecover.cluster.declared_dead import dead_argument_for, resolve_dead_arguments
+from fleetrecover.cluster.members import ClusterMember, live_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.commands.probes import parse_pin
+from fleetrecover.commands.probes import parse_run_manifest
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
-from fleetrecover.diagnosis.verification import expectation
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
+from fleetrecover.diagnosis.verification import expect_hosts_as_members
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import observe, recover as flow, salvage
 from fleetrecover.flows.observe import RecoverEnvironment
-from fleetrecover.planning.conclusion import combine, conclude
-from fleetrecover.planning.ending import offer_dead
+from fleetrecover.planning.conclusion import conclude_from_diagnosis, diagnose_and_verify
+from fleetrecover.planning.ending import declare_dead_advice
 from fleetrecover.steps import RemoveMember
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import log
@@ -45,7 +45,7 @@ def serving(*numbers: int, listed: tuple[int, ...] = (1, 2, 3)) -> Survey:
 def told(seen: Survey, *dead: str) -> tuple[Remedy, str, str]:
     """The remedy, what the findings advise of n3 or nobody, and what is to be typed next."""
     wish = RecoverOptions(frozenset(dead))
-    found = combine(seen, diagnose(seen, wish), wish=wish)
+    found = conclude_from_diagnosis(seen, diagnose(seen, wish), options=wish)
     advice = "; ".join(f.advice for f in found.diagnosis.findings if f.node in (None, "etcd3"))
     return found.diagnosis.remedy, advice, found.next
 
@@ -69,8 +69,8 @@ def test_recover_with_nothing_to_do_gives_the_same_advice_as_diagnose(monkeypatc
         monkeypatch.setattr(module, "collect_member_hashes", lambda *_: None)
     means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     with pytest.raises(Degraded) as caught:
-        flow.nothing_to_do(means, seen, diagnose(seen, RecoverOptions()))
-    assert caught.value.hint == conclude(seen, RecoverOptions()).next
+        flow.build_report_if_healthy(means, seen, diagnose(seen, RecoverOptions()))
+    assert caught.value.hint == diagnose_and_verify(seen, RecoverOptions()).next
     assert "--dead etcd3" in (caught.value.hint or "")
 
 
@@ -82,7 +82,7 @@ def test_a_member_that_is_declared_dead_is_removed_by_a_repair() -> None:
 
 def test_a_member_without_a_name_is_called_by_its_id() -> None:
     nameless = ClusterMember(0xCA, "", (), learner=False, host=None)
-    assert (nameless.called, replace(nameless, name="old").called) == ("member ca", "member old")
+    assert (nameless.label_with_noun, replace(nameless, name="old").label_with_noun) == ("member ca", "member old")
 
 
 def test_dead_is_never_advised_for_the_host_of_the_leader() -> None:
@@ -97,9 +97,9 @@ def test_dead_is_never_advised_for_the_host_of_the_leader() -> None:
     assert "--dead" not in "; ".join(told(led)[1:])
     again = "`fleetrecover recover --dead etcd3`"
     for where, said in ((seen, True), (led, False)):
-        assert (again in offer_dead(where, live_seats(where, where.nodes), frozenset())) is said
+        assert (again in declare_dead_advice(where, live_members(where, where.nodes), frozenset())) is said
     nobody = survey(unreachable_node(1), unreachable_node(2))
-    assert "--dead" not in offer_dead(nobody, (), frozenset()), "nobody is left to go on with"
+    assert "--dead" not in declare_dead_advice(nobody, (), frozenset()), "nobody is left to go on with"
 
 
 def test_dead_is_never_advised_for_a_host_that_rejects_the_login() -> None:
@@ -170,7 +170,7 @@ def no_container() -> Survey:
 def test_the_diagnosis_is_blocked_if_the_plan_would_be_refused() -> None:
     seen = no_container()
     assert diagnose(seen, RecoverOptions()).remedy is Remedy.RESET, "else this tests nothing"
-    found = combine(seen, diagnose(seen, RecoverOptions()), wish=RecoverOptions())
+    found = conclude_from_diagnosis(seen, diagnose(seen, RecoverOptions()), options=RecoverOptions())
     assert (found.verdict, found.diagnosis.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     assert found.diagnosis.cause is not None and found.diagnosis.cause in found.diagnosis.findings
     assert "etcd1 has no etcd container" in found.next and "Next:" not in found.next
@@ -182,7 +182,7 @@ def test_the_findings_of_a_blocked_diagnosis_do_not_promise_a_repair() -> None:
     [flag] = [f for f in diagnose(seen, RecoverOptions()).findings if f.code == "force-flag"]
     assert flag.advice == "`fleetrecover recover` removes the flag", "else this tests nothing"
     assert flag.severity is Severity.ERROR, "its restart policy brings it back"
-    found = conclude(seen, RecoverOptions())
+    found = diagnose_and_verify(seen, RecoverOptions())
     assert found.diagnosis.remedy is Remedy.BLOCKED
     [flag] = [f for f in found.diagnosis.findings if f.code == "force-flag"]
     assert "`fleetrecover" not in flag.advice
@@ -211,8 +211,8 @@ def reborn(keep: RunDir, *, away: bool = False) -> Survey:
 def test_a_repeated_dead_argument_means_the_member_that_the_run_recorded(finished: bool) -> None:
     """It is accepted, and does not mean the new member of the same name."""
     seen = reborn(told_before(finished=finished))
-    assert resolved(seen, RecoverOptions(frozenset({"old"}))).dead == {"ca"}
-    refuse_living_dead(seen, RecoverOptions(frozenset({"old"})))
+    assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"old"}))).dead == {"ca"}
+    refuse_dead_hosts_that_respond(seen, RecoverOptions(frozenset({"old"})))
     diagnose(seen, RecoverOptions(frozenset({"old"})))
     whole = replace(seen, nodes=tuple(replace(n, members=members(1, 2, 3)) for n in seen.nodes))
     diagnose(whole, RecoverOptions(frozenset({"old"})))
@@ -220,25 +220,25 @@ def test_a_repeated_dead_argument_means_the_member_that_the_run_recorded(finishe
 
 def test_after_the_run_a_dead_argument_means_the_new_member_if_its_host_is_unreachable() -> None:
     words = RecoverOptions(frozenset({"old"}))
-    assert resolved(reborn(told_before(finished=True), away=True), words).dead == {"etcd3"}
-    assert resolved(reborn(told_before(finished=False), away=True), words).dead == {"ca"}
-    assert resolved(reborn(told_before(finished=True, undone=True)), words).dead == {"etcd3"}
+    assert resolve_dead_arguments(reborn(told_before(finished=True), away=True), words).dead == {"etcd3"}
+    assert resolve_dead_arguments(reborn(told_before(finished=False), away=True), words).dead == {"ca"}
+    assert resolve_dead_arguments(reborn(told_before(finished=True, undone=True)), words).dead == {"etcd3"}
 
 
 def test_the_resolution_of_a_dead_argument_is_recorded_and_read_back() -> None:
     away = serving(1, 2, 3, listed=(1, 2, 3, 0xCA))
-    meant = resolved(away, RecoverOptions(frozenset({"etcd202", "etcd1"})))
+    meant = resolve_dead_arguments(away, RecoverOptions(frozenset({"etcd202", "etcd1"})))
     assert meant.dead == {"ca", "etcd1"} and meant.meant == {("etcd202", "ca")}
-    assert resolved(away, meant) == meant
+    assert resolve_dead_arguments(away, meant) == meant
     silent = survey(*(node(n, log(n, [(2, 20)]), containers=DOWN) for n in (1, 2)), unreachable_node(3))
     named = replace(silent, nodes=(*silent.nodes[:2], replace(silent.nodes[2], containers=())))
-    assert resolved(named, RecoverOptions(frozenset({"etcd3x"}))).meant == frozenset()
-    assert resolved(named, RecoverOptions(frozenset({"3"}))).meant == {("3", "etcd3")}, (
+    assert resolve_dead_arguments(named, RecoverOptions(frozenset({"etcd3x"}))).meant == frozenset()
+    assert resolve_dead_arguments(named, RecoverOptions(frozenset({"3"}))).meant == {("3", "etcd3")}, (
         "a host's member is nobody once it is replaced"
     )
-    pin = told_before(finished=False).pin
+    pin = told_before(finished=False).manifest
     assert pin is not None
-    assert parse_pin(json.dumps(asdict(pin))) == pin
+    assert parse_run_manifest(json.dumps(asdict(pin))) == pin
 
 
 def test_an_unknown_dead_argument_is_rejected_during_a_run() -> None:
@@ -289,7 +289,7 @@ def test_dead_is_not_advised_if_no_other_wal_is_readable() -> None:
 
 
 def test_the_advice_for_a_missing_container_names_the_host_to_copy_it_from() -> None:
-    alone = combine(no_container(), diagnose(no_container(), RecoverOptions()), wish=RecoverOptions())
+    alone = conclude_from_diagnosis(no_container(), diagnose(no_container(), RecoverOptions()), options=RecoverOptions())
     assert "`fleetrecover recover` builds one" in alone.next and "rke up" not in alone.next
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))
@@ -324,7 +324,7 @@ def test_a_forced_container_without_a_restart_policy_sets_no_expected_policy() -
     one = node(1, log(1, [(2, 20)]), containers=(container("exited", forced=True, restart_policy="no"),))
     two = node(2, log(2, [(2, 20)]), containers=(container("exited", restart_policy="no"),))
     three = node(3, log(3, [(2, 20)]), containers=(container("exited", forced=True),))
-    wanted = expectation(survey(one, two, three), ("etcd1", "etcd2", "etcd3"), {}, None)
+    wanted = expect_hosts_as_members(survey(one, two, three), ("etcd1", "etcd2", "etcd3"), {}, None)
     assert wanted.policies == {"etcd2": "no", "etcd3": "always"}
 
 

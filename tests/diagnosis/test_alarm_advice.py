@@ -28,7 +28,7 @@ def alarmed(kind: str) -> Survey:
 def test_recover_frees_space_on_one_member_after_another_and_then_disarms_the_alarm() -> None:
     seen = alarmed("NOSPACE")
     plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r", started="")
-    [lane] = plan.stage("space").lanes
+    [lane] = plan.find_stage("space").lanes
     freed = [(step.node, step.last) for step in lane if isinstance(step, FreeSpace)]
     assert freed == [("n1", False), ("n2", False), ("n3", True)]
     assert any("history is compacted" in note for note in plan.notes)

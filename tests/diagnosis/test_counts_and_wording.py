@@ -6,15 +6,15 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.histories import discarded_by_run
-from fleetrecover.cluster.logs import has_extra_writes
+from fleetrecover.cluster.histories import hosts_discarded_by_run
+from fleetrecover.cluster.logs import has_extra_uncommitted_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
-from fleetrecover.diagnosis.rules.reachability import unaccounted_finding
-from fleetrecover.diagnosis.rules.replicas import unread_finding
-from fleetrecover.diagnosis.verification import Expectation, judge
+from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding
+from fleetrecover.diagnosis.rules.replicas import unreadable_data_finding
+from fleetrecover.diagnosis.verification import Expectation, run_verification_checks
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest
@@ -45,7 +45,7 @@ def test_three_voters_have_a_quorum_of_two() -> None:
 def test_a_shared_membership_change_does_not_hide_an_extra_write() -> None:
     change = ConfChange(15, 2, "remove", 9)
     longer: Log = replace(log(1, [(2, 16)], commit=14, above=(change,)), above_commit={"conf-change": 1, "put": 1})
-    assert has_extra_writes(longer, log(2, [(2, 15)], commit=14))
+    assert has_extra_uncommitted_writes(longer, log(2, [(2, 15)], commit=14))
 
 
 def test_the_error_of_the_first_member_that_cannot_be_queried_is_quoted() -> None:
@@ -55,22 +55,22 @@ def test_the_error_of_the_first_member_that_cannot_be_queried_is_quoted() -> Non
 
 
 def test_a_member_without_a_host_gets_no_advice_to_check_the_local_network() -> None:
-    told = unaccounted_finding(survey(off(1)), ["etcd9"], ())
+    told = unaccounted_voters_finding(survey(off(1)), ["etcd9"], ())
     assert "check this machine first" not in told.advice
 
 
 def test_an_alarm_on_one_member_fails_the_check_with_advice_to_recover() -> None:
     well = [serves(n, alarms=("NOSPACE 2",) if n == 2 else None) for n in (1, 2, 3)]
     [check] = [
-        each for each in judge(survey(*well), None, Expectation(("etcd1",), {})).checks if each.name == "no alarm"
+        each for each in run_verification_checks(survey(*well), None, Expectation(("etcd1",), {})).checks if each.name == "no alarm"
     ]
-    assert not check.ok and "`fleetrecover recover` compacts" in check.cure
+    assert not check.ok and "`fleetrecover recover` compacts" in check.hint
 
 
 def test_a_failed_data_probe_on_a_dead_host_does_not_block() -> None:
     unseen = node(2, None, log_problem=Problem("format", "no answer"))
     for dead, waits in ((frozenset[str](), True), (frozenset({"etcd2"}), False)):
-        assert (unread_finding(survey(node(1), unseen), RecoverOptions(dead), "etcd1") is not None) is waits
+        assert (unreadable_data_finding(survey(node(1), unseen), RecoverOptions(dead), "etcd1") is not None) is waits
 
 
 @pytest.mark.parametrize("survivor", ["etcd1", "etcd3", None])
@@ -85,4 +85,4 @@ def test_a_run_discards_only_the_data_that_it_has_backed_up(original: bool) -> N
     pin = RunManifest(RUN, "prod", "etcd1", "2026-01-01T00:00:00Z", "reset")
     keep = RunDir(RUN, f"/d/{RUN}", pin, original=original)
     run = ActiveRun(RUN, "etcd1", "reset", pinned=True, nodes=("etcd2",), started="", dead=())
-    assert discarded_by_run(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())
+    assert hosts_discarded_by_run(survey(off(1), node(2, keeps=(keep,))), run) == ({"etcd2"} if original else set())

@@ -6,19 +6,19 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
-from fleetrecover.cluster.members import members_of
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.members import members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.diagnosis.diagnose import cluster_ids, diagnose
+from fleetrecover.diagnosis.diagnose import group_hosts_by_cluster_id, diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
 from fleetrecover.facts import NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.survivor.accounting import unqueried_quorum
+from fleetrecover.survivor.accounting import find_unqueried_quorum
 from fleetrecover.survivor.choice import ProofKind
-from fleetrecover.survivor.evidence import candidates_of, may_be_electing
+from fleetrecover.survivor.evidence import build_survivor_candidates, may_be_electing
 from tests.diagnosis.builders import DOWN, assert_blocked, rebootstrapped_member, unreachable_node
 from tests.fakes.logs import FIVE, configuration, log
 from tests.fakes.nodes import make_container
@@ -45,8 +45,8 @@ def test_a_running_minority_that_cannot_be_queried_does_not_block_a_reset() -> N
     """Members that have no data, are stopped or returned a status do not count."""
     seen = survey(mute(1), node(2, None, containers=DOWN), node(3, None, containers=DOWN))
     assert diagnose(seen, RecoverOptions()).remedy is Remedy.RESET
-    known = members_of(seen, configuration((1, 2, 3)))
-    assert unqueried_quorum(seen, known) == ()
+    known = members_of_configuration(seen, configuration((1, 2, 3)))
+    assert find_unqueried_quorum(seen, known) == ()
     others = (
         replace(mute(2), log=None),
         replace(mute(2), containers=DOWN),
@@ -54,8 +54,8 @@ def test_a_running_minority_that_cannot_be_queried_does_not_block_a_reset() -> N
         replace(mute(2), status=status(2)),
         replace(mute(2), status_problem=None),
     )
-    assert [unqueried_quorum(survey(mute(1), other, node(3)), known) for other in others] == [()] * 5
-    assert unqueried_quorum(survey(mute(1), mute(2), node(3)), known) == ("etcd1", "etcd2")
+    assert [find_unqueried_quorum(survey(mute(1), other, node(3)), known) for other in others] == [()] * 5
+    assert find_unqueried_quorum(survey(mute(1), mute(2), node(3)), known) == ("etcd1", "etcd2")
 
 
 class TestReportedLeader:
@@ -145,11 +145,11 @@ class TestReportedLeader:
 def test_a_database_that_changes_during_the_probe_does_not_disqualify_the_wal() -> None:
     """Only a stable database that is ahead of its WAL proves that the WAL lost entries."""
     ahead = node(1, log(1, [(2, 20)]), db=database(30, applied=25, stable=False))
-    [candidate] = candidates_of(survey(ahead), RecoverOptions())
+    [candidate] = build_survivor_candidates(survey(ahead), RecoverOptions())
     assert candidate.usable
-    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=25))), RecoverOptions())
+    [candidate] = build_survivor_candidates(survey(replace(ahead, db=database(30, applied=25))), RecoverOptions())
     assert not candidate.usable
-    [candidate] = candidates_of(survey(replace(ahead, db=database(30, applied=20))), RecoverOptions())
+    [candidate] = build_survivor_candidates(survey(replace(ahead, db=database(30, applied=20))), RecoverOptions())
     assert candidate.usable
 
 
@@ -176,8 +176,8 @@ def test_without_a_member_list_no_host_is_reported_as_a_non_member() -> None:
 
 def test_the_cluster_id_of_a_dead_host_is_ignored() -> None:
     one, other = node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 20)], cluster=8))
-    assert cluster_ids(survey(one, other), RecoverOptions()) == {9: ("etcd1",), 8: ("etcd2",)}
-    assert cluster_ids(survey(one, other), RecoverOptions(frozenset({"etcd2"}))) == {9: ("etcd1",)}
+    assert group_hosts_by_cluster_id(survey(one, other), RecoverOptions()) == {9: ("etcd1",), 8: ("etcd2",)}
+    assert group_hosts_by_cluster_id(survey(one, other), RecoverOptions(frozenset({"etcd2"}))) == {9: ("etcd1",)}
 
 
 def kept(run: str, started: str, **parts: bool) -> RunDir:
@@ -187,16 +187,16 @@ def kept(run: str, started: str, **parts: bool) -> RunDir:
 def test_the_open_run_is_the_one_that_moved_data_or_else_the_latest() -> None:
     older, younger = kept("r1", "2026-01-01T00:00:00Z", original=True), kept("r2", "2026-01-02T00:00:00Z")
     found = find_open_run(survey(node(1, None, keeps=(older, younger))))
-    assert found is not None and (found.run, found.pinned) == ("r1", True)
+    assert found is not None and (found.run, found.has_moved_data) == ("r1", True)
     older = replace(older, original=False)
     found = find_open_run(survey(node(1, None, keeps=(older, younger))))
-    assert found is not None and (found.run, found.pinned) == ("r2", False)
+    assert found is not None and (found.run, found.has_moved_data) == ("r2", False)
 
 
 def test_a_run_is_a_reset_if_any_host_records_it_as_one() -> None:
     reset, start = kept("r1", "2026-01-01T00:00:00Z"), kept("r1", "2026-01-02T00:00:00Z")
-    assert start.pin is not None
-    start = replace(start, pin=replace(start.pin, kind="repair", survivor=""))
+    assert start.manifest is not None
+    start = replace(start, pin=replace(start.manifest, kind="repair", survivor=""))
     found = find_open_run(survey(node(1, None, keeps=(reset,)), node(2, None, keeps=(start,))))
     assert found is not None and (found.kind, found.survivor, found.nodes) == ("reset", "etcd1", ("etcd1", "etcd2"))
 
@@ -204,14 +204,14 @@ def test_a_run_is_a_reset_if_any_host_records_it_as_one() -> None:
 def test_a_reset_closes_the_repairs_before_it() -> None:
     """A host that was unreachable during the reset still shows the repair as open."""
     reset = kept("r2", "2026-01-02T00:00:00Z", original=True)
-    assert reset.pin is not None
+    assert reset.manifest is not None
     for kind, run, over in (("repair", "r1", True), ("repair", "r3", False), ("reset", "r1", False)):
         other = kept(run, "2026-01-01T00:00:00Z")
-        assert other.pin is not None
-        other = replace(other, pin=replace(other.pin, kind=kind))
-        for first, closes in ((reset, over), (replace(reset, pin=replace(reset.pin, kind="restore")), False)):
-            seen = close_stale(survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions())
-            assert [keep.stale for each in seen.nodes for keep in each.keeps] == [False, closes]
+        assert other.manifest is not None
+        other = replace(other, pin=replace(other.manifest, kind=kind))
+        for first, closes in ((reset, over), (replace(reset, pin=replace(reset.manifest, kind="restore")), False)):
+            seen = mark_stale_runs_finished(survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions())
+            assert [keep.stale for each in seen.nodes for keep in each.run_dirs] == [False, closes]
 
 
 def test_a_run_is_closed_if_finished_on_any_host_but_not_if_undone_on_one() -> None:
@@ -475,9 +475,9 @@ class TestAheadOfLiveCluster:
         received = node(
             2, replace(log(2, []), snapshot=Position(2, 50), last=Position(2, 50), writes=0), db=database(1)
         )
-        assert not Replica.of(received).is_empty
-        assert Replica.of(replace(received, log=log(2, [(1, 3)], writes=0))).is_empty
-        assert not Replica.of(node(3, None)).is_empty, "nothing is known of it"
+        assert not Replica.from_node(received).is_empty
+        assert Replica.from_node(replace(received, log=log(2, [(1, 3)], writes=0))).is_empty
+        assert not Replica.from_node(node(3, None)).is_empty, "nothing is known of it"
 
     def test_a_higher_commit_index_or_a_higher_revision_alone_blocks(self) -> None:
         by_index = unseated(db=None)
@@ -692,13 +692,13 @@ def test_two_of_five_voters_can_be_declared_dead_by_their_ids() -> None:
 
 
 def test_the_election_timeout_is_the_longest_of_the_running_containers() -> None:
-    from fleetrecover.cluster.leaders import DEFAULT_ELECTION, election_timeout
+    from fleetrecover.cluster.leaders import DEFAULT_ELECTION, longest_election_timeout
 
     made = make_container(1, 3)
     assert isinstance(made.config, EtcdConfig)
     slow = replace(made, config=replace(made.config, election=7000))
-    assert election_timeout(survey(node(1, None, containers=(slow,)), node(2, None, containers=(made,)))) == 7.0
-    assert election_timeout(survey(node(1, None, containers=(replace(slow, state="exited"),)))) == DEFAULT_ELECTION
+    assert longest_election_timeout(survey(node(1, None, containers=(slow,)), node(2, None, containers=(made,)))) == 7.0
+    assert longest_election_timeout(survey(node(1, None, containers=(replace(slow, state="exited"),)))) == DEFAULT_ELECTION
 
 
 def test_an_unreachable_former_member_must_be_accounted_for() -> None:

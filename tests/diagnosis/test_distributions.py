@@ -8,11 +8,11 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.distributions import binaries_findings
-from fleetrecover.etcd.output import fatal_error
+from fleetrecover.diagnosis.rules.distributions import etcd_binaries_findings
+from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import Binaries, Server
-from fleetrecover.planning.join import cannot_add
-from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, seed_size, specify_reseed
+from fleetrecover.planning.join import why_cannot_be_added
+from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, max_seed_bytes, build_reseed_spec
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from fleetrecover.survey.binaries import read_binaries
@@ -37,7 +37,7 @@ def servers(authority="ours", token="settings"):
 
 
 def refusals(survey):
-    found = specify_reseed(survey, RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(survey, RESEED_OPTIONS, "n1")
     return [] if isinstance(found, ReseedSpec) else [(each.host, each.code) for each in found]
 
 
@@ -75,9 +75,9 @@ def test_a_reseed_needs_programs_of_the_embedded_version_and_the_hosts_architect
     server = Server("k3s", DIRECTORY, "ours", "disk", architecture="x86_64")
     survey = with_container(stopped_survey(5, wiped=3), "n1", server=server, image=f"/usr/local/bin/etcd{installed}")
     survey = replace(survey, binaries=local)
-    found = list(binaries_findings(survey))
+    found = list(etcd_binaries_findings(survey))
     assert [says in each.message for each in found] == [True] * bool(says)
-    assert diagnose(survey, RESEED_OPTIONS).refusal == next(iter(found), None)
+    assert diagnose(survey, RESEED_OPTIONS).forbidding_finding == next(iter(found), None)
 
 
 def test_the_bastions_directory_must_hold_linux_programs(tmp_path):
@@ -90,7 +90,7 @@ def test_the_bastions_directory_must_hold_linux_programs(tmp_path):
 
 
 def test_every_server_needs_room_for_two_copies():
-    copy = seed_size(servers().node("n1"))
+    copy = max_seed_bytes(servers().node("n1"))
     assert refusals(with_data_dir(servers(), "n4", free=copy + WAL_SEGMENT)) == []
     assert refusals(with_data_dir(servers(), "n3", free=2 * copy + WAL_SEGMENT - 1)) == [("n3", "no-space")]
     assert refusals(with_data_dir(servers(), "n3", free=2 * copy + WAL_SEGMENT)) == []
@@ -102,7 +102,7 @@ def test_a_host_on_which_the_server_was_uninstalled_cannot_be_added():
         "install k3s again" in each.advice for each in diagnose(survey, RESEED_OPTIONS).findings if each.node == "n4"
     )
     assert (
-        cannot_add(plan_context(survey), survey.node("n4"), survey.node("n1")) == "k3s has to be installed there first"
+        why_cannot_be_added(plan_context(survey), survey.node("n4"), survey.node("n1")) == "k3s has to be installed there first"
     )
 
 
@@ -111,6 +111,6 @@ def test_a_server_with_data_that_exits_for_its_join_address_is_told_to_drop_it()
     survey = with_container(
         stopped_survey(1, wiped=0), "n1", server=Server("k3s", DIRECTORY, "ours", "disk", "/k3s.yaml")
     )
-    found = diagnose(with_node(survey, "n1", last_error=fatal_error(log)), RecoverOptions()).findings[0]
+    found = diagnose(with_node(survey, "n1", last_error=find_fatal_error(log)), RecoverOptions()).findings[0]
     assert found.message.endswith(": preparing server: failed to get CA certs: 503 Service Unavailable")
     assert "Remove `server:` from /k3s.yaml" in found.advice

@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Hashes
-from fleetrecover.planning.conclusion import combine
+from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from tests.fakes import surveys
 from tests.fakes.logs import log
 from tests.worlds import outage_series
@@ -34,7 +34,7 @@ def test_members_that_have_lost_their_wal_and_apply_no_write_are_not_healthy() -
         nodes.append(surveys.node(number, begun, db=surveys.database(31, applied=38), **known))
     seen = surveys.survey(*nodes)
     alike = Hashes(31, {node.name: (7, -1) for node in seen.nodes}, ())
-    found = combine(seen, diagnose(seen, RecoverOptions()), alike, RecoverOptions())
+    found = conclude_from_diagnosis(seen, diagnose(seen, RecoverOptions()), alike, RecoverOptions())
     assert found.exit_code != 0, found.diagnosis.why
 
 

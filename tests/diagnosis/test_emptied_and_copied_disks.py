@@ -11,7 +11,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.histories import same_machine
+from fleetrecover.diagnosis.rules.histories import duplicate_host_findings
 from fleetrecover.etcd.log import Log
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.diagnosis.builders import DOWN, unreachable_node
@@ -49,10 +49,10 @@ def test_a_raft_snapshot_of_only_the_initial_members_proves_no_write(snapshot: i
 
 
 def test_a_wal_with_an_initial_snapshot_is_empty_only_if_its_database_is() -> None:
-    assert Replica.of(node(1, begun(5), db=database(1), containers=(container("exited"),))).is_empty
-    assert not Replica.of(node(1, begun(5), db=database(9))).is_empty
-    assert not Replica.of(node(1, begun(5), db=None)).is_empty, "its database is not known"
-    assert not Replica.of(node(1, begun(6), db=database(1))).is_empty
+    assert Replica.from_node(node(1, begun(5), db=database(1), containers=(container("exited"),))).is_empty
+    assert not Replica.from_node(node(1, begun(5), db=database(9))).is_empty
+    assert not Replica.from_node(node(1, begun(5), db=None)).is_empty, "its database is not known"
+    assert not Replica.from_node(node(1, begun(6), db=database(1))).is_empty
 
 
 def test_an_empty_duplicate_of_a_member_is_not_offered_as_survivor() -> None:
@@ -82,8 +82,8 @@ def test_all_copies_of_a_member_are_moved_away_by_one_command() -> None:
     ):
         assert (
             f"etcd1 is at the member's peer URL. Move the copy away: `{line}`"
-            in same_machine(survey(one, two, third))[0].advice
+            in duplicate_host_findings(survey(one, two, third))[0].advice
         )
     known: dict[str, Any] = {"machine": "m", "boot": "b", "hostname": "h"}
     twice = survey(replace(one, **known), two, replace(three, **known))
-    assert f"`{alone}`" in same_machine(twice)[0].advice, "one machine under two names"
+    assert f"`{alone}`" in duplicate_host_findings(twice)[0].advice, "one machine under two names"

@@ -9,15 +9,15 @@ import pytest
 from fleetrecover.checks import kubernetes
 from fleetrecover.checks.table import ALL
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, forbidding, ranked
+from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, find_error_forbidding_remedy, sort_by_severity
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.diagnosis.suggestions import Rerun, recover_from, suggest, with_dead
+from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice, add_dead_to_commands
 from tests.test_layers import modules_of
 
 
 def test_findings_are_sorted_by_severity_without_duplicates() -> None:
     error, warning, info = (Finding(each, None, "c", "m") for each in (Severity.ERROR, Severity.WARNING, Severity.INFO))
-    assert ranked([info, warning, error, info]) == (error, warning, info)
+    assert sort_by_severity([info, warning, error, info]) == (error, warning, info)
 
 
 def test_a_code_is_declared_once():
@@ -26,14 +26,14 @@ def test_a_code_is_declared_once():
 
 
 def test_a_variant_has_the_code_and_the_consequences_of_its_type():
-    finding = AUTH_ENABLED.variant("{node} wants a user", "run `{recover}`").on("n1")
+    finding = AUTH_ENABLED.with_wording("{node} wants a user", "run `{recover}`").build_finding("n1")
     assert (finding.code, finding.message, finding.advice) == (
         "auth-enabled",
         "n1 wants a user",
         "run `fleetrecover recover`",
     )
-    assert forbidding("reset", [finding]) is finding
-    assert forbidding("start", [finding]) is None
+    assert find_error_forbidding_remedy("reset", [finding]) is finding
+    assert find_error_forbidding_remedy("start", [finding]) is None
 
 
 def declared_types():
@@ -54,12 +54,12 @@ def test_every_type_names_a_check_and_remedies_that_exist():
 
 
 def test_dead_hosts_are_added_to_suggested_commands_only():
-    nested = suggest("`{recover}`", recover=recover_from("n1"))
+    nested = render_advice("`{recover}`", recover=recover_command_with_survivor("n1"))
     declared = Rerun(("recover",), ("n2",))
-    advice = suggest(
+    advice = render_advice(
         "{first}, `{recover}` or `{other}`; {log}", first=nested, other=declared, log="`fleetrecover recover`"
     )
-    assert with_dead(advice, ("old host",)) == (
+    assert add_dead_to_commands(advice, ("old host",)) == (
         "`fleetrecover recover --survivor n1 --dead 'old host'`, `fleetrecover recover --dead 'old host'` or "
         "`fleetrecover recover --dead n2`; `fleetrecover recover`"
     )

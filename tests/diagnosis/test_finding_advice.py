@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.apply.lease import not_taken
+from fleetrecover.apply.lease import build_lock_failure_error
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -58,7 +58,7 @@ def test_the_work_directory_is_advised_only_where_it_helps() -> None:
     ],
 )
 def test_a_lock_that_cannot_be_taken_is_reported_with_the_reason(free: int, said: bytes, word: str) -> None:
-    error = not_taken(with_free(free), "/keep", Result(Command("take-hold", ""), 1, b"", said))
+    error = build_lock_failure_error(with_free(free), "/keep", Result(Command("take-hold", ""), 1, b"", said))
     assert error.message.startswith(f"etcd1: {word}")
     assert "run the same command again" in (error.hint or "")
 

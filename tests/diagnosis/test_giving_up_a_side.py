@@ -10,8 +10,8 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import NodeFacts
-from fleetrecover.planning.agreement import check_caught_up
-from fleetrecover.report.data_loss import data_loss
+from fleetrecover.planning.agreement import require_survivor_caught_up
+from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survivor.choice import ProofKind
 from tests.diagnosis.builders import unreachable_node
 from tests.fakes.logs import log
@@ -66,16 +66,16 @@ def test_a_serving_side_is_given_up_with_a_bump_and_its_loss_is_stated(keep_revi
     seen = survey(restored, serving(2, 1, 2, 3), serving(3, 1, 2, 3))
     found = diagnose(seen, RecoverOptions(survivor="etcd2", keep_revision=keep_revision))
     assert (found.remedy, found.given_up) == (remedy, ("etcd1",))
-    loss = " ".join(data_loss(seen, found))
+    loss = " ".join(describe_data_loss(seen, found))
     assert loss.startswith("yes") and "only on etcd1" in loss
     assert ("goes down from 61 to 10" in loss) is keep_revision
 
 
 def test_a_survivor_that_missed_the_last_commits_of_its_side_stops_the_run() -> None:
     seen = survey(node(1, log(1, [(2, 20)])), node(2, log(2, [(2, 21)])), node(3, log(3, [(2, 22)])))
-    check_caught_up(seen, "etcd2", ())  # one member alone has committed nothing
+    require_survivor_caught_up(seen, "etcd2", ())  # one member alone has committed nothing
     with pytest.raises(StoppedPartWay) as raised:
-        check_caught_up(seen, "etcd1", ())
+        require_survivor_caught_up(seen, "etcd1", ())
     assert raised.value.hint == "`fleetrecover recover --survivor etcd3`"
 
 

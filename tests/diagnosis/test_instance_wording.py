@@ -7,16 +7,16 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.instances import called, noun_for
+from fleetrecover.cluster.instances import describe_instance, instance_noun_for
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis.advice import engine_advice
+from fleetrecover.diagnosis.advice import runtime_down_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.instances import ambiguous_instance_findings
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.model import EtcdSettings
-from fleetrecover.planning.undo import remains
+from fleetrecover.planning.undo import describe_undo_leftovers
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 
@@ -83,24 +83,24 @@ def test_the_advice_names_the_inventory_key_of_the_runtime(runtime: str, key: st
 def test_leftovers_of_an_undo_are_called_services_under_systemd() -> None:
     ours = container("exited", name="etcd.fleetrecover-r1", labels={RUN_LABEL: "r1"})
     left = run_by("systemd", stopped(ours, keeps=(RunDir("r1", "/k", None, names={ours.id: "etcd"}),)))
-    assert any("service etcd.fleetrecover-r1" in text for text in remains(left, "r1"))
+    assert any("service etcd.fleetrecover-r1" in text for text in describe_undo_leftovers(left, "r1"))
 
 
 def test_each_host_of_a_mixed_fleet_gets_the_noun_of_its_runtime() -> None:
     one, other = node(1), node(2)
     found = survey(one, replace(other, host=replace(other.host, runtime="systemd")))
-    assert [noun_for(found, each) for each in found.nodes] == ["container", "service"]
-    assert called(found, found.nodes[1], found.nodes[1].containers[0]) == "service etcd"
-    assert noun_for(found) == "container"
+    assert [instance_noun_for(found, each) for each in found.nodes] == ["container", "service"]
+    assert describe_instance(found, found.nodes[1], found.nodes[1].containers[0]) == "service etcd"
+    assert instance_noun_for(found) == "container"
 
 
 @pytest.mark.parametrize(("runtime", "engine"), [("docker", "container runtime"), ("systemd", "systemd")])
 def test_the_refusal_of_a_responding_dead_host_names_its_unresponsive_runtime(runtime: str, engine: str) -> None:
     found = run_by(runtime, node(1), replace(node(2, containers=()), cli_version=None))
     with pytest.raises(Refused, match=f"etcd2 responds to SSH, but its {engine} is not responding"):
-        refuse_living_dead(found, RecoverOptions(frozenset({"etcd2"})))
+        refuse_dead_hosts_that_respond(found, RecoverOptions(frozenset({"etcd2"})))
 
 
 def test_the_advice_for_unresponsive_systemd_mentions_no_container() -> None:
     mute = run_by("systemd", replace(node(1, containers=()), cli_version=None))
-    assert "container" not in engine_advice(mute, mute.nodes[0])
+    assert "container" not in runtime_down_advice(mute, mute.nodes[0])

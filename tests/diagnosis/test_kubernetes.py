@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.commands.kubernetes import ApiServer
-from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, judge_kubernetes
+from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
 from fleetrecover.survey.kubernetes import query_control_plane
 from tests.fakes.surveys import members, node, status, survey
 from tests.fakes.transport import FakeTransport, failed
@@ -26,7 +26,7 @@ def cluster(*numbers, away=(), api_server=False):
 
 def judged(servers, found=None, *, just_recovered=False, **more):
     server = ApiServer(servers, **({"ready": True, "list_version": 10} | more))
-    return judge_kubernetes(
+    return check_api_servers(
         found or cluster(1, 2, 3), ControlPlane({"etcd1": server}, 10), just_recovered=just_recovered
     )
 
@@ -86,7 +86,7 @@ def test_writes_since_the_survey_do_not_put_the_lists_ahead():
     answer = f"etcd-servers={urls(1)[0]}\ncurl=0\nstatus=200\nversion=30\nversion=7\n"
     plane = query_control_plane(found, FakeTransport({"etcd1": {"api-server": answer, "revision": now}}))
     assert (plane.servers["etcd1"].list_version, plane.revision) == (30, 31)
-    assert statuses(judge_kubernetes(found, plane)) == ["ok"] * 3
+    assert statuses(check_api_servers(found, plane)) == ["ok"] * 3
 
 
 @pytest.mark.parametrize(
@@ -95,6 +95,6 @@ def test_writes_since_the_survey_do_not_put_the_lists_ahead():
 )
 def test_an_api_server_that_cannot_be_queried_is_unknown(answer):
     found = cluster(1, api_server=True)
-    health = judge_kubernetes(found, query_control_plane(found, FakeTransport({"etcd1": {"api-server": answer}})))
+    health = check_api_servers(found, query_control_plane(found, FakeTransport({"etcd1": {"api-server": answer}})))
     assert statuses(health) == ["unknown"] * 3
     assert [each.code for each in health.findings] == ["api-server-unknown"]

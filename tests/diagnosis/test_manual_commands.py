@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.diagnosis.advice import on_host, set_aside, to_get_image, to_restore, undo_first_advice
+from fleetrecover.diagnosis.advice import format_ssh_line, format_rename_data_command, pull_image_advice, restore_own_database_advice, undo_first_advice
 from fleetrecover.facts import DataDir, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd
@@ -45,18 +45,18 @@ ELSEWHERE = SshSettings("root", 2222, Path("/keys/id"), Path("/keys/known hosts"
     ],
 )
 def test_the_ssh_command_uses_the_inventorys_login_settings(ssh: SshSettings, host: Host, words: list[str]) -> None:
-    assert shlex.split(on_host(Fleet("prod", (host,), ssh), host, "a && b")) == words
+    assert shlex.split(format_ssh_line(Fleet("prod", (host,), ssh), host, "a && b")) == words
 
 
 @pytest.mark.parametrize("command", ['echo "$HOME"', "sh -c 'a `b` \\ !'", "it's"])
 def test_nothing_is_expanded_on_the_bastion(command: str) -> None:
-    assert shlex.split(on_host(Fleet("prod", ()), HOST, command)) == ["ssh", "10.0.0.1", command]
+    assert shlex.split(format_ssh_line(Fleet("prod", ()), HOST, command)) == ["ssh", "10.0.0.1", command]
 
 
 @pytest.mark.parametrize("runtime", ["docker", "static-pod", "systemd"])
 def test_a_database_is_restored_by_fleetrecover_on_every_runtime(runtime: str) -> None:
     there = replace(node(1), host=replace(HOST, runtime=runtime))
-    told = to_restore(survey(there), there)
+    told = restore_own_database_advice(survey(there), there)
     assert "fleetrecover snapshot restore" in told and "/var/lib/etcd/member/snap/db" in told
 
 
@@ -69,7 +69,7 @@ def test_of_two_runs_with_backups_the_later_is_undone_first() -> None:
 
 def test_paths_with_a_space_stay_one_word() -> None:
     data = DataDir("/my etcd", "/my etcd", True, True, "/my etcd.fleetrecover", wal="/my wal")
-    *_, remote = shlex.split(on_host(Fleet("c", ()), HOST, set_aside(data, "old")))
+    *_, remote = shlex.split(format_ssh_line(Fleet("c", ()), HOST, format_rename_data_command(data, "old")))
     assert shlex.split(remote) == ["mv", "/my etcd/member", "/my etcd/member.old", "&&", "mv", "/my wal", "/my wal.old"]
 
 
@@ -91,9 +91,9 @@ def test_a_directory_with_a_space_is_copied_as_one_word(hand) -> None:
     ],
 )
 def test_with_sudo_every_part_of_a_command_runs_as_root(command: str, remote: str) -> None:
-    assert shlex.split(on_host(Fleet("prod", (), SshSettings(sudo=True)), HOST, command))[-1] == remote
+    assert shlex.split(format_ssh_line(Fleet("prod", (), SshSettings(sudo=True)), HOST, command))[-1] == remote
 
 
 def test_a_service_is_told_in_words_to_install_its_binaries() -> None:
     there = replace(node(1), host=replace(HOST, runtime="systemd"))
-    assert to_get_image(survey(there), there, "/opt/bin/etcd:v3.5.9") == "install etcd 3.5.9 in /opt/bin on etcd1"
+    assert pull_image_advice(survey(there), there, "/opt/bin/etcd:v3.5.9") == "install etcd 3.5.9 in /opt/bin on etcd1"

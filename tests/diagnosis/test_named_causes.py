@@ -33,7 +33,7 @@ def all_intact():
 @pytest.mark.parametrize("method", ["reseed", "reset"])
 def test_a_host_without_the_units_user_is_left_out(method):
     plan = plan_for_survey(with_node(stopped_survey(3, 2), "n3", missing_user="etcd"), RecoverOptions(method=method))
-    assert plan.unable == ("n3",) and "the user etcd of" in plan.left_out["n3"]
+    assert plan.hosts_unable_to_join == ("n3",) and "the user etcd of" in plan.left_out["n3"]
 
 
 def test_a_survivor_without_the_units_user_stops_the_plan():

@@ -12,24 +12,24 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.commands.probes import parse_listing
-from fleetrecover.diagnosis.advice import engine_advice, missing_permission, permission_advice, refuse_without_rights
+from fleetrecover.commands.probes import parse_data_listing
+from fleetrecover.diagnosis.advice import runtime_down_advice, describe_missing_permission, permission_advice, refuse_missing_permissions
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import host_findings
-from fleetrecover.diagnosis.verification import Expectation, judge
+from fleetrecover.diagnosis.verification import Expectation, run_verification_checks
 from fleetrecover.errors import Refused
 from fleetrecover.facts import DataDir, NodeFacts, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.report.console import print_survey
-from fleetrecover.snapshots.advice import advised_by
+from fleetrecover.snapshots.advice import add_snapshot_finding
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.snapshots.listing import list_snapshots
-from fleetrecover.snapshots.permissions import refuse_without_snapshots
+from fleetrecover.snapshots.permissions import require_snapshot_dir_access
 from tests.fakes.surveys import node, survey
 from tests.fakes.transport import FakeTransport
 
@@ -58,7 +58,7 @@ LACKING = {
 def test_a_missing_permission_is_refused_with_the_user_the_path_and_the_fix(case: str) -> None:
     lacks, said = LACKING[case]
     with pytest.raises(Refused) as caught:
-        refuse_without_rights([node(1), row(2, **lacks), row(3, **lacks)])
+        refuse_missing_permissions([node(1), row(2, **lacks), row(3, **lacks)])
     told = caught.value
     assert (
         told.message == f"etcd2: the login user {OP} {said}; etcd3: the login user {OP} {said}; nothing was changed"
@@ -75,21 +75,21 @@ def test_a_missing_permission_is_refused_with_the_user_the_path_and_the_fix(case
 def test_root_and_users_with_full_access_are_not_refused(case: str) -> None:
     """No other login would help root, so the failing step reports the error."""
     lacks, _ = LACKING[case]
-    refuse_without_rights([replace(node(1), data=replace(data(**lacks), who="root (uid 0)"))])
-    refuse_without_rights([replace(node(1), data=None)])
-    refuse_without_rights([row(1)])
+    refuse_missing_permissions([replace(node(1), data=replace(data(**lacks), who="root (uid 0)"))])
+    refuse_missing_permissions([replace(node(1), data=None)])
+    refuse_missing_permissions([row(1)])
 
 
 def test_no_snapshot_is_advised_in_place_of_data_that_may_not_be_read() -> None:
     seen = survey(row(1, forbidden="/var/lib/etcd"))
     blocked = Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), ())
-    assert advised_by(lambda: Catalogue((), None), seen, blocked) == blocked
+    assert add_snapshot_finding(lambda: Catalogue((), None), seen, blocked) == blocked
 
 
 def test_a_read_only_command_needs_no_write_permission() -> None:
-    assert missing_permission(data(unwritable="/var/lib/"), write=False) == ""
-    assert missing_permission(data(forbidden="/d"), write=False) != ""
-    refuse_without_rights([row(1, unwritable="/var/lib/")], write=False)
+    assert describe_missing_permission(data(unwritable="/var/lib/"), write=False) == ""
+    assert describe_missing_permission(data(forbidden="/d"), write=False) != ""
+    refuse_missing_permissions([row(1, unwritable="/var/lib/")], write=False)
 
 
 def test_the_sudo_advice_has_a_placeholder_for_an_unknown_user() -> None:
@@ -97,15 +97,15 @@ def test_the_sudo_advice_has_a_placeholder_for_an_unknown_user() -> None:
 
 
 def test_verify_passes_but_says_that_it_could_not_read_the_backups() -> None:
-    [*_, last] = judge(survey(row(1, forbidden="/var/lib/etcd")), None, Expectation(("etcd1",), {})).checks
+    [*_, last] = run_verification_checks(survey(row(1, forbidden="/var/lib/etcd")), None, Expectation(("etcd1",), {})).checks
     assert (last.name, last.ok) == ("kept by runs", True)
     assert OP in last.detail
-    assert judge(survey(node(1)), None, Expectation(("etcd1",), {})).checks[-1].name != "kept by runs"
+    assert run_verification_checks(survey(node(1)), None, Expectation(("etcd1",), {})).checks[-1].name != "kept by runs"
 
 
 def test_the_listing_reports_a_run_directory_of_another_user_as_foreign() -> None:
     said = "real=/d\nwho=op (uid 1000)\nexists=1\nforeign=/d.fleetrecover\nfree=1\n"
-    assert parse_listing("/d", said).data.foreign == "/d.fleetrecover"
+    assert parse_data_listing("/d", said).data.foreign == "/d.fleetrecover"
 
 
 # --- snapshots ---
@@ -128,10 +128,10 @@ def test_a_snapshot_directory_that_may_not_be_read_is_not_an_empty_one() -> None
 def test_a_snapshot_directory_without_permission_is_refused(line: str, said: str) -> None:
     fleet, transport = fleet_of(f"real=/opt/s\nfree=1\nwho={OP}\n{line}\n")
     with pytest.raises(Refused, match=f"etcd1: the login user .* {said}; nothing was changed") as caught:
-        refuse_without_snapshots(fleet, transport)
+        require_snapshot_dir_access(fleet, transport)
     assert "op ALL=(root) ALL" in (caught.value.hint or "")
-    refuse_without_snapshots(*fleet_of(f"real=/opt/s\nfree=1\nwho=root (uid 0)\n{line}\n"))
-    refuse_without_snapshots(*fleet_of(f"real=/opt/s\nfree=1\nwho={OP}\nexists=1\n"))
+    require_snapshot_dir_access(*fleet_of(f"real=/opt/s\nfree=1\nwho=root (uid 0)\n{line}\n"))
+    require_snapshot_dir_access(*fleet_of(f"real=/opt/s\nfree=1\nwho={OP}\nexists=1\n"))
 
 
 @pytest.fixture
@@ -147,7 +147,7 @@ def test_the_listing_script_reports_the_permissions_that_an_unprivileged_user_la
     shut.mkdir(parents=True)
 
     def listed(path: Path, *command: str) -> commands.SnapshotDirectory:
-        probe = commands.listing(str(path))
+        probe = commands.list_snapshot_dir(str(path))
         done = subprocess.run([*command, "sh"], input=probe.command.script.encode(), capture_output=True, check=True)
         return probe.parse(Result(probe.command, 0, done.stdout, b""))
 
@@ -168,13 +168,13 @@ def test_the_listing_script_reports_the_permissions_that_an_unprivileged_user_la
 
 def test_a_certificate_that_may_not_be_read_is_not_a_bad_one() -> None:
     files = CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
-    found = read_certificate(CertificateBytes(files, b"", b"", None, ("hidden", "hidden", "hidden")), NOW)
+    found = parse_and_check_certificate(CertificateBytes(files, b"", b"", None, ("hidden", "hidden", "hidden")), NOW)
     assert found.hidden and not found.faults
     one = replace(row(1), certificates=(found,))
     [told] = [each for each in host_findings(survey(one)) if each.code.startswith("certificate")]
     assert (told.code, told.severity) == ("certificate-hidden", Severity.INFO)
     assert "op ALL=(root) ALL" in told.advice
-    missing = read_certificate(CertificateBytes(files, b"", b"", None, ("missing", "there", "there")), NOW)
+    missing = parse_and_check_certificate(CertificateBytes(files, b"", b"", None, ("missing", "there", "there")), NOW)
     assert not missing.hidden and missing.faults
 
 
@@ -192,11 +192,11 @@ def test_the_survey_shows_forbidden_data_as_no_permission_with_the_fix() -> None
 
 
 def test_no_permission_is_reported_missing_for_an_unknown_user() -> None:
-    assert missing_permission(replace(data(forbidden="/var/lib/etcd"), who="")) == ""
+    assert describe_missing_permission(replace(data(forbidden="/var/lib/etcd"), who="")) == ""
 
 
 @pytest.mark.parametrize("active", [True, False])
 def test_only_an_active_unit_explains_an_unresponsive_container_runtime(active: bool) -> None:
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=active)
     one = node(1, cli_version=None, containers=(), starters=(unit,))
-    assert ("runs etcd as the unit etcd.service" in engine_advice(survey(one), one)) is active
+    assert ("runs etcd as the unit etcd.service" in runtime_down_advice(survey(one), one)) is active

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster.members import live_seats, members_of
+from fleetrecover.cluster.members import live_members, members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import diagnose as diagnosis, quorum_held
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -30,7 +30,7 @@ def test_a_cluster_of_healthy_voters_is_healthy() -> None:
     three = [serves(number, 1, 2, 3) for number in (1, 2, 3)]
     assert judged(*three).why == "all 3 members are healthy voters and agree"
     first = replace(three[0], members=None)
-    assert [seat.id for seat in live_seats(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
+    assert [seat.id for seat in live_members(survey(first, *three[1:]), [first, *three[1:]])] == [1, 2, 3]
 
 
 def test_the_headline_gives_three_reasons_and_each_finding_appears_once() -> None:
@@ -53,7 +53,7 @@ def test_the_force_flag_on_a_runs_own_container_needs_no_repair() -> None:
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
         there = survey(serves(1, 1, containers=(own,), keeps=(reset_run_dir("r1"),)))
-        assert quorum_held._runs_with_force_new_cluster(there, members_of(there, configuration((1,)))) is forced
+        assert quorum_held._runs_with_force_new_cluster(there, members_of_configuration(there, configuration((1,)))) is forced
 
 
 def test_a_healthy_member_in_a_renamed_container_is_repaired() -> None:

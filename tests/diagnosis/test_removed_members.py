@@ -11,10 +11,10 @@ from fleetrecover.facts import LastWrite, RunDir
 from fleetrecover.flows._journaled import read_removals_from_journals
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.records.journal import Journal
-from fleetrecover.report.data_loss import data_loss
+from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.steps import OpenRun
 from fleetrecover.survivor.choice import CONDITION, ProofKind
-from fleetrecover.util.run_names import started_at
+from fleetrecover.util.run_names import parse_run_start_time
 from tests.planning.builders import plan_for_survey, stopped_survey, with_node
 
 WITHOUT_N3 = RecoverOptions(frozenset({"n3"}))
@@ -28,7 +28,7 @@ def two_of_three(**facts):
 def test_a_plain_start_names_its_condition_and_the_members_that_were_not_read():
     survey = two_of_three()
     found = diagnose(survey, WITHOUT_N3)
-    result, unread = data_loss(survey, found)
+    result, unread = describe_data_loss(survey, found)
     assert found.remedy is Remedy.START
     assert (result.startswith("none"), CONDITION in result, "n3" in unread) == (True, True, True)
 
@@ -42,7 +42,7 @@ def test_removed_members_are_rebuilt_with_a_raised_revision(facts, named, surviv
     found, plan = diagnose(survey, options), plan_for_survey(survey, options)
     assert (found.remedy, found.choice.proof) == (Remedy.RESET, ProofKind.BEST)
     assert (plan.revision.action, plan.revision.bump > 10**13) == (RevisionAction.RAISE, True)
-    result, reason, *__ = data_loss(survey, found)
+    result, reason, *__ = describe_data_loss(survey, found)
     assert result.startswith("possible") and named in reason
 
 
@@ -103,5 +103,5 @@ def test_a_run_that_kept_the_membership_or_was_undone_has_removed_nobody(journal
 @pytest.mark.parametrize(("made", "written", "run"), [(60, 90, ""), (60, -90, FIRST), (-60, 90, FIRST)])
 def test_a_cluster_that_was_set_up_after_the_run_is_not_the_removed_one(journal, made, written, run):
     journal(FIRST, "reset", ["n1", "n2"])
-    began = started_at(FIRST).timestamp()
+    began = parse_run_start_time(FIRST).timestamp()
     assert removed_by(two_of_three(made=began + made, signs=(LastWrite("db", int(began + written)),)))[1] == run

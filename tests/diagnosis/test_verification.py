@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis.verification import CheckResult, Expectation, Hashes, judge, whole_fleet
+from fleetrecover.diagnosis.verification import CheckResult, Expectation, Hashes, run_verification_checks, expect_all_hosts_as_members
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -21,7 +21,7 @@ from fleetrecover.facts import (
     SupervisorKind,
     Survey,
 )
-from fleetrecover.records.documents import judgement_document
+from fleetrecover.records.documents import verification_document
 from tests.cluster.builders import fleet_with_swapped_disks
 from tests.diagnosis.builders import EQUAL_HASHES, healthy_survey, with_container, with_node_facts
 from tests.fakes import surveys
@@ -40,13 +40,13 @@ def beside(seen: Survey, node: str, **more: object) -> Survey:
 def check(
     name: str, seen: Survey, hashes: Hashes | None = EQUAL_HASHES, expected: Expectation | None = None
 ) -> CheckResult:
-    [found] = [each for each in judge(seen, hashes, expected or whole_fleet(seen)).checks if each.name == name]
+    [found] = [each for each in run_verification_checks(seen, hashes, expected or expect_all_hosts_as_members(seen)).checks if each.name == name]
     return found
 
 
 def test_a_healthy_cluster_passes_every_check() -> None:
     seen = healthy_survey()
-    judgement = judge(seen, EQUAL_HASHES, whole_fleet(seen))
+    judgement = run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen))
     assert [each.name for each in judgement.checks if not each.ok] == []
     assert judgement.ok
     assert judgement.hash_equal is True
@@ -62,7 +62,7 @@ def test_the_member_count_is_worded_in_singular_or_plural() -> None:
 @pytest.mark.parametrize("other", [(8, 0), (7, 3), None])
 def test_a_different_or_missing_hash_or_compaction_fails_the_content_check(other: tuple[int, int] | None) -> None:
     hashes = Hashes(30, {"n1": (7, 0), "n2": other, "n3": (7, 0)})
-    judgement = judge(healthy_survey(), hashes, whole_fleet(healthy_survey()))
+    judgement = run_verification_checks(healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey()))
     assert not check("same content", healthy_survey(), hashes).ok
     assert judgement.hash_equal is (False if other == (8, 0) else None)
 
@@ -108,7 +108,7 @@ def test_a_second_container_fails_the_check_if_it_runs_or_would_start() -> None:
 
 def test_a_restart_policy_is_compared_with_the_original() -> None:
     seen = healthy_survey()
-    wanted = replace(whole_fleet(seen), policies=dict.fromkeys(("n1", "n2", "n3"), "always"))
+    wanted = replace(expect_all_hosts_as_members(seen), policies=dict.fromkeys(("n1", "n2", "n3"), "always"))
     assert check("restart policies", seen, expected=wanted).ok
     assert not check("restart policies", with_container(seen, "n2", restart_policy="no"), expected=wanted).ok
     # where nobody has taken it away it is the operator's; that etcd stays away is said
@@ -175,7 +175,7 @@ def test_one_differing_member_is_replaced_but_three_different_hashes_need_a_rest
     found = {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}
 
     def cure(hashes: Hashes) -> str:
-        return next(c.cure for c in judge(seen, hashes, whole_fleet(seen)).checks if c.name == "same content")
+        return next(c.hint for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks if c.name == "same content")
 
     assert "`fleetrecover recover` replaces this member" in cure(Hashes(10, found))
     assert "snapshot restore" in cure(Hashes(10, found | {"n3": (9, 0)}))
@@ -184,9 +184,9 @@ def test_one_differing_member_is_replaced_but_three_different_hashes_need_a_rest
 def test_the_advice_for_an_unreachable_host_is_to_run_diagnose() -> None:
     fleet = FakeFleet.broken(3, 0, 1)
     survey = fleet.survey()
-    check = next(c for c in judge(survey, None, whole_fleet(survey)).checks if c.name == "restart policies")
+    check = next(c for c in run_verification_checks(survey, None, expect_all_hosts_as_members(survey)).checks if c.name == "restart policies")
     assert not check.ok and "n3 unreachable" in check.detail
-    assert check.cure == "`fleetrecover diagnose` shows why it is unreachable"
+    assert check.hint == "`fleetrecover diagnose` shows why it is unreachable"
 
 
 # --- what is said, word by word ---
@@ -271,9 +271,9 @@ def test_a_missing_hash_fails_the_content_check_and_names_the_member() -> None:
     ):
         found = check("same content", healthy_survey(), hashes)
         assert (found.ok, found.detail) == (False, told)
-        judged = judge(healthy_survey(), hashes, whole_fleet(healthy_survey())).hash_equal
+        judged = run_verification_checks(healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey())).hash_equal
         assert judged is (False if hashes is not None and hashes.behind else None)
-        assert ("--replace-living" in found.cure) is bool(hashes and len(hashes.behind) == 2)
+        assert ("--replace-living" in found.hint) is bool(hashes and len(hashes.behind) == 2)
 
 
 def test_hashes_split_two_against_two_need_a_restore() -> None:
@@ -282,7 +282,7 @@ def test_hashes_split_two_against_two_need_a_restore() -> None:
     seen = fleet.survey()
     for second, alone in (((8, 0), False), ((7, 0), True)):
         hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "n4": (7, 0)})
-        cure = next(c.cure for c in judge(seen, hashes, whole_fleet(seen)).checks if c.name == "same content")
+        cure = next(c.hint for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks if c.name == "same content")
         assert ("replaces this member" in cure) is alone
         assert ("--replace-living" in cure) is not alone
 
@@ -327,29 +327,29 @@ def test_different_member_lists_are_reported_as_a_split_brain() -> None:
 def test_a_missing_container_fails_the_restart_policy_check() -> None:
     seen = with_node_facts(healthy_survey(), "n3", containers=())
     found = check("restart policies", seen)
-    assert (found.ok, found.detail, found.cure) == (False, "n3 has no container etcd", "")
-    none = replace(whole_fleet(healthy_survey()), policies={"n1": "always"})
+    assert (found.ok, found.detail, found.hint) == (False, "n3 has no container etcd", "")
+    none = replace(expect_all_hosts_as_members(healthy_survey()), policies={"n1": "always"})
     for policy in ("unless-stopped", "always"):
         assert check(
             "restart policies", with_container(healthy_survey(), "n2", restart_policy=policy), expected=none
         ).ok
     both = with_node_facts(without_third(), "n2", containers=())
     found = check("restart policies", both)
-    assert (found.detail, found.cure) == ("n2 has no container etcd; n3 unreachable", "")
+    assert (found.detail, found.hint) == ("n2 has no container etcd; n3 unreachable", "")
 
 
 def test_a_second_container_is_named_with_the_command_that_disables_it() -> None:
     seen = beside(healthy_survey(), "n1", restart_policy="always")
     found = check("no second container", seen)
     assert found.detail == "n1: other would start beside etcd (restart always)"
-    assert "docker update --restart=no other" in found.cure
+    assert "docker update --restart=no other" in found.hint
     runs = beside(healthy_survey(), "n1", state="running")
     found = check("no second container", runs)
     assert found.detail == "n1: other runs beside etcd"
     both = check("no second container", beside(runs, "n2", state="running"))
     assert both.detail == "n1: other runs beside etcd; n2: other runs beside etcd"
-    assert "docker stop" in found.cure
-    others = replace(whole_fleet(healthy_survey()), hosts=("n2", "n3"))
+    assert "docker stop" in found.hint
+    others = replace(expect_all_hosts_as_members(healthy_survey()), hosts=("n2", "n3"))
     assert check("no second container", runs, expected=others).ok, (
         "on a host that is to be no member it is nobody's matter"
     )
@@ -371,8 +371,8 @@ def test_the_survivor_of_an_open_run_is_not_replaced_by_the_members_that_joined_
     finish(fleet, RecoverOptions())
     seen = fleet.survey()
     for node in seen.nodes:
-        seen = with_node_facts(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.keeps))
-    cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).cure
+        seen = with_node_facts(seen, node.name, keeps=tuple(replace(keep, finished=False) for keep in node.run_dirs))
+    cure = check("same content", seen, Hashes(30, {"n1": (8, 0), "n2": (7, 0), "n3": (7, 0)})).hint
     assert "snapshot restore" in cure and "replaces this member" not in cure
 
 
@@ -403,7 +403,7 @@ def test_a_member_outside_the_inventory_passes_only_if_the_run_was_to_leave_it(
     dead: frozenset[str] | None, good: bool
 ) -> None:
     seen = listing(*surveys.members(1, 2, 3, 4))
-    assert check("members", seen, expected=replace(whole_fleet(seen), dead=dead)).ok is good
+    assert check("members", seen, expected=replace(expect_all_hosts_as_members(seen), dead=dead)).ok is good
 
 
 def test_a_host_declared_dead_that_is_still_a_member_fails_the_check() -> None:
@@ -426,7 +426,7 @@ def test_the_container_with_the_force_flag_is_named() -> None:
 
 
 def test_the_advice_for_a_nospace_alarm_is_to_defragment() -> None:
-    assert "defrag" in check("no alarm", survey(serving(1, alarms=("NOSPACE 1",)))).cure
+    assert "defrag" in check("no alarm", survey(serving(1, alarms=("NOSPACE 1",)))).hint
 
 
 def test_a_read_only_login_adds_no_note_about_unread_backups() -> None:
@@ -435,7 +435,7 @@ def test_a_read_only_login_adds_no_note_about_unread_backups() -> None:
     reads = replace(data, who="op (uid 1000)", unwritable="/var/lib")
     for there, told in ((reads, False), (replace(reads, forbidden="/var/lib/etcd"), True)):
         seen = survey(serving(1, data=there))
-        assert any(each.name == "kept by runs" for each in judge(seen, None, whole_fleet(seen)).checks) is told
+        assert any(each.name == "kept by runs" for each in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks) is told
 
 
 @pytest.mark.parametrize("policy", ["no", ""])
@@ -477,20 +477,20 @@ def test_each_container_without_a_restart_policy_gets_its_own_command() -> None:
     for name in ("n1", "n2", "n3"):
         [own] = seen.node(name).containers
         seen = with_node_facts(seen, name, containers=(replace(own, name=f"etcd-{name}", restart_policy="no"),))
-    [check] = [each for each in judge(seen, EQUAL_HASHES, whole_fleet(seen)).checks if each.name == "restart policies"]
+    [check] = [each for each in run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen)).checks if each.name == "restart policies"]
     for number in (1, 2, 3):
         assert f'`ssh 10.0.0.{number} "docker update --restart=always etcd-n{number}"`' in check.detail
 
 
 def test_a_check_that_could_not_be_made_is_unknown_and_fails_nothing() -> None:
     seen = healthy_survey()
-    assert {each["status"] for each in judgement_document(judge(seen, EQUAL_HASHES, whole_fleet(seen)))["checks"]} == {
+    assert {each["status"] for each in verification_document(run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen)))["checks"]} == {
         "ok"
     }
     seen = replace(
         seen, nodes=(*seen.nodes, NodeFacts(replace(seen.nodes[0].host, name="n4", address="10.0.0.4"), False))
     )
-    told = judgement_document(judge(seen, EQUAL_HASHES, Expectation(("n1", "n2", "n3"), {"n4": "declared dead"})))
+    told = verification_document(run_verification_checks(seen, EQUAL_HASHES, Expectation(("n1", "n2", "n3"), {"n4": "declared dead"})))
     unknown = {each["name"] for each in told["checks"] if each["status"] == "unknown"}
     assert unknown == {"no alarm", "no force flag", "no second container", "no returned member"}
     assert told["whole"]

@@ -7,13 +7,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.wiped import is_fuller, may_be_wiped
+from fleetrecover.cluster.wiped import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.membership import Member
-from fleetrecover.etcd.output import fatal_error
+from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import KeptData, LastWrite, NodeFacts
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
 
@@ -26,15 +26,15 @@ def crashing(**more: object) -> NodeFacts:
 
 
 def test_only_a_fatal_line_at_the_end_of_the_log_counts() -> None:
-    assert fatal_error(f"started\n{FATAL}\n") == "discovery failed: listen tcp: bind: in use"
-    assert fatal_error("2026-01-01 C | etcdmain: no space\n") == "etcdmain: no space"
+    assert find_fatal_error(f"started\n{FATAL}\n") == "discovery failed: listen tcp: bind: in use"
+    assert find_fatal_error("2026-01-01 C | etcdmain: no space\n") == "etcdmain: no space"
     later = FATAL + "\nelected a leader" * 20
-    assert fatal_error(later) == ""
-    assert fatal_error(later, restarted=True) == fatal_error(FATAL)
+    assert find_fatal_error(later) == ""
+    assert find_fatal_error(later, restarted=True) == find_fatal_error(FATAL)
 
 
 def test_etcds_own_error_is_the_reason_and_a_start_stays_possible() -> None:
-    told = conclude(survey(crashing(last_error="bind: in use")), RecoverOptions())
+    told = diagnose_and_verify(survey(crashing(last_error="bind: in use")), RecoverOptions())
     assert told.diagnosis.why == "etcd1: etcd exits on intact data: bind: in use"
     assert told.diagnosis.remedy is Remedy.START and told.next.startswith("Next: fix that error")
 
@@ -57,7 +57,7 @@ def test_a_cause_that_is_still_there_blocks_the_start(
 
 def test_an_image_older_than_the_data_is_named_although_it_has_written_to_the_wal() -> None:
     one = crashing(last_error="cluster cannot be downgraded", signs=(LastWrite("0.wal", 2_000_000_000),))
-    told = conclude(survey(replace(one, db=replace(one.db, cluster_version="3.5.0"))), RecoverOptions())
+    told = diagnose_and_verify(survey(replace(one, db=replace(one.db, cluster_version="3.5.0"))), RecoverOptions())
     assert told.next.startswith("Recovery is blocked: etcd1: its image etcd:v3.4.23 is etcd 3.4")
 
 
@@ -76,7 +76,7 @@ def live(**more: object) -> NodeFacts:
 
 def test_fuller_data_beside_the_cluster_makes_it_degraded_unless_it_was_given_up() -> None:
     beside = live(other_data=(KeptData("/var/lib/etcd/member.bak/snap/db", revision=500),))
-    told = conclude(survey(beside), RecoverOptions())
+    told = diagnose_and_verify(survey(beside), RecoverOptions())
     assert told.exit_code == 10
     assert "`fleetrecover snapshot restore --replace-living etcd1:/var/lib/etcd/member.bak/snap/db`" in told.next
     given_up = live(other_data=(KeptData("/var/lib/etcd/member.given-up/snap/db", revision=500),))
@@ -85,6 +85,6 @@ def test_fuller_data_beside_the_cluster_makes_it_degraded_unless_it_was_given_up
 
 def test_a_restored_cluster_and_another_clusters_data_stay_quiet() -> None:
     one = live()
-    assert may_be_wiped(one) and not may_be_wiped(replace(one, status=replace(one.status, revision=400)))
+    assert may_have_started_empty(one) and not may_have_started_empty(replace(one, status=replace(one.status, revision=400)))
     ours, theirs = (Member(77, "m", (f"https://{address}:2380",)) for address in ("10.0.0.1", "10.9.9.9"))
-    assert is_fuller(one, 500, [ours]) and not is_fuller(one, 500, [theirs]) and not is_fuller(one, 5, [ours])
+    assert is_database_ahead_of_cluster(one, 500, [ours]) and not is_database_ahead_of_cluster(one, 500, [theirs]) and not is_database_ahead_of_cluster(one, 5, [ours])

@@ -16,8 +16,8 @@ from typing import Any
 
 from hypothesis import HealthCheck, Phase, given, settings, strategies as st
 
-from fleetrecover.docker.argv import from_argv, render, seccomp_profile, to_argv
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.argv import parse_docker_run_argv, format_docker_run, seccomp_profile, build_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect
 from tests.docker.dockerd import PrivateDockerd
 from tests.docker.generated import bodies
 from tests.docker.roundtrip import create, ours
@@ -29,10 +29,10 @@ PROFILE = "/profile.json"
 
 def lines(case: dict[str, Any], info: dict[str, Any]) -> dict[str, Any]:
     """What is made of an inspect document: the words of `docker create`, and the line for a person, by both ways."""
-    spec = from_inspect(case["container"], case["image"], info)
-    words = to_argv(spec, verb="create", detach=None, seccomp_file=PROFILE)
-    read = from_argv(words, files={PROFILE: seccomp_profile(spec) or ""})
-    return {"words": list(words), "line": render(spec), "again": render(read)}
+    spec = parse_inspect(case["container"], case["image"], info)
+    words = build_docker_run_argv(spec, verb="create", detach=None, seccomp_file=PROFILE)
+    read = parse_docker_run_argv(words, files={PROFILE: seccomp_profile(spec) or ""})
+    return {"words": list(words), "line": format_docker_run(spec), "again": format_docker_run(read)}
 
 
 def record() -> dict[str, Any]:

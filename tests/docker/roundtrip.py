@@ -8,8 +8,8 @@ import subprocess
 import tempfile
 from typing import Any
 
-from fleetrecover.docker.argv import env_file_lines, env_inherited, from_argv, seccomp_profile, to_argv
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.argv import env_file_lines, env_passed_by_name, parse_docker_run_argv, seccomp_profile, build_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.spec import ContainerSpec
 from tests.docker.dockerd import PrivateDockerd
 from tests.docker.generated import compare
@@ -33,10 +33,10 @@ def ours(
     if original["Config"].get("MacAddress"):
         client = daemon.clients[0]  # clients from 25 send it in a form that this daemon is too old for
     image = daemon.inspect_image(original["Image"])
-    spec = from_inspect(original, image, info)
-    line = to_argv(spec, verb="create", detach=None, seccomp_file="/p")
-    read = from_argv(line, files={"/p": seccomp_profile(spec) or ""})
-    assert to_argv(read, verb="create", detach=None, seccomp_file="/p") == line
+    spec = parse_inspect(original, image, info)
+    line = build_docker_run_argv(spec, verb="create", detach=None, seccomp_file="/p")
+    read = parse_docker_run_argv(line, files={"/p": seccomp_profile(spec) or ""})
+    assert build_docker_run_argv(read, verb="create", detach=None, seccomp_file="/p") == line
     assert read == spec or len(spec.entrypoint or ()) > 1
     rebuild(daemon, spec, client=client, secret=secret)
     try:
@@ -56,8 +56,8 @@ def rebuild(daemon: PrivateDockerd, spec: ContainerSpec, *, client: str, secret:
             variables.write("".join(f"{line}\n" for line in env_file_lines(spec)).encode())
             variables.seek(0)
             file = f"/dev/fd/{variables.fileno()}"
-            env = {name: value for name, value in env_inherited(spec).items() if value is not None}
-        line = list(to_argv(spec, verb="create", detach=None, env_file=file, seccomp_file=profile.name))
+            env = {name: value for name, value in env_passed_by_name(spec).items() if value is not None}
+        line = list(build_docker_run_argv(spec, verb="create", detach=None, env_file=file, seccomp_file=profile.name))
         line = ["--name=rebuilt" if word.startswith("--name=") else word for word in line]
         daemon.docker("create", "--pull=never", *line[2:], client=client, env=env, pass_fds=[variables.fileno()])
 

@@ -11,15 +11,15 @@ import pytest
 
 from fleetrecover.docker.argv import (
     env_file_lines,
-    env_inherited,
-    from_argv,
-    masked,
-    needs_api,
-    render,
+    env_passed_by_name,
+    parse_docker_run_argv,
+    mask_spec_secrets,
+    options_needing_newer_api,
+    format_docker_run,
     seccomp_profile,
-    secrets_of,
-    to_argv,
-    to_json,
+    list_spec_secrets,
+    build_docker_run_argv,
+    container_spec_to_json,
 )
 from fleetrecover.docker.parts import Device, DeviceRequest, Endpoint, Healthcheck, Mount, Port, Throttle, Ulimit
 from fleetrecover.docker.spec import ContainerSpec
@@ -54,10 +54,10 @@ CANONICAL = [
 @pytest.mark.parametrize("text", CANONICAL)
 def test_the_canonical_form_is_kept_word_for_word(text: str) -> None:
     line = tuple(shlex.split(text))
-    spec = from_argv(line)
-    assert set(to_argv(spec, detach=None)) == set(line)
-    assert from_argv(to_argv(spec, detach=None)) == spec
-    assert to_argv(from_argv(to_argv(spec, detach=None)), detach=None) == to_argv(spec, detach=None)
+    spec = parse_docker_run_argv(line)
+    assert set(build_docker_run_argv(spec, detach=None)) == set(line)
+    assert parse_docker_run_argv(build_docker_run_argv(spec, detach=None)) == spec
+    assert build_docker_run_argv(parse_docker_run_argv(build_docker_run_argv(spec, detach=None)), detach=None) == build_docker_run_argv(spec, detach=None)
 
 
 SPELLINGS = [
@@ -99,18 +99,18 @@ SPELLINGS = [
 
 
 def test_a_lone_dash_is_the_image_and_a_seccomp_profile_may_be_inline() -> None:
-    assert from_argv(("docker", "run", "-", "-d")) == ContainerSpec("-", command=("-d",))
+    assert parse_docker_run_argv(("docker", "run", "-", "-d")) == ContainerSpec("-", command=("-d",))
     profile = '{"defaultAction":"SCMP_ACT_ALLOW"}'
-    assert seccomp_profile(from_argv(("docker", "run", f"--security-opt=seccomp={profile}", "img"))) == profile
+    assert seccomp_profile(parse_docker_run_argv(("docker", "run", f"--security-opt=seccomp={profile}", "img"))) == profile
 
 
 @pytest.mark.parametrize(("one", "other"), SPELLINGS)
 def test_spellings_of_one_command_are_one_spec(one: str, other: str) -> None:
-    assert from_argv(shlex.split(one)) == from_argv(shlex.split(other))
+    assert parse_docker_run_argv(shlex.split(one)) == parse_docker_run_argv(shlex.split(other))
 
 
 def test_the_runbooks_rke_command_is_parsed() -> None:
-    spec = from_argv(
+    spec = parse_docker_run_argv(
         shlex.split(
             "docker run --name=etcd --restart=always -d --net=host -e ETCDCTL_API=3 --env ETCD_NAME=x"
             " -v /var/lib/etcd:/var/lib/rancher/etcd/:z --label io.rancher.rke.container.name=etcd"
@@ -145,7 +145,7 @@ def test_the_runbooks_rke_command_is_parsed() -> None:
 def test_an_unsupported_option_is_named(text: str, named: str) -> None:
     for files in (None, {"/another": ""}):
         with pytest.raises(Unsupported, match=named):
-            from_argv(shlex.split(text), files=files)
+            parse_docker_run_argv(shlex.split(text), files=files)
 
 
 @pytest.mark.parametrize(
@@ -165,26 +165,26 @@ def test_an_unsupported_option_is_named(text: str, named: str) -> None:
 )
 def test_arguments_that_docker_rejects_are_a_usage_error(text: str, said: str) -> None:
     with pytest.raises(UsageError, match=said):
-        from_argv(shlex.split(text))
+        parse_docker_run_argv(shlex.split(text))
 
 
 def test_files_named_by_options_are_read_from_the_supplied_contents() -> None:
     files = {"/e": "# no\nA=1\n\n  B= 2 \n", "/l": "x=y\n", "/p": '{ "defaultAction": "SCMP_ACT_ALLOW" }'}
     line = "docker run --env-file /e --label-file /l --security-opt seccomp=/p -e A=3 img"
-    spec = from_argv(shlex.split(line), files=files)
+    spec = parse_docker_run_argv(shlex.split(line), files=files)
     assert spec.env == ("A=1", "B= 2 ", "A=3")
     assert spec.environment == {"A": "3", "B": " 2 "}
     assert spec.label("x") == "y"
     assert seccomp_profile(spec) == '{"defaultAction":"SCMP_ACT_ALLOW"}'
     with pytest.raises(Unsupported, match="SecurityOpt"):
-        to_argv(spec)
-    assert "--security-opt=seccomp=/q" in to_argv(spec, seccomp_file="/q")
-    assert render(spec).startswith("cat > ./container-seccomp.json <<'END-OF-PROFILE'\n{")
+        build_docker_run_argv(spec)
+    assert "--security-opt=seccomp=/q" in build_docker_run_argv(spec, seccomp_file="/q")
+    assert format_docker_run(spec).startswith("cat > ./container-seccomp.json <<'END-OF-PROFILE'\n{")
 
 
 def test_the_environment_stays_off_the_command_line() -> None:
     spec = ContainerSpec("img", env=("A=secret1", "odd-name.x=secret2", "MULTI=two\nsecret3", "CR=secret4\r", "NONE"))
-    line = to_argv(spec, env_file="/dev/fd/3")
+    line = build_docker_run_argv(spec, env_file="/dev/fd/3")
     assert "secret" not in " ".join(line)
     assert [word for word in line if "env" in word] == [
         "--env-file=/dev/fd/3",
@@ -193,8 +193,8 @@ def test_the_environment_stays_off_the_command_line() -> None:
         "--env=NONE",
     ]
     assert env_file_lines(spec) == ("A=secret1", "odd-name.x=secret2")
-    assert env_inherited(spec) == {"MULTI": "two\nsecret3", "CR": "secret4\r", "NONE": None}
-    read = from_argv(line, files={"/dev/fd/3": "\n".join(env_file_lines(spec))})
+    assert env_passed_by_name(spec) == {"MULTI": "two\nsecret3", "CR": "secret4\r", "NONE": None}
+    read = parse_docker_run_argv(line, files={"/dev/fd/3": "\n".join(env_file_lines(spec))})
     assert set(read.env) == {"A=secret1", "odd-name.x=secret2", "MULTI", "CR", "NONE"}
 
 
@@ -218,18 +218,18 @@ def test_a_variable_uses_the_env_file_only_if_it_survives_unchanged(entry: str, 
     """The others the client takes from its own environment."""
     spec = ContainerSpec("img", env=(entry,))
     assert env_file_lines(spec) == ((entry,) if fits else ())
-    assert list(env_inherited(spec)) == ([] if fits else ["A"])
+    assert list(env_passed_by_name(spec)) == ([] if fits else ["A"])
 
 
 @pytest.mark.parametrize("entry", ["#A=1", "a b=1", "\u00e4=1", "=1"])
 def test_a_variable_name_invalid_in_both_env_file_and_shell_is_refused(entry: str) -> None:
     with pytest.raises(Unsupported, match="cannot be passed in an env file or through a shell"):
-        env_inherited(ContainerSpec("img", env=(entry,)))
+        env_passed_by_name(ContainerSpec("img", env=(entry,)))
 
 
 def test_a_variable_that_cannot_be_passed_is_named_without_its_value() -> None:
     with pytest.raises(Unsupported, match="a name") as caught:
-        to_argv(ContainerSpec("img", env=("a name=secret\n",)), env_file="/dev/fd/3")
+        build_docker_run_argv(ContainerSpec("img", env=("a name=secret\n",)), env_file="/dev/fd/3")
     assert "secret" not in caught.value.message
 
 
@@ -238,7 +238,7 @@ def test_masked_hides_what_looks_secret_and_leaves_paths() -> None:
         "img",
         env=("ETCD_ROOT_PASSWORD=x", "ETCDCTL_USER=root:x", "ETCDCTL_KEY=/etc/k.pem", "AWS_SECRET_ACCESS_KEY=x", "A=x"),
     )
-    assert [entry.partition("=")[2] for entry in masked(spec).env] == ["***", "***", "/etc/k.pem", "***", "***"]
+    assert [entry.partition("=")[2] for entry in mask_spec_secrets(spec).env] == ["***", "***", "/etc/k.pem", "***", "***"]
 
 
 def test_masking_hides_secrets_in_every_field() -> None:
@@ -255,10 +255,10 @@ def test_masking_hides_secrets_in_every_field() -> None:
             "http://u:hunter7@h",
         ),
     )
-    shown = repr(masked(spec))
+    shown = repr(mask_spec_secrets(spec))
     assert "hunter" not in shown
     assert all(kept in shown for kept in ("ETCD_NAME=n1", "/k.pem", "initial-cluster-token=t", "@h/x"))
-    told = " ".join(secrets_of(spec))
+    told = " ".join(list_spec_secrets(spec))
     assert all(f"hunter{number}" in told for number in range(2, 8))
     assert "n1" not in told
 
@@ -283,8 +283,8 @@ def test_masking_leaves_a_spec_without_secrets_unchanged() -> None:
             "k.pem",
         ),
     )
-    assert masked(spec) == spec
-    assert secrets_of(spec) == ()
+    assert mask_spec_secrets(spec) == spec
+    assert list_spec_secrets(spec) == ()
 
 
 @pytest.mark.parametrize(
@@ -307,10 +307,10 @@ def test_the_value_of_a_secret_flag_is_hidden_however_it_is_given(
 ) -> None:
     """In one word, in the next, or in a script. What is hidden is told, so that it is taken out of a log too."""
     spec = ContainerSpec("img", command=words)
-    assert masked(spec).command == shown
-    assert masked(replace(spec, command=None, entrypoint=words)).entrypoint == shown
-    assert any("hunter2" in secret for secret in secrets_of(spec)) == ("hunter2" in " ".join(words))
-    assert "hunter3" not in secrets_of(spec)
+    assert mask_spec_secrets(spec).command == shown
+    assert mask_spec_secrets(replace(spec, command=None, entrypoint=words)).entrypoint == shown
+    assert any("hunter2" in secret for secret in list_spec_secrets(spec)) == ("hunter2" in " ".join(words))
+    assert "hunter3" not in list_spec_secrets(spec)
 
 
 def test_secrets_are_listed_longest_first_without_ordinary_words() -> None:
@@ -318,7 +318,7 @@ def test_secrets_are_listed_longest_first_without_ordinary_words() -> None:
     spec = ContainerSpec(
         "img", env=("A=long", "B=longer-than-that", "C=yes", "D=a"), entrypoint=("x", "--token=longer")
     )
-    assert secrets_of(spec) == ("longer-than-that", "longer", "long")
+    assert list_spec_secrets(spec) == ("longer-than-that", "longer", "long")
 
 
 @pytest.mark.parametrize(
@@ -335,44 +335,44 @@ def test_secrets_are_listed_longest_first_without_ordinary_words() -> None:
 )
 def test_a_setting_that_no_docker_option_expresses_is_named(spec: ContainerSpec, named: str) -> None:
     with pytest.raises(Unsupported, match=named):
-        to_argv(spec)
+        build_docker_run_argv(spec)
 
 
 def test_a_start_in_the_foreground_is_kept_or_refused() -> None:
-    assert "--attach=stdin" in to_argv(ContainerSpec("i", attach=("stdin", "stderr")), detach=None)
-    assert "--detach" in to_argv(ContainerSpec("i", attach=()), detach=None)
-    assert "--detach" not in to_argv(ContainerSpec("i"), detach=None)
+    assert "--attach=stdin" in build_docker_run_argv(ContainerSpec("i", attach=("stdin", "stderr")), detach=None)
+    assert "--detach" in build_docker_run_argv(ContainerSpec("i", attach=()), detach=None)
+    assert "--detach" not in build_docker_run_argv(ContainerSpec("i"), detach=None)
     with pytest.raises(Unsupported, match="AttachStdin"):
-        to_argv(ContainerSpec("i", attach=()), verb="create", detach=None)
+        build_docker_run_argv(ContainerSpec("i", attach=()), verb="create", detach=None)
     with pytest.raises(Unsupported, match="AttachStdin"):
-        to_argv(ContainerSpec("i", interactive=True, attach=("stdout",)), detach=None)
-    assert to_argv(ContainerSpec("i", attach=()), verb="create") == ("docker", "create", "i")
+        build_docker_run_argv(ContainerSpec("i", interactive=True, attach=("stdout",)), detach=None)
+    assert build_docker_run_argv(ContainerSpec("i", attach=()), verb="create") == ("docker", "create", "i")
 
 
 def test_an_entrypoint_of_several_words_leads_the_command() -> None:
     spec = ContainerSpec("i", entrypoint=("tini", "--", "etcd"), command=("--name=x",))
-    assert to_argv(spec) == ("docker", "run", "--detach", "--entrypoint=tini", "i", "--", "etcd", "--name=x")
-    assert from_argv(to_argv(spec)).argv == spec.argv
+    assert build_docker_run_argv(spec) == ("docker", "run", "--detach", "--entrypoint=tini", "i", "--", "etcd", "--name=x")
+    assert parse_docker_run_argv(build_docker_run_argv(spec)).argv == spec.argv
 
 
 def test_podman_is_given_an_entrypoint_of_several_words_as_it_is() -> None:
     words = ContainerSpec("i", entrypoint=("tini", "--", "etcd"))
-    line = to_argv(words, cli="/usr/bin/podman")
+    line = build_docker_run_argv(words, cli="/usr/bin/podman")
     assert line == ("/usr/bin/podman", "run", "--detach", '--entrypoint=["tini", "--", "etcd"]', "i")
-    assert from_argv(line).entrypoint == words.entrypoint
-    assert "--entrypoint=tini" in to_argv(ContainerSpec("i", entrypoint=("tini",)), cli="podman")
+    assert parse_docker_run_argv(line).entrypoint == words.entrypoint
+    assert "--entrypoint=tini" in build_docker_run_argv(ContainerSpec("i", entrypoint=("tini",)), cli="podman")
     for odd in ("docker run --entrypoint '[\"tini\"]' i", "podman run --entrypoint '[tini' i"):
-        assert from_argv(shlex.split(odd)).entrypoint == (shlex.split(odd)[3],)
+        assert parse_docker_run_argv(shlex.split(odd)).entrypoint == (shlex.split(odd)[3],)
 
 
 def test_links_of_a_network_are_given_once() -> None:
     spec = ContainerSpec("i", network="lan", endpoint=Endpoint(links=("a:b", "c:d")), links=("a:b",))
-    assert [word for word in to_argv(spec) if "--link" in word] == ["--link=c:d", "--link=a:b"]
+    assert [word for word in build_docker_run_argv(spec) if "--link" in word] == ["--link=c:d", "--link=a:b"]
 
 
 def test_options_that_old_clients_lack_are_listed() -> None:
     assert (
-        needs_api(
+        options_needing_newer_api(
             ContainerSpec("i", binds=("/a:/b:z",), network="host", restart="always", ulimits=(Ulimit("a", 1, 1),))
         )
         == ()
@@ -385,7 +385,7 @@ def test_options_that_old_clients_lack_are_listed() -> None:
         more_networks=(("n", Endpoint()),),
         device_requests=(DeviceRequest("cdi", 0, ("vendor.com/gpu=0",)),),
     )
-    assert needs_api(spec) == (
+    assert options_needing_newer_api(spec) == (
         ("cgroupns", "1.41"),
         ("device, CDI name", "1.44"),
         ("mount", "1.30"),
@@ -396,8 +396,8 @@ def test_options_that_old_clients_lack_are_listed() -> None:
 
 def test_the_rendered_command_splits_back_into_its_arguments() -> None:
     spec = ContainerSpec("i", env=("A=a 'b' $c\n*",), command=("etcd", ""), publish=(Port("80"),), cpus=500_000_000)
-    text = render(spec)
-    assert shlex.split(text.replace("\\\n", "")) == list(to_argv(spec))
+    text = format_docker_run(spec)
+    assert shlex.split(text.replace("\\\n", "")) == list(build_docker_run_argv(spec))
     assert text.splitlines()[0] == "docker run \\"
     assert text.endswith("\n")
 
@@ -410,7 +410,7 @@ def test_the_json_has_only_fields_that_are_set() -> None:
         device_read_bps=(Throttle("/dev/sda", 1),),
         mounts=(Mount("bind", "/a", "/b", read_only=True), Mount("tmpfs", "", "/c")),
     )
-    assert to_json(spec) == {
+    assert container_spec_to_json(spec) == {
         "image": "i",
         "labels": {"a": "b"},
         "publish": [{"container": "80", "protocol": "tcp", "host": "8080"}],
@@ -428,7 +428,7 @@ NASTY = "$(touch pwned)`touch pwned`;touch pwned;'\"\\\n\x1b[2J\x9b2J\r%s%n& |\n
 def test_a_rendered_command_allows_no_shell_or_terminal_injection(tmp_path: Path) -> None:
     """Whatever a node says stands in it; sh gives the program exactly that."""
     spec = ContainerSpec(NASTY, env=(f"A={NASTY}",), labels=(("l", NASTY),), command=(NASTY, ""), hostname=NASTY)
-    text = render(spec)
+    text = format_docker_run(spec)
     assert not {"\x1b", "\x9b", "\r"} & set(text)
     (tmp_path / "docker").write_text('#!/bin/sh\nfor word; do printf "%s\\0" "$word"; done\n')
     (tmp_path / "docker").chmod(0o755)
@@ -441,15 +441,15 @@ def test_a_rendered_command_allows_no_shell_or_terminal_injection(tmp_path: Path
             cwd=tmp_path,
             env={"PATH": f"{tmp_path}:/bin"},
         )
-        assert done.stdout.decode().split("\0")[:-1] == list(to_argv(spec))[1:]
+        assert done.stdout.decode().split("\0")[:-1] == list(build_docker_run_argv(spec))[1:]
     assert [path.name for path in tmp_path.iterdir()] == ["docker"]
 
 
 def test_a_seccomp_profile_does_not_end_its_here_document(tmp_path: Path) -> None:
     profile = '{"a": "\nEND-OF-PROFILE\ntouch pwned\n"}'
-    text = render(ContainerSpec("i", security_opts=(f"seccomp={profile}",), name="n"))
+    text = format_docker_run(ContainerSpec("i", security_opts=(f"seccomp={profile}",), name="n"))
     with pytest.raises(Unsupported, match="has control characters"):
-        render(ContainerSpec("i", security_opts=('seccomp={"a": "\x1b"}',)))
+        format_docker_run(ContainerSpec("i", security_opts=('seccomp={"a": "\x1b"}',)))
     env = {"PATH": f"{tmp_path}:/bin"}
     (tmp_path / "docker").write_text("#!/bin/sh\n")
     (tmp_path / "docker").chmod(0o755)

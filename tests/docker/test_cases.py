@@ -10,19 +10,19 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import from_argv, render, to_argv
-from fleetrecover.docker.etcd_config import is_etcd
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.argv import parse_docker_run_argv, format_docker_run, build_docker_run_argv
+from fleetrecover.docker.etcd_config import is_etcd_container
+from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.rewrite import (
     Identity,
-    assert_no_force,
-    check_quarantine,
-    exchange_identity,
-    has_force,
-    identity_of,
-    joiner,
-    plain,
-    quarantine,
+    refuse_force_new_cluster,
+    require_isolated_if_forced,
+    replace_member_identity,
+    has_force_new_cluster,
+    extract_member_identity,
+    derive_joining_container,
+    derive_normal_container,
+    derive_isolated_container,
 )
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdCommand, EtcdConfig
@@ -37,26 +37,26 @@ INFO = {"Name": "node1", "LoggingDriver": "json-file", "DefaultRuntime": "runc"}
 def commands(document: Mapping[str, Any]) -> dict[str, str]:
     """The commands of a case: as it is, the survivor's reset and start, a joiner from its own and from another's."""
     info = INFO | {"CgroupVersion": "2" if document["container"].get("ImageManifestDescriptor") else "1"}
-    spec = from_inspect(document["container"], document["image"], info)
-    config = EtcdConfig.of(spec)
+    spec = parse_inspect(document["container"], document["image"], info)
+    config = EtcdConfig.from_spec(spec)
     members = {name: ",".join(urls) for name, urls in config.initial_cluster.items()} or {config.name: "http://a:2380"}
-    old = identity_of(spec, document["container"])
-    other, replaced = exchange_identity(spec, old, NEW) if old.addresses else (spec, ())
-    reset = quarantine(
+    old = extract_member_identity(spec, document["container"])
+    other, replaced = replace_member_identity(spec, old, NEW) if old.addresses else (spec, ())
+    reset = derive_isolated_container(
         spec, name="etcd-reset", data_host_path="/work/copy", wal_host_path="/work/wal-copy", labels=LABELS
     )
     return {
-        "command": render(spec),
-        "quarantine": render(reset),
-        "survivor": render(plain(spec, name="etcd", labels=LABELS)),
-        "joiner": render(joiner(spec, name="etcd", initial_cluster=members, labels=LABELS)),
-        "exchange": "".join(f"{item.text}\n" for item in replaced) + render(other),
+        "command": format_docker_run(spec),
+        "quarantine": format_docker_run(reset),
+        "survivor": format_docker_run(derive_normal_container(spec, name="etcd", labels=LABELS)),
+        "joiner": format_docker_run(derive_joining_container(spec, name="etcd", initial_cluster=members, labels=LABELS)),
+        "exchange": "".join(f"{item.text}\n" for item in replaced) + format_docker_run(other),
     }
 
 
 def load(name: str) -> tuple[dict[str, Any], ContainerSpec]:
     document: dict[str, Any] = json.loads((CASES / f"{name}.json").read_text())
-    return document, from_inspect(document["container"], document["image"], INFO)
+    return document, parse_inspect(document["container"], document["image"], INFO)
 
 
 @pytest.mark.parametrize("name", NAMES)
@@ -69,25 +69,25 @@ def test_commands_are_the_expected_ones(name: str) -> None:
 @pytest.mark.parametrize("name", NAMES)
 def test_the_command_line_is_read_back(name: str) -> None:
     _, spec = load(name)
-    assert from_argv(to_argv(spec, detach=None)) == spec
+    assert parse_docker_run_argv(build_docker_run_argv(spec, detach=None)) == spec
 
 
 @pytest.mark.parametrize("name", NAMES)
 def test_without_image_and_daemon_the_command_is_longer_but_reads_the_same_settings(name: str) -> None:
     document, spec = load(name)
-    alone = from_inspect(document["container"])
-    assert len(to_argv(alone)) >= len(to_argv(spec))
+    alone = parse_inspect(document["container"])
+    assert len(build_docker_run_argv(alone)) >= len(build_docker_run_argv(spec))
     assert alone.argv == spec.argv
     assert alone.environment == spec.environment
-    assert is_etcd(document["container"])
-    assert is_etcd(spec)
+    assert is_etcd_container(document["container"])
+    assert is_etcd_container(spec)
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("rke")])
 def test_rke_sees_no_difference_after_the_survivors_start(name: str) -> None:
     """What RKE's IsContainerUpgradable compares: image, entrypoint, command, environment, binds, security options."""
     document, spec = load(name)
-    rebuilt = plain(spec, name="etcd", labels=LABELS)
+    rebuilt = derive_normal_container(spec, name="etcd", labels=LABELS)
     config, host = document["container"]["Config"], document["container"]["HostConfig"]
     assert rebuilt.image == config["Image"]
     assert rebuilt.entrypoint is None
@@ -100,29 +100,29 @@ def test_rke_sees_no_difference_after_the_survivors_start(name: str) -> None:
 @pytest.mark.parametrize("name", NAMES)
 def test_only_the_isolated_container_has_the_force_flag(name: str) -> None:
     _, spec = load(name)
-    reset = quarantine(spec, name="q", data_host_path="/copy", wal_host_path="/wal", labels=LABELS)
-    check_quarantine(reset)
-    assert has_force(reset)
+    reset = derive_isolated_container(spec, name="q", data_host_path="/copy", wal_host_path="/wal", labels=LABELS)
+    require_isolated_if_forced(reset)
+    assert has_force_new_cluster(reset)
     assert reset.network == "none"
     assert not reset.restart
     assert not reset.publish
-    config = EtcdConfig.of(reset)
+    config = EtcdConfig.from_spec(reset)
     assert config.force_new_cluster
-    assert config.files == ()
+    assert config.tls_files == ()
     assert all(url.startswith("http://127.0.0.1:") for url in config.listen_client_urls + config.listen_peer_urls)
     assert config.initial_cluster == {config.name: ("http://127.0.0.1:2380",)}
-    for serving in (plain(reset, name="x", labels={}), plain(spec, name="x", labels={})):
-        assert_no_force(serving)
-    kept = {flag.name for flag in EtcdCommand.of(spec).flags} & {"name", "data-dir", "wal-dir", "quota-backend-bytes"}
-    before, after = EtcdCommand.of(spec), EtcdCommand.of(reset)
-    assert all(before.get(flag) == after.get(flag) for flag in kept)
+    for serving in (derive_normal_container(reset, name="x", labels={}), derive_normal_container(spec, name="x", labels={})):
+        refuse_force_new_cluster(serving)
+    kept = {flag.name for flag in EtcdCommand.from_spec(spec).flags} & {"name", "data-dir", "wal-dir", "quota-backend-bytes"}
+    before, after = EtcdCommand.from_spec(spec), EtcdCommand.from_spec(reset)
+    assert all(before.flag_value(flag) == after.flag_value(flag) for flag in kept)
 
 
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("rke")])
 def test_a_joiner_with_all_members_back_differs_in_the_state_alone(name: str) -> None:
     _, spec = load(name)
-    members = {name: ",".join(urls) for name, urls in reversed([*EtcdConfig.of(spec).initial_cluster.items()])}
-    rebuilt = joiner(spec, name="etcd", initial_cluster=members, labels={})
+    members = {name: ",".join(urls) for name, urls in reversed([*EtcdConfig.from_spec(spec).initial_cluster.items()])}
+    rebuilt = derive_joining_container(spec, name="etcd", initial_cluster=members, labels={})
     changed = set(rebuilt.command or ()) ^ set(spec.command or ())
     assert changed == {"--initial-cluster-state=existing", "--initial-cluster-state=new"}
     assert replace(rebuilt, command=spec.command, labels=spec.labels) == spec
@@ -131,14 +131,14 @@ def test_a_joiner_with_all_members_back_differs_in_the_state_alone(name: str) ->
 @pytest.mark.parametrize("name", [name for name in NAMES if name.startswith("rke")])
 def test_an_identity_exchange_replaces_the_old_identity_and_keeps_other_members(name: str) -> None:
     document, spec = load(name)
-    old = identity_of(spec, document["container"])
-    other, replaced = exchange_identity(spec, old, NEW)
-    assert identity_of(other).addresses == ("10.9.9.9",)
-    assert EtcdConfig.of(other).name == "etcd-new"
-    back, again = exchange_identity(other, NEW, old)
+    old = extract_member_identity(spec, document["container"])
+    other, replaced = replace_member_identity(spec, old, NEW)
+    assert extract_member_identity(other).addresses == ("10.9.9.9",)
+    assert EtcdConfig.from_spec(other).name == "etcd-new"
+    back, again = replace_member_identity(other, NEW, old)
     assert back == spec
     assert len(again) == len(replaced)
-    members = EtcdConfig.of(spec).initial_cluster
+    members = EtcdConfig.from_spec(spec).initial_cluster
     for member, urls in members.items():
         if member != old.name:
-            assert EtcdConfig.of(other).initial_cluster[member] == urls
+            assert EtcdConfig.from_spec(other).initial_cluster[member] == urls

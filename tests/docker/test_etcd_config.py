@@ -6,18 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.docker.etcd_config import change, is_etcd
+from fleetrecover.docker.etcd_config import set_etcd_flags, is_etcd_container
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import (
     EtcdCommand,
     EtcdConfig,
     TlsFiles,
-    binary_at,
-    client_endpoint,
-    etcdctl_tls,
-    parse_cluster,
-    show_cluster,
+    find_etcd_binary_index,
+    local_client_url,
+    etcdctl_tls_files,
+    parse_initial_cluster,
+    format_initial_cluster,
 )
 
 
@@ -26,7 +26,7 @@ def etcd(*words: str, env: tuple[str, ...] = (), image: ImageConfig | None = Non
 
 
 def test_flags_are_parsed_in_every_spelling_and_order() -> None:
-    config = EtcdConfig.of(
+    config = EtcdConfig.from_spec(
         etcd(
             "-data-dir",
             "/d",
@@ -52,7 +52,7 @@ def test_flags_are_parsed_in_every_spelling_and_order() -> None:
 
 
 def test_flags_win_over_variables_and_empty_variables_do_not_count() -> None:
-    config = EtcdConfig.of(
+    config = EtcdConfig.from_spec(
         etcd("--name=flag", env=("ETCD_NAME=variable", "ETCD_DATA_DIR=/v", "ETCD_WAL_DIR=", "ETCD_FORCE_NEW_CLUSTER=1"))
     )
     assert (config.name, config.data_dir, config.wal_dir) == ("flag", "/v", "")
@@ -60,7 +60,7 @@ def test_flags_win_over_variables_and_empty_variables_do_not_count() -> None:
 
 
 def test_defaults_are_etcds_and_paths_are_absolute() -> None:
-    config = EtcdConfig.of(etcd(image=ImageConfig(workdir="/srv")))
+    config = EtcdConfig.from_spec(etcd(image=ImageConfig(workdir="/srv")))
     assert (config.name, config.data_dir) == ("default", "/srv/default.etcd")
     assert config.listen_client_urls == ("http://localhost:2379",)
     assert config.state == "new"
@@ -71,8 +71,8 @@ def test_the_images_environment_counts() -> None:
         env=("ETCD_NAME=given", "ETCD_GONE"),
         image=ImageConfig(env=("ETCD_NAME=image", "ETCD_DATA_DIR=/i", "ETCD_GONE=1")),
     )
-    assert EtcdConfig.of(spec).name == "given"
-    assert EtcdConfig.of(spec).data_dir == "/i"
+    assert EtcdConfig.from_spec(spec).name == "given"
+    assert EtcdConfig.from_spec(spec).data_dir == "/i"
     assert "ETCD_GONE" not in spec.environment
 
 
@@ -93,22 +93,22 @@ def test_the_images_environment_counts() -> None:
 )
 def test_an_unparsable_etcd_command_is_refused_with_the_cause(spec: ContainerSpec, named: str) -> None:
     with pytest.raises(Unsupported, match=named):
-        EtcdConfig.of(spec)
+        EtcdConfig.from_spec(spec)
 
 
 def test_etcd_is_distinguished_from_helper_containers() -> None:
-    assert is_etcd(etcd())
-    assert is_etcd(ContainerSpec("img", command=("tini", "--", "etcd")))
-    assert is_etcd(ContainerSpec("img", command=("sh", "-c", "exec /bin/etcd --name=x")))
-    assert is_etcd(ContainerSpec("q.io/coreos/etcd:v3", command=("--name=x",)))
-    assert is_etcd({"Config": {"Cmd": ["etcd"]}})
-    assert is_etcd({"Path": "/usr/local/bin/etcd", "Args": []})
-    assert not is_etcd(
+    assert is_etcd_container(etcd())
+    assert is_etcd_container(ContainerSpec("img", command=("tini", "--", "etcd")))
+    assert is_etcd_container(ContainerSpec("img", command=("sh", "-c", "exec /bin/etcd --name=x")))
+    assert is_etcd_container(ContainerSpec("q.io/coreos/etcd:v3", command=("--name=x",)))
+    assert is_etcd_container({"Config": {"Cmd": ["etcd"]}})
+    assert is_etcd_container({"Path": "/usr/local/bin/etcd", "Args": []})
+    assert not is_etcd_container(
         ContainerSpec("rancher/rke-tools", command=("/opt/rke-tools/rke-etcd-backup", "etcd-backup", "save"))
     )
-    assert not is_etcd(ContainerSpec("q.io/coreos/etcd:v3", command=("etcdctl", "get", "etcd")))
-    assert not is_etcd(ContainerSpec("img", command=("kube-apiserver", "--etcd-servers=x")))
-    assert not is_etcd({"Config": {"Image": "nginx"}})
+    assert not is_etcd_container(ContainerSpec("q.io/coreos/etcd:v3", command=("etcdctl", "get", "etcd")))
+    assert not is_etcd_container(ContainerSpec("img", command=("kube-apiserver", "--etcd-servers=x")))
+    assert not is_etcd_container({"Config": {"Image": "nginx"}})
 
 
 IMAGE = "q.io/coreos/etcd:v3"
@@ -132,14 +132,14 @@ IMAGE = "q.io/coreos/etcd:v3"
     ],
 )
 def test_an_etcd_image_started_with_its_own_script_counts_as_etcd(document: dict[str, object], etcds: bool) -> None:
-    assert is_etcd(document) is etcds
+    assert is_etcd_container(document) is etcds
 
 
 def test_changing_a_flag_keeps_its_position_spelling_and_other_arguments() -> None:
     spec = etcd(
         "-name", "a", "--odd", "--data-dir=/d", "--name=b", "--quota-backend-bytes", "5", env=("X=1", "ETCD_NAME=c")
     )
-    changed = change(spec, {"name": "z", "quota-backend-bytes": "6", "wal-dir": "/w", "odd": None})
+    changed = set_etcd_flags(spec, {"name": "z", "quota-backend-bytes": "6", "wal-dir": "/w", "odd": None})
     assert changed.command == (
         "/usr/local/bin/etcd",
         "-name",
@@ -154,30 +154,30 @@ def test_changing_a_flag_keeps_its_position_spelling_and_other_arguments() -> No
 
 def test_a_setting_given_as_a_variable_is_changed_without_adding_a_flag() -> None:
     spec = etcd("--data-dir=/d", env=("ETCD_NAME=c", "ETCD_DATA_DIR=/old", "ETCD_EMPTY="))
-    changed = change(spec, {"name": "z", "data-dir": "/new", "empty": "1"})
+    changed = set_etcd_flags(spec, {"name": "z", "data-dir": "/new", "empty": "1"})
     assert changed.env == ("ETCD_NAME=z",)
     assert changed.command == ("/usr/local/bin/etcd", "--data-dir=/new", "--empty=1")
-    assert change(spec, {"name": None}).env == ("ETCD_DATA_DIR=/old", "ETCD_EMPTY=")
+    assert set_etcd_flags(spec, {"name": None}).env == ("ETCD_DATA_DIR=/old", "ETCD_EMPTY=")
 
 
 def test_a_variable_of_the_image_is_overridden_or_unset() -> None:
     spec = etcd(image=ImageConfig(env=("ETCD_NAME=image", "ETCD_CERT_FILE=/c")))
-    changed = change(spec, {"name": "z", "cert-file": None})
+    changed = set_etcd_flags(spec, {"name": "z", "cert-file": None})
     assert set(changed.env) == {"ETCD_NAME=z", "ETCD_CERT_FILE"}
     assert "ETCD_CERT_FILE" not in changed.environment
 
 
 def test_flags_in_the_entrypoint_are_changed_there() -> None:
     spec = ContainerSpec("img", entrypoint=("etcd", "--name=a"), command=("--data-dir=/d",))
-    assert change(spec, {"data-dir": "/e"}).entrypoint == ("etcd", "--name=a")
-    changed = change(spec, {"name": "b"})
+    assert set_etcd_flags(spec, {"data-dir": "/e"}).entrypoint == ("etcd", "--name=a")
+    changed = set_etcd_flags(spec, {"name": "b"})
     assert (changed.entrypoint, changed.command) == (("etcd",), ("--name=b", "--data-dir=/d"))
     image = ImageConfig(entrypoint=("tini", "--", "etcd"), command=("--name=a",))
     spec = ContainerSpec("img", from_image=image)
-    assert change(spec, {"name": "a"}) == spec
-    changed = change(spec, {"name": "b"})
+    assert set_etcd_flags(spec, {"name": "a"}) == spec
+    changed = set_etcd_flags(spec, {"name": "b"})
     assert (changed.entrypoint, changed.command) == (None, ("--name=b",))
-    changed = change(spec, {"name": None})
+    changed = set_etcd_flags(spec, {"name": None})
     assert changed.argv == ("tini", "--", "etcd")
 
 
@@ -185,23 +185,23 @@ def test_an_entrypoint_that_was_given_keeps_its_command() -> None:
     """The image's own is not used beside it, even where it has the same words."""
     image = ImageConfig(entrypoint=("tini",), command=("etcd", "--name=a"))
     spec = ContainerSpec("img", entrypoint=("tini",), command=("etcd", "--name=b"), from_image=image)
-    assert change(spec, {"name": "a"}).command == ("etcd", "--name=a")
+    assert set_etcd_flags(spec, {"name": "a"}).command == ("etcd", "--name=a")
     alone = ContainerSpec("img", entrypoint=("etcd",), command=("--name=b",), from_image=image)
-    assert (change(alone, {"name": None}).entrypoint, change(alone, {"name": None}).command) == (("etcd",), None)
-    assert change(ContainerSpec("img", entrypoint=("etcd", "--x")), {"x": None}).command is None
+    assert (set_etcd_flags(alone, {"name": None}).entrypoint, set_etcd_flags(alone, {"name": None}).command) == (("etcd",), None)
+    assert set_etcd_flags(ContainerSpec("img", entrypoint=("etcd", "--x")), {"x": None}).command is None
 
 
 def test_changing_a_duplicated_variable_leaves_one_entry() -> None:
     """Docker takes the last."""
-    changed = change(etcd(env=("ETCD_NAME=a", "X=1", "ETCD_NAME=b", "ETCD_NAME=c")), {"name": "z"})
+    changed = set_etcd_flags(etcd(env=("ETCD_NAME=a", "X=1", "ETCD_NAME=b", "ETCD_NAME=c")), {"name": "z"})
     assert changed.env == ("ETCD_NAME=z", "X=1")
 
 
 def test_a_parsed_command_keeps_its_exact_arguments() -> None:
     spec = etcd("--a=b=c", "-d", "e", "--pre-vote", "--x", "--y=")
-    assert EtcdCommand.of(spec).argv == spec.argv
-    assert EtcdCommand.of(spec).get("a") == "b=c"
-    assert EtcdCommand.of(spec).get("x") == "true"
+    assert EtcdCommand.from_spec(spec).argv == spec.argv
+    assert EtcdCommand.from_spec(spec).flag_value("a") == "b=c"
+    assert EtcdCommand.from_spec(spec).flag_value("x") == "true"
 
 
 @pytest.mark.parametrize(
@@ -219,12 +219,12 @@ def test_a_parsed_command_keeps_its_exact_arguments() -> None:
     ],
 )
 def test_the_client_endpoint_is_derived_from_the_listen_urls(listen: str, endpoint: str) -> None:
-    assert client_endpoint(EtcdConfig.of(etcd(f"--listen-client-urls={listen}"))) == endpoint
+    assert local_client_url(EtcdConfig.from_spec(etcd(f"--listen-client-urls={listen}"))) == endpoint
 
 
 def test_an_etcd_without_an_http_listener_is_unsupported() -> None:
     with pytest.raises(Unsupported, match="unix:///x: no http or https"):
-        client_endpoint(EtcdConfig.of(etcd("--listen-client-urls=unix:///x")))
+        local_client_url(EtcdConfig.from_spec(etcd("--listen-client-urls=unix:///x")))
 
 
 @pytest.mark.parametrize(
@@ -240,50 +240,50 @@ def test_an_etcd_without_an_http_listener_is_unsupported() -> None:
     ],
 )
 def test_only_known_wrappers_may_precede_the_etcd_binary(words: tuple[str, ...], at: int | None) -> None:
-    assert binary_at(words) == at
+    assert find_etcd_binary_index(words) == at
 
 
 def test_bare_flags_count_as_etcd_flags_only_if_the_image_starts_etcd() -> None:
     """And only there: the same words beside an image that starts something else are nobody's."""
     flags = ("--name=a", "--data-dir=/d")
-    config = EtcdConfig.of(ContainerSpec("q.io/coreos/etcd:3", command=flags))
+    config = EtcdConfig.from_spec(ContainerSpec("q.io/coreos/etcd:3", command=flags))
     assert (config.name, config.data_dir) == ("a", "/d")
     for odd in (ContainerSpec("img", command=flags), ContainerSpec("q.io/coreos/etcd:3", command=("run", *flags))):
         with pytest.raises(Unsupported, match="does not run etcd directly"):
-            EtcdConfig.of(odd)
+            EtcdConfig.from_spec(odd)
 
 
 def test_explicit_settings_come_from_flags_and_nonempty_etcd_variables() -> None:
     """A flag that is known takes the next word, whatever it looks like; an empty variable is none."""
     spec = etcd("--name", "-odd", "--cert-file=", env=("PATH=/bin", "ETCD_WAL_DIR=", "ETCD_KEY_FILE=/k"))
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     assert config.given == {"name": "-odd", "cert-file": "", "key-file": "/k"}
-    assert (config.files, config.flags) == (("/k",), ("name", "cert-file"))
-    assert EtcdConfig.of(etcd("--discovery-token=t")).discovery == "t"
+    assert (config.tls_files, config.flags) == (("/k",), ("name", "cert-file"))
+    assert EtcdConfig.from_spec(etcd("--discovery-token=t")).discovery == "t"
 
 
 def test_etcdctl_uses_its_own_tls_variables_or_the_servers_files() -> None:
     server = ("--listen-client-urls=https://0.0.0.0:2379", "--cert-file=/c", "--key-file=/k", "--trusted-ca-file=/a")
-    assert etcdctl_tls(etcd(*server)) == TlsFiles("/a", "/c", "/k")
+    assert etcdctl_tls_files(etcd(*server)) == TlsFiles("/a", "/c", "/k")
     own = ("ETCDCTL_CACERT=/1", "ETCDCTL_CERT=/2", "ETCDCTL_KEY=/3")
-    assert etcdctl_tls(etcd(*server, env=own)) == TlsFiles("/1", "/2", "/3")
-    assert etcdctl_tls(etcd(*server, env=own[:1])) == TlsFiles("/1", "", "")
-    assert etcdctl_tls(etcd(*server, env=own[1:])) == TlsFiles("", "/2", "/3")
-    assert etcdctl_tls(etcd()) is None
+    assert etcdctl_tls_files(etcd(*server, env=own)) == TlsFiles("/1", "/2", "/3")
+    assert etcdctl_tls_files(etcd(*server, env=own[:1])) == TlsFiles("/1", "", "")
+    assert etcdctl_tls_files(etcd(*server, env=own[1:])) == TlsFiles("", "/2", "/3")
+    assert etcdctl_tls_files(etcd()) is None
     behind = ContainerSpec("img", command=("sh", "-c", " ".join(("etcd", *server))))
-    assert etcdctl_tls(behind, EtcdConfig.read(behind)) == TlsFiles("/a", "/c", "/k")
+    assert etcdctl_tls_files(behind, EtcdConfig.parse_for_reading(behind)) == TlsFiles("/a", "/c", "/k")
 
 
 @pytest.mark.parametrize(("member", "text"), [("a,b", "a"), ("a=b", "a"), ("a", "=http://x:1"), ("a", "http://x:1")])
 def test_a_member_name_invalid_in_initial_cluster_is_refused(member: str, text: str) -> None:
     with pytest.raises(Unsupported):
-        show_cluster({member: "http://x:1"}) if member != "a" else parse_cluster(text)
+        format_initial_cluster({member: "http://x:1"}) if member != "a" else parse_initial_cluster(text)
 
 
 def test_deprecated_flag_names_are_read_as_their_replacements() -> None:
-    old = EtcdConfig.of(etcd("--ca-file=/ca", "--peer-ca-file=/peer", "--discovery-srv=example.com"))
+    old = EtcdConfig.from_spec(etcd("--ca-file=/ca", "--peer-ca-file=/peer", "--discovery-srv=example.com"))
     assert (old.ca_file, old.peer_ca_file, old.discovery) == ("/ca", "/peer", "example.com")
-    both = EtcdConfig.of(
+    both = EtcdConfig.from_spec(
         etcd("--ca-file=/ca", "--trusted-ca-file=/new", "--discovery=d", "--discovery-srv=example.com")
     )
     assert (both.ca_file, both.discovery) == ("/new", "d")
@@ -291,12 +291,12 @@ def test_deprecated_flag_names_are_read_as_their_replacements() -> None:
 
 def test_initial_cluster_is_formatted_from_strings_and_lists() -> None:
     assert (
-        show_cluster({"a": "http://x:1, http://y:1, ", "b": ("http://z:1",)})
+        format_initial_cluster({"a": "http://x:1, http://y:1, ", "b": ("http://z:1",)})
         == "a=http://x:1,a=http://y:1,b=http://z:1"
     )
 
 
 @pytest.mark.parametrize(("given", "meant"), [("/d", "/d"), ("d", "/work/d")])
 def test_only_relative_directories_are_resolved_against_the_workdir(given: str, meant: str) -> None:
-    config = EtcdConfig.of(replace(etcd(f"--data-dir={given}", f"--wal-dir={given}/wal"), workdir="/work"))
+    config = EtcdConfig.from_spec(replace(etcd(f"--data-dir={given}", f"--wal-dir={given}/wal"), workdir="/work"))
     assert (config.data_dir, config.wal_dir) == (meant, f"{meant}/wal")

@@ -13,17 +13,17 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.options import TABLE
 from fleetrecover.docker.spec import DERIVED, SPECIAL
 from fleetrecover.errors import Unsupported
-from fleetrecover.util.text import words
+from fleetrecover.util.text import split_words
 
 FIELDS: dict[str, list[str]] = json.loads((Path(__file__).parent / "fields.json").read_text())
 CASE = json.loads((Path(__file__).parent / "cases" / "rke-k8s1.30.json").read_text())
 REFUSED = {
     ("HostConfig", key)
-    for key in words(
+    for key in split_words(
         "Capabilities Cgroup CpuCount CpuPercent DiskQuota IOMaximumBandwidth IOMaximumIOps InitPath KernelMemoryTCP"
     )
 }
@@ -45,9 +45,9 @@ def test_a_refused_field_is_named(section: str, key: str) -> None:
     document = copy.deepcopy(CASE["container"])
     document[section][key] = "x"
     with pytest.raises(Unsupported, match=rf"{section}\.{key}: 'x'"):
-        from_inspect(document, CASE["image"])
+        parse_inspect(document, CASE["image"])
     document[section][key] = None
-    from_inspect(document, CASE["image"])
+    parse_inspect(document, CASE["image"])
 
 
 def test_every_derived_field_says_why() -> None:

@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.inspect import as_far_as_known, from_inspect
-from fleetrecover.docker.options import read_device
+from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect_leniently, parse_inspect
+from fleetrecover.docker.options import parse_inspect_device
 from fleetrecover.docker.parts import Device, Endpoint, Healthcheck
-from fleetrecover.docker.spec import host_path, normal_reference
+from fleetrecover.docker.spec import container_to_host_path, normalize_image_reference
 from fleetrecover.errors import FormatError, Refused, Unsupported
 
 CASE = json.loads((Path(__file__).parent / "cases" / "rke-k8s1.24-non-root.json").read_text())
@@ -71,17 +71,17 @@ def container(**changes: Any) -> dict[str, Any]:
 )
 def test_a_field_that_cannot_be_reproduced_is_named_with_its_value(changes: dict[str, Any], named: str) -> None:
     with pytest.raises(Unsupported, match=named):
-        from_inspect(container(**changes), CASE["image"])
+        parse_inspect(container(**changes), CASE["image"])
 
 
 def test_an_empty_unknown_field_is_ignored() -> None:
-    from_inspect(container(HostConfig__Future=None, Config__Future=[], NetworkSettings__Future={"a": 0}), CASE["image"])
+    parse_inspect(container(HostConfig__Future=None, Config__Future=[], NetworkSettings__Future={"a": 0}), CASE["image"])
 
 
 @pytest.mark.parametrize("document", [{}, {"Config": {}}, {"Config": {}, "HostConfig": []}])
 def test_an_invalid_inspect_document_is_a_format_error(document: dict[str, Any]) -> None:
     with pytest.raises(FormatError):
-        from_inspect(document)
+        parse_inspect(document)
 
 
 def _mounts(change: dict[str, Any]) -> list[dict[str, Any]]:
@@ -101,27 +101,27 @@ def _mounts(change: dict[str, Any]) -> list[dict[str, Any]]:
 )
 def test_binds_and_mounts_must_agree(mounts: list[dict[str, Any]], said: str) -> None:
     with pytest.raises(Refused, match=said):
-        from_inspect(container(Mounts=mounts), CASE["image"])
+        parse_inspect(container(Mounts=mounts), CASE["image"])
 
 
 def test_the_id_is_used_when_the_tag_has_moved() -> None:
     reference = CASE["container"]["Config"]["Image"]
-    assert from_inspect(CASE["container"], CASE["image"]).image == reference
+    assert parse_inspect(CASE["container"], CASE["image"]).image == reference
     untagged = {**CASE["image"], "RepoTags": []}
-    assert from_inspect(CASE["container"], untagged).image == CASE["container"]["Image"]
+    assert parse_inspect(CASE["container"], untagged).image == CASE["container"]["Image"]
     newer = {**CASE["image"], "Id": "sha256:" + "9" * 64}
-    moved = from_inspect(CASE["container"], newer)
+    moved = parse_inspect(CASE["container"], newer)
     assert moved.image == CASE["container"]["Image"]
     assert moved.from_image is None
-    assert from_inspect(CASE["container"]).image == reference
+    assert parse_inspect(CASE["container"]).image == reference
 
 
 def test_references_are_compared_in_full() -> None:
-    assert normal_reference("etcd") == "docker.io/library/etcd:latest"
-    assert normal_reference("index.docker.io/a/b:1") == normal_reference("a/b:1")
-    assert normal_reference("localhost:5000/etcd") == "localhost:5000/etcd:latest"
-    assert normal_reference("q.io/a/b:1@sha256:ff") == "q.io/a/b@sha256:ff"
-    assert normal_reference("sha256:" + "a" * 64) == "sha256:" + "a" * 64
+    assert normalize_image_reference("etcd") == "docker.io/library/etcd:latest"
+    assert normalize_image_reference("index.docker.io/a/b:1") == normalize_image_reference("a/b:1")
+    assert normalize_image_reference("localhost:5000/etcd") == "localhost:5000/etcd:latest"
+    assert normalize_image_reference("q.io/a/b:1@sha256:ff") == "q.io/a/b@sha256:ff"
+    assert normalize_image_reference("sha256:" + "a" * 64) == "sha256:" + "a" * 64
 
 
 def test_image_defaults_are_omitted_and_explicit_settings_retained() -> None:
@@ -149,7 +149,7 @@ def test_image_defaults_are_omitted_and_explicit_settings_retained() -> None:
         Config__Entrypoint=["/bin/a", "b"],
         Config__Cmd=["c"],
     )
-    spec = from_inspect(same, image)
+    spec = parse_inspect(same, image)
     assert (spec.entrypoint, spec.command) == (None, None)
     assert (spec.user, spec.workdir, spec.stop_signal) == ("", "", "")
     assert spec.env == ("Z=1",)
@@ -158,13 +158,13 @@ def test_image_defaults_are_omitted_and_explicit_settings_retained() -> None:
     assert spec.healthcheck == Healthcheck(interval=9)
     assert spec.argv == ("/bin/a", "b", "c")
     assert spec.environment == {"PATH": "/bin", "A": "1", "Z": "1"}
-    given = from_inspect(container(Config__Entrypoint=["/bin/a", "b"], Config__Cmd=["z"]), image)
+    given = parse_inspect(container(Config__Entrypoint=["/bin/a", "b"], Config__Cmd=["z"]), image)
     assert (given.entrypoint, given.command) == (None, ("z",))
-    taken = from_inspect(container(Config__Entrypoint=None, Config__Cmd=["z"]), image)
+    taken = parse_inspect(container(Config__Entrypoint=None, Config__Cmd=["z"]), image)
     assert (taken.entrypoint, taken.command) == ((), ("z",))
-    alone = from_inspect(container(Config__Entrypoint=["/bin/a", "b"], Config__Cmd=None), image)
+    alone = parse_inspect(container(Config__Entrypoint=["/bin/a", "b"], Config__Cmd=None), image)
     assert (alone.entrypoint, alone.command) == (("/bin/a", "b"), None)
-    assert from_inspect(container(Config__Env=["A=1", "PATH=/bin"]), image).env == ("A=1",)
+    assert parse_inspect(container(Config__Env=["A=1", "PATH=/bin"]), image).env == ("A=1",)
 
 
 def test_daemon_defaults_are_omitted_if_they_are_known() -> None:
@@ -177,30 +177,30 @@ def test_daemon_defaults_are_omitted_if_they_are_known() -> None:
         HostConfig__MemorySwap=200,
     )
     info = {"Name": "node1", "DefaultRuntime": "kata", "LoggingDriver": "journald", "CgroupVersion": "1"}
-    known = from_inspect(document, CASE["image"], info)
+    known = parse_inspect(document, CASE["image"], info)
     assert (known.hostname, known.runtime, known.log_driver, known.cgroupns) == ("", "", "", "")
     assert (known.shm_size, known.ipc, known.memory_swap) == (0, "", 0)
-    unknown = from_inspect(document, CASE["image"])
+    unknown = parse_inspect(document, CASE["image"])
     assert (unknown.hostname, unknown.runtime) == ("node1", "kata")
     assert (unknown.log_driver, unknown.cgroupns) == ("journald", "host")
-    other = from_inspect(document, CASE["image"], {**info, "LoggingDriver": "local", "CgroupVersion": "2"})
+    other = parse_inspect(document, CASE["image"], {**info, "LoggingDriver": "local", "CgroupVersion": "2"})
     assert (other.log_driver, other.cgroupns) == ("journald", "host")
-    plain = from_inspect(CASE["container"], CASE["image"], {"Name": "node1", "LoggingDriver": "journald"})
+    plain = parse_inspect(CASE["container"], CASE["image"], {"Name": "node1", "LoggingDriver": "journald"})
     assert plain.log_driver == "json-file"
 
 
 def test_host_names_that_the_daemon_chose_are_left_out() -> None:
     short = CASE["container"]["Id"][:12]
     bridge = {"HostConfig__NetworkMode": "default", "NetworkSettings__Networks": {"bridge": {}}}
-    assert from_inspect(container(Config__Hostname=short, **bridge)).hostname == ""
-    assert from_inspect(container(Config__Hostname="given", **bridge)).hostname == "given"
-    assert from_inspect(container(HostConfig__UTSMode="host")).hostname == ""
+    assert parse_inspect(container(Config__Hostname=short, **bridge)).hostname == ""
+    assert parse_inspect(container(Config__Hostname="given", **bridge)).hostname == "given"
+    assert parse_inspect(container(HostConfig__UTSMode="host")).hostname == ""
     shared = {"HostConfig__NetworkMode": "container:abc", "NetworkSettings__Networks": {}}
-    assert from_inspect(container(**shared)).hostname == ""
+    assert parse_inspect(container(**shared)).hostname == ""
     old = container(Config__Hostname="node1", Config__Domainname="example.com")
-    assert from_inspect(old).domainname == ""
-    assert from_inspect(old, None, {"Name": "node1.example.com"}).hostname == ""
-    assert from_inspect(old, None, {"Name": "other"}).domainname == "example.com"
+    assert parse_inspect(old).domainname == ""
+    assert parse_inspect(old, None, {"Name": "node1.example.com"}).hostname == ""
+    assert parse_inspect(old, None, {"Name": "other"}).domainname == "example.com"
 
 
 def test_network_endpoints_are_read_and_unsupported_ones_refused() -> None:
@@ -211,17 +211,17 @@ def test_network_endpoints_are_read_and_unsupported_ones_refused() -> None:
         "MacAddress": "02:42",
         "DNSNames": ["e"],
     }
-    spec = from_inspect(
+    spec = parse_inspect(
         container(HostConfig__NetworkMode="lan", NetworkSettings__Networks={"lan": given, "wan": {"GwPriority": 5}})
     )
     assert spec.endpoint == Endpoint(("e",), "10.1.1.1")
     assert spec.more_networks == (("wan", Endpoint(gw_priority=5)),)
     with pytest.raises(Unsupported, match=r"IPAMConfig\.Future"):
-        from_inspect(
+        parse_inspect(
             container(HostConfig__NetworkMode="lan", NetworkSettings__Networks={"lan": {"IPAMConfig": {"Future": "x"}}})
         )
     with pytest.raises(Unsupported, match="--network=host"):
-        from_inspect(container(NetworkSettings__Networks={"host": {}, "lan": {}}))
+        parse_inspect(container(NetworkSettings__Networks={"host": {}, "lan": {}}))
 
 
 def test_paths_are_found_on_the_host_by_the_longest_mount() -> None:
@@ -232,27 +232,27 @@ def test_paths_are_found_on_the_host_by_the_longest_mount() -> None:
         {"Type": "volume", "Name": "v", "Source": "/var/lib/docker/volumes/v/_data", "Destination": "/v", "RW": True},
         {"Type": "tmpfs", "Source": "", "Destination": "/x/t", "RW": True},
     ]
-    spec = from_inspect(container(HostConfig__Binds=binds, Mounts=mounts, HostConfig__Tmpfs={"/x/t": ""}))
-    assert host_path(spec, "/x/f") == "/a/f"
-    assert host_path(spec, "/x/y/f") == "/b/f"
-    assert host_path(spec, "/x/yy") == "/a/yy"
-    assert host_path(spec, "/x/y") == "/b"
-    assert host_path(spec, "/v/f") == "/var/lib/docker/volumes/v/_data/f"
-    assert host_path(spec, "/x/t/f") is None
-    assert host_path(spec, "/elsewhere") is None
+    spec = parse_inspect(container(HostConfig__Binds=binds, Mounts=mounts, HostConfig__Tmpfs={"/x/t": ""}))
+    assert container_to_host_path(spec, "/x/f") == "/a/f"
+    assert container_to_host_path(spec, "/x/y/f") == "/b/f"
+    assert container_to_host_path(spec, "/x/yy") == "/a/yy"
+    assert container_to_host_path(spec, "/x/y") == "/b"
+    assert container_to_host_path(spec, "/v/f") == "/var/lib/docker/volumes/v/_data/f"
+    assert container_to_host_path(spec, "/x/t/f") is None
+    assert container_to_host_path(spec, "/elsewhere") is None
 
 
 def test_an_anonymous_volume_bound_through_the_api_is_a_volume() -> None:
     mounts = [{"Type": "volume", "Name": "f" * 64, "Source": "/s", "Destination": "/anon", "RW": True}]
-    spec = from_inspect(container(HostConfig__Binds=["/anon"], Mounts=mounts))
+    spec = parse_inspect(container(HostConfig__Binds=["/anon"], Mounts=mounts))
     assert spec.binds == ()
-    assert "--volume=/anon" in to_argv(spec)
+    assert "--volume=/anon" in build_docker_run_argv(spec)
 
 
 def test_a_device_without_permissions_has_all_of_them() -> None:
     row = {"PathOnHost": "/dev/sda", "PathInContainer": "/dev/xvda"}
     for more in ({}, {"CgroupPermissions": ""}):
-        assert read_device({**row, **more}) == Device("/dev/sda", "/dev/xvda", "rwm")
+        assert parse_inspect_device({**row, **more}) == Device("/dev/sda", "/dev/xvda", "rwm")
 
 
 @pytest.mark.parametrize(
@@ -266,8 +266,8 @@ def test_a_device_without_permissions_has_all_of_them() -> None:
     ],
 )
 def test_an_unknown_field_leaves_the_rest_of_the_container_readable(changes: dict[str, Any]) -> None:
-    spec = as_far_as_known(container(**changes), CASE["image"])
-    assert spec == from_inspect(container(), CASE["image"])
+    spec = parse_inspect_leniently(container(**changes), CASE["image"])
+    assert spec == parse_inspect(container(), CASE["image"])
     assert next(iter(changes)).split("__")[-1] in spec.unknown
 
 
@@ -275,18 +275,18 @@ def test_a_mount_with_an_unknown_option_keeps_its_host_path() -> None:
     mount = {"Type": "bind", "Source": "/data", "Target": "/x", "BindOptions": {"CreateMountpoint": True}}
     document = container(HostConfig__Mounts=[mount])
     document["Mounts"].append({"Type": "bind", "Source": "/data", "Destination": "/x", "RW": True})
-    spec = as_far_as_known(document, CASE["image"])
-    assert host_path(spec, "/x/member") == "/data/member" and "CreateMountpoint" in spec.unknown
+    spec = parse_inspect_leniently(document, CASE["image"])
+    assert container_to_host_path(spec, "/x/member") == "/data/member" and "CreateMountpoint" in spec.unknown
 
 
 @pytest.mark.parametrize("umask", ["secure", "normal"])
 def test_the_fields_that_openeuler_adds_by_itself_are_known(umask: str) -> None:
     added = {"HostConfig__HookSpec": "", "HostConfig__FilesLimit": 0, "HostConfig__Hugetlbs": []}
     document = container(Config__Annotations={"native.umask": umask}, **added)
-    assert from_inspect(document, CASE["image"]) == from_inspect(container(), CASE["image"])
+    assert parse_inspect(document, CASE["image"]) == parse_inspect(container(), CASE["image"])
 
 
 @pytest.mark.parametrize(("mask", "word"), [(0o027, "--umask=0027"), (0, "--umask=0000")])
 def test_the_umask_of_docker_29_is_reproduced(mask: int, word: str) -> None:
-    argv = to_argv(from_inspect(container(HostConfig__Umask=mask), CASE["image"]))
-    assert word in argv and from_argv(argv).umask == mask
+    argv = build_docker_run_argv(parse_inspect(container(HostConfig__Umask=mask), CASE["image"]))
+    assert word in argv and parse_docker_run_argv(argv).umask == mask

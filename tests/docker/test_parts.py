@@ -16,16 +16,16 @@ from fleetrecover.docker.parts import (
     Port,
     Throttle,
     Ulimit,
-    parse_exposed,
-    show_pair,
+    parse_exposed_ports,
+    format_key_value,
 )
 from fleetrecover.docker.values import (
     parse_cpus,
-    parse_duration,
-    parse_size,
-    show_cpus,
-    show_duration,
-    show_size,
+    parse_duration_ns,
+    parse_docker_size,
+    format_cpus,
+    format_go_duration,
+    format_docker_size,
 )
 from fleetrecover.errors import Unsupported, UsageError
 
@@ -97,8 +97,8 @@ def test_a_value_is_formatted_in_its_shortest_form(parse: Callable[[str], Any], 
         (Ulimit.parse, "nofile=many"),
         (Port.parse, "80-81:90-92"),
         (Port.parse, "8000:80-81"),
-        (Endpoint.parse_long, "alias=a"),
-        (parse_exposed, "90-"),
+        (Endpoint.parse_network_option, "alias=a"),
+        (parse_exposed_ports, "90-"),
     ],
 )
 def test_a_value_that_docker_rejects_is_a_usage_error(parse: Callable[[str], object], text: str) -> None:
@@ -127,22 +127,22 @@ def test_a_mount_that_the_mount_option_cannot_express_is_refused(source: str) ->
 
 
 def test_an_empty_key_or_one_with_an_equals_sign_is_refused() -> None:
-    assert show_pair(("a", "b=c")) == "a=b=c"
+    assert format_key_value(("a", "b=c")) == "a=b=c"
     for key in ("", "a=b"):
         with pytest.raises(Unsupported, match="cannot express"):
-            show_pair((key, "c"))
+            format_key_value((key, "c"))
 
 
 def test_the_long_form_of_a_network_is_read_as_it_is_written() -> None:
     endpoint = Endpoint(("a", "b"), "10.0.0.1", "fd00::1", ("169.254.1.1", "fe80::1"), (), (("x", "y,z"),), 7)
-    text = endpoint.long_form("lan")
+    text = endpoint.format_network_option("lan")
     assert text == (
         "name=lan,alias=a,alias=b,ip=10.0.0.1,ip6=fd00::1,link-local-ip=169.254.1.1,link-local-ip=fe80::1,"
         '"driver-opt=x=y,z",gw-priority=7'
     )
-    assert Endpoint.parse_long(text) == ("lan", endpoint)
+    assert Endpoint.parse_network_option(text) == ("lan", endpoint)
     with pytest.raises(Unsupported, match="--network: mac-address=02:42"):
-        Endpoint.parse_long("name=lan,mac-address=02:42")
+        Endpoint.parse_network_option("name=lan,mac-address=02:42")
 
 
 # --- sizes, durations, CPUs ---
@@ -151,20 +151,20 @@ def test_the_long_form_of_a_network_is_read_as_it_is_written() -> None:
 @pytest.mark.parametrize(
     ("parse", "show", "text", "value", "shown"),
     [
-        (parse_size, show_size, "64m", 64 << 20, "64m"),
-        (parse_size, show_size, "1.5GiB", 3 << 29, "1536m"),
-        (parse_size, show_size, "1 kb", 1024, "1k"),
-        (parse_size, show_size, "1025", 1025, "1025"),
-        (parse_size, show_size, "-1", -1, "-1"),
-        (parse_size, show_size, "0", 0, "0"),
-        (parse_duration, show_duration, "1m30s", 90 * 10**9, "90s"),
-        (parse_duration, show_duration, "1.5h", 5400 * 10**9, "5400s"),
-        (parse_duration, show_duration, ".5s", 500 * 10**6, "500ms"),
-        (parse_duration, show_duration, "7us1\u00b5s1\u03bcs", 9000, "9us"),
-        (parse_duration, show_duration, "0", 0, "0s"),
-        (parse_cpus, show_cpus, "1.50", 15 * 10**8, "1.5"),
-        (parse_cpus, show_cpus, "10", 10**10, "10"),
-        (parse_cpus, show_cpus, "0.000000001", 1, "0.000000001"),
+        (parse_docker_size, format_docker_size, "64m", 64 << 20, "64m"),
+        (parse_docker_size, format_docker_size, "1.5GiB", 3 << 29, "1536m"),
+        (parse_docker_size, format_docker_size, "1 kb", 1024, "1k"),
+        (parse_docker_size, format_docker_size, "1025", 1025, "1025"),
+        (parse_docker_size, format_docker_size, "-1", -1, "-1"),
+        (parse_docker_size, format_docker_size, "0", 0, "0"),
+        (parse_duration_ns, format_go_duration, "1m30s", 90 * 10**9, "90s"),
+        (parse_duration_ns, format_go_duration, "1.5h", 5400 * 10**9, "5400s"),
+        (parse_duration_ns, format_go_duration, ".5s", 500 * 10**6, "500ms"),
+        (parse_duration_ns, format_go_duration, "7us1\u00b5s1\u03bcs", 9000, "9us"),
+        (parse_duration_ns, format_go_duration, "0", 0, "0s"),
+        (parse_cpus, format_cpus, "1.50", 15 * 10**8, "1.5"),
+        (parse_cpus, format_cpus, "10", 10**10, "10"),
+        (parse_cpus, format_cpus, "0.000000001", 1, "0.000000001"),
     ],
 )
 def test_a_quantity_is_read_and_shown(
@@ -178,8 +178,8 @@ def test_a_quantity_is_read_and_shown(
 @pytest.mark.parametrize(
     ("parse", "text"),
     [
-        *((parse_size, text) for text in ("", "m", "1x", "1 m m")),
-        *((parse_duration, text) for text in ("", "5", "s", "1m 30s", "1m30", "x1s")),
+        *((parse_docker_size, text) for text in ("", "m", "1x", "1 m m")),
+        *((parse_duration_ns, text) for text in ("", "5", "s", "1m 30s", "1m30", "x1s")),
         *((parse_cpus, text) for text in ("", "two", "0.0000000001")),
     ],
 )

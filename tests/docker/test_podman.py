@@ -9,11 +9,11 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.inspect import from_inspect
-from fleetrecover.docker.podman import cannot_fence, is_podman, refuse_supervised
-from fleetrecover.docker.rewrite import check_quarantine, quarantine
-from fleetrecover.docker.spec import ContainerSpec, host_path
+from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect
+from fleetrecover.docker.podman import why_cannot_fence, is_podman_inspect, refuse_systemd_managed
+from fleetrecover.docker.rewrite import require_isolated_if_forced, derive_isolated_container
+from fleetrecover.docker.spec import ContainerSpec, container_to_host_path
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 
@@ -28,12 +28,12 @@ def load(name: str) -> tuple[dict[str, Any], dict[str, Any]]:
 @pytest.mark.parametrize("name", ["host", "entrypoint"])
 def test_a_podman_create_command_round_trips(name: str) -> None:
     container, image = load(name)
-    assert is_podman(container)
-    spec = from_inspect(container, image)
+    assert is_podman_inspect(container)
+    spec = parse_inspect(container, image)
     made = container["Config"]["CreateCommand"]
-    assert from_argv(to_argv(spec, cli="podman", verb="create", detach=None)) == spec
+    assert parse_docker_run_argv(build_docker_run_argv(spec, cli="podman", verb="create", detach=None)) == spec
     resolved = ["--env=INHERITED=from client" if word == "--env=INHERITED" else word for word in made]
-    assert from_argv(resolved) == spec
+    assert parse_docker_run_argv(resolved) == spec
     assert spec.image_id.startswith("sha256:")
 
 
@@ -41,14 +41,14 @@ def test_a_podman_create_command_round_trips(name: str) -> None:
 def test_variables_from_an_env_file_are_read_from_the_container(given: tuple[str, ...]) -> None:
     """Ours comes by a pipe: a member that we have brought in must be understood at the next look."""
     container, image = load("host")
-    plain, made = from_inspect(container, image), container["Config"]["CreateCommand"]
+    plain, made = parse_inspect(container, image), container["Config"]["CreateCommand"]
     at = made.index(next(word for word in made if word in ("run", "create"))) + 1
     container["Config"]["CreateCommand"] = [
         *made[:at],
         *given,
         *(word for word in made[at:] if not word.startswith("--env=")),
     ]
-    spec = from_inspect(container, image)
+    spec = parse_inspect(container, image)
     assert spec.environment == plain.environment
     assert dict(entry.partition("=")[::2] for entry in spec.env) == dict(
         entry.partition("=")[::2] for entry in plain.env
@@ -56,18 +56,18 @@ def test_variables_from_an_env_file_are_read_from_the_container(given: tuple[str
 
 
 def test_a_podman_container_is_read_and_isolated_like_a_docker_one() -> None:
-    spec = from_inspect(*load("host"))
-    assert EtcdConfig.of(spec).name == "etcd-node1.example.com"
-    assert host_path(spec, "/var/lib/rancher/etcd/member") == "/var/lib/etcd/member"
-    check_quarantine(quarantine(spec, name="q", data_host_path="/copy", labels={}))
+    spec = parse_inspect(*load("host"))
+    assert EtcdConfig.from_spec(spec).name == "etcd-node1.example.com"
+    assert container_to_host_path(spec, "/var/lib/rancher/etcd/member") == "/var/lib/etcd/member"
+    require_isolated_if_forced(derive_isolated_container(spec, name="q", data_host_path="/copy", labels={}))
 
 
 def test_an_entrypoint_of_several_words_is_one_option() -> None:
-    spec = from_inspect(*load("entrypoint"))
+    spec = parse_inspect(*load("entrypoint"))
     assert spec.entrypoint == ("/usr/local/bin/etcd", "--name=two")
-    assert '--entrypoint=["/usr/local/bin/etcd", "--name=two"]' in to_argv(spec, cli="podman")
-    assert host_path(spec, "/data") == "/var/lib/containers/storage/volumes/anon/_data"
-    assert EtcdConfig.of(spec).name == "two"
+    assert '--entrypoint=["/usr/local/bin/etcd", "--name=two"]' in build_docker_run_argv(spec, cli="podman")
+    assert container_to_host_path(spec, "/data") == "/var/lib/containers/storage/volumes/anon/_data"
+    assert EtcdConfig.from_spec(spec).name == "two"
 
 
 @pytest.mark.parametrize(
@@ -86,7 +86,7 @@ def test_an_unreproducible_setting_is_named(change: dict[str, Any], error: type[
     container = copy.deepcopy(container)
     container["Config"] |= change
     with pytest.raises(error, match=said):
-        from_inspect(container, image)
+        parse_inspect(container, image)
 
 
 @pytest.mark.parametrize("change", [{"Memory": 5}, {"CpuShares": 5}, {"CpusetCpus": "0"}])
@@ -95,7 +95,7 @@ def test_settings_updated_since_creation_are_refused(change: dict[str, Any]) -> 
     container = copy.deepcopy(container)
     container["HostConfig"] |= change
     with pytest.raises(Refused, match=next(iter(change))):
-        from_inspect(container, image)
+        parse_inspect(container, image)
 
 
 def test_the_current_restart_policy_overrides_the_create_command() -> None:
@@ -108,7 +108,7 @@ def test_the_current_restart_policy_overrides_the_create_command() -> None:
     ):
         changed = copy.deepcopy(container)
         changed["HostConfig"]["RestartPolicy"] = policy
-        assert from_inspect(changed, image).restart == text
+        assert parse_inspect(changed, image).restart == text
 
 
 IMAGE = {"Id": "a" * 64, "RepoTags": ["q.io/etcd:3"], "Config": {"Cmd": ["etcd"], "Volumes": {"/data": {}}}}
@@ -130,21 +130,21 @@ def short(*words: str, **more: Any) -> dict[str, Any]:
     ],
 )
 def test_podman_inspect_output_is_distinguished_from_dockers(document: dict[str, Any], podmans: bool) -> None:
-    assert is_podman(document) is podmans
+    assert is_podman_inspect(document) is podmans
 
 
 def test_a_container_without_a_create_command_is_refused() -> None:
     with pytest.raises(Unsupported, match=r"Config\.CreateCommand: empty"):
-        from_inspect({"OCIRuntime": "crun", "Config": None})
-    refuse_supervised({"OCIRuntime": "crun", "Config": None})
-    assert from_inspect(short("run", "etcd:3", Image=None)).image_id == ""
+        parse_inspect({"OCIRuntime": "crun", "Config": None})
+    refuse_systemd_managed({"OCIRuntime": "crun", "Config": None})
+    assert parse_inspect(short("run", "etcd:3", Image=None)).image_id == ""
 
 
 def test_a_minimal_create_command_gives_a_minimal_spec() -> None:
-    spec = from_inspect(short("container", "run", "etcd:3"))
+    spec = parse_inspect(short("container", "run", "etcd:3"))
     assert spec == ContainerSpec("etcd:3")
     assert spec.image_id == "sha256:" + "a" * 64
-    assert from_inspect(short("run", "etcd:3", ImageName="q.io/etcd:3")).image == "q.io/etcd:3"
+    assert parse_inspect(short("run", "etcd:3", ImageName="q.io/etcd:3")).image == "q.io/etcd:3"
     for name, retries, text in (
         ("on-failure", None, "on-failure"),
         ("always", None, "always"),
@@ -152,13 +152,13 @@ def test_a_minimal_create_command_gives_a_minimal_spec() -> None:
         (None, None, ""),
     ):
         host = {"RestartPolicy": {"Name": name, "MaximumRetryCount": retries}}
-        assert from_inspect(short("run", "etcd:3", HostConfig=host)).restart == text
+        assert parse_inspect(short("run", "etcd:3", HostConfig=host)).restart == text
 
 
 def test_the_images_default_command_is_omitted_from_the_spec() -> None:
     found = short("run", "q.io/etcd:3", ImageName="q.io/etcd:3", Config={"Cmd": ["etcd"]})
     found["Mounts"] = [{"Type": "volume", "Name": "b" * 64, "Source": "/s", "Destination": "/data"}]
-    spec = from_inspect(found, IMAGE)
+    spec = parse_inspect(found, IMAGE)
     assert (spec.image, spec.command, spec.argv) == ("q.io/etcd:3", None, ("etcd",))
 
 
@@ -178,9 +178,9 @@ def test_the_last_value_of_a_variable_must_match_the_inspected_one(
     found = short("run", *(f"--env={entry}" for entry in given), "etcd:3", Config={"Env": shown})
     if said:
         with pytest.raises(Refused, match=said):
-            from_inspect(found)
+            parse_inspect(found)
     else:
-        assert from_inspect(found).environment == dict([entry.split("=") for entry in shown])
+        assert parse_inspect(found).environment == dict([entry.split("=") for entry in shown])
 
 
 def volume(destination: str) -> dict[str, str]:
@@ -207,9 +207,9 @@ def test_mounts_that_differ_from_the_create_command_are_refused(
     found = short("run", *words, "q.io/etcd:3", Mounts=mounts)
     if said:
         with pytest.raises(Refused, match=said):
-            from_inspect(found, image)
+            parse_inspect(found, image)
     else:
-        from_inspect(found, image)
+        parse_inspect(found, image)
 
 
 @pytest.mark.parametrize(
@@ -224,7 +224,7 @@ def test_mounts_that_differ_from_the_create_command_are_refused(
     ],
 )
 def test_only_newer_podmans_can_fence(cli: str, version: str, can: bool) -> None:
-    assert (cannot_fence(cli, version) == "") is can
+    assert (why_cannot_fence(cli, version) == "") is can
 
 
 SUPERVISED = ("--cidfile=/run/x", "--cidfile", "/run/y", "--replace", "--cgroups=split", "--sdnotify", "conmon")
@@ -233,10 +233,10 @@ SUPERVISED = ("--cidfile=/run/x", "--cidfile", "/run/y", "--replace", "--cgroups
 def test_options_added_by_a_systemd_unit_are_not_part_of_the_spec() -> None:
     """As a quadlet's does. Whoever would make another by hand is told of the unit."""
     container, image = load("host")
-    plain, made = from_inspect(container, image), container["Config"]["CreateCommand"]
-    refuse_supervised(container)
+    plain, made = parse_inspect(container, image), container["Config"]["CreateCommand"]
+    refuse_systemd_managed(container)
     at = made.index(next(word for word in made if word in ("run", "create"))) + 1
     container["Config"]["CreateCommand"] = [*made[:at], *SUPERVISED, *made[at:]]
-    assert from_inspect(container, image) == plain
+    assert parse_inspect(container, image) == plain
     with pytest.raises(Unsupported, match=r"a systemd unit \(--cidfile=/run/x, --cidfile, --replace"):
-        refuse_supervised(container)
+        refuse_systemd_managed(container)

@@ -12,16 +12,16 @@ from fleetrecover.docker.rewrite import (
     Identity,
     NamedPath,
     Replacement,
-    assert_no_force,
-    check_quarantine,
-    exchange_identity,
-    files_named,
-    has_force,
-    identity_of,
-    joiner,
-    keep_volumes,
-    plain,
-    quarantine,
+    refuse_force_new_cluster,
+    require_isolated_if_forced,
+    replace_member_identity,
+    list_required_host_paths,
+    has_force_new_cluster,
+    extract_member_identity,
+    derive_joining_container,
+    preserve_anonymous_volumes,
+    derive_normal_container,
+    derive_isolated_container,
 )
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import Refused, Unsupported
@@ -55,41 +55,41 @@ def with_words(*words: str, spec: ContainerSpec = BASE, env: tuple[str, ...] = (
 @pytest.mark.parametrize("words", FORCE)
 def test_the_force_flag_is_seen_and_taken_off_in_every_spelling(words: tuple[str, ...]) -> None:
     spec = with_words(*words)
-    assert has_force(spec)
+    assert has_force_new_cluster(spec)
     with pytest.raises(Refused):
-        assert_no_force(spec)
+        refuse_force_new_cluster(spec)
     with pytest.raises(Refused, match="--network=host"):
-        check_quarantine(spec)
-    started = plain(spec, name="etcd", labels={})
+        require_isolated_if_forced(spec)
+    started = derive_normal_container(spec, name="etcd", labels={})
     assert started.command == BASE.command
-    assert_no_force(started)
-    check_quarantine(started)
+    refuse_force_new_cluster(started)
+    require_isolated_if_forced(started)
 
 
 def test_the_force_flag_is_seen_in_the_environment_of_container_and_image() -> None:
     spec = with_words(env=("ETCD_FORCE_NEW_CLUSTER=true", "A=1"))
-    assert has_force(spec)
-    assert plain(spec, name="x", labels={}).env == ("A=1",)
+    assert has_force_new_cluster(spec)
+    assert derive_normal_container(spec, name="x", labels={}).env == ("A=1",)
     image = replace(BASE, from_image=ImageConfig(env=("ETCD_FORCE_NEW_CLUSTER=1",)))
-    assert has_force(image)
-    started = plain(image, name="x", labels={})
+    assert has_force_new_cluster(image)
+    started = derive_normal_container(image, name="x", labels={})
     assert started.env == ("ETCD_FORCE_NEW_CLUSTER",)
-    assert not has_force(started)
+    assert not has_force_new_cluster(started)
 
 
 def test_the_force_flag_is_seen_where_the_command_cannot_be_read() -> None:
     spec = replace(BASE, command=("sh", "-c", "etcd --force-new-cluster"))
-    assert has_force(spec)
+    assert has_force_new_cluster(spec)
     with pytest.raises(Unsupported):
-        plain(spec, name="x", labels={})
-    assert has_force(with_words("--force-new-cluster=maybe"))
-    assert not has_force(replace(BASE, command=("sh", "-c", "etcd --name=x")))
+        derive_normal_container(spec, name="x", labels={})
+    assert has_force_new_cluster(with_words("--force-new-cluster=maybe"))
+    assert not has_force_new_cluster(replace(BASE, command=("sh", "-c", "etcd --name=x")))
 
 
 def test_a_force_flag_set_to_false_does_not_count() -> None:
-    assert not has_force(with_words("--force-new-cluster=false"))
-    assert not has_force(with_words("--force-new-cluster", "--force-new-cluster=false"))
-    assert not has_force(BASE)
+    assert not has_force_new_cluster(with_words("--force-new-cluster=false"))
+    assert not has_force_new_cluster(with_words("--force-new-cluster", "--force-new-cluster=false"))
+    assert not has_force_new_cluster(BASE)
 
 
 @pytest.mark.parametrize(
@@ -106,20 +106,20 @@ def test_a_force_flag_set_to_false_does_not_count() -> None:
     ],
 )
 def test_an_incompletely_isolated_container_is_refused(change: dict[str, object]) -> None:
-    reset = quarantine(BASE, name="q", data_host_path="/copy", labels={})
-    check_quarantine(reset)
+    reset = derive_isolated_container(BASE, name="q", data_host_path="/copy", labels={})
+    require_isolated_if_forced(reset)
     with pytest.raises(Refused):
-        check_quarantine(replace(reset, **change))  # type: ignore[arg-type]
+        require_isolated_if_forced(replace(reset, **change))  # type: ignore[arg-type]
 
 
 # --- quarantine ---
 
 
 def test_the_copy_takes_the_place_of_the_data_and_the_rest_is_read_only() -> None:
-    reset = quarantine(BASE, name="q", data_host_path="/copy", labels={"run": "r"})
+    reset = derive_isolated_container(BASE, name="q", data_host_path="/copy", labels={"run": "r"})
     assert reset.binds == ("/copy:/data/etcd:Z", "/etc/ssl:/ssl:ro", "/etc/k:/k:ro")
     assert (reset.name, reset.restart, reset.network, reset.labels) == ("q", "", "none", (("run", "r"),))
-    assert EtcdConfig.of(reset).data_dir == "/data/etcd"
+    assert EtcdConfig.from_spec(reset).data_dir == "/data/etcd"
 
 
 def test_isolation_drops_external_addresses_certificates_and_shared_namespaces() -> None:
@@ -137,7 +137,7 @@ def test_isolation_drops_external_addresses_certificates_and_shared_namespaces()
         endpoint=Endpoint(("a",), "10.0.0.1"),
         mac_address="02:42:ac:1f:07:99",
     )
-    reset = quarantine(spec, name="q", data_host_path="/copy", labels={}, extra={"snapshot-count": "1"})
+    reset = derive_isolated_container(spec, name="q", data_host_path="/copy", labels={}, extra={"snapshot-count": "1"})
     assert reset.env == ("ETCD_LISTEN_PEER_URLS=http://127.0.0.1:2380", "K=v")
     words = " ".join(reset.command or ())
     assert "cert" not in words
@@ -145,23 +145,23 @@ def test_isolation_drops_external_addresses_certificates_and_shared_namespaces()
     assert "metrics" not in words
     assert words.endswith("--snapshot-count=1 --force-new-cluster")
     named = replace(spec, from_image=ImageConfig(env=("ETCDCTL_ENDPOINTS=https://y", "PATH=/bin")))
-    assert "ETCDCTL_ENDPOINTS" not in quarantine(named, name="q", data_host_path="/copy", labels={}).environment
+    assert "ETCDCTL_ENDPOINTS" not in derive_isolated_container(named, name="q", data_host_path="/copy", labels={}).environment
     assert (reset.pid, reset.ipc, reset.mac_address, reset.auto_remove, reset.expose) == ("", "host", "", False, ())
 
 
 def test_a_wal_elsewhere_needs_a_copy_too() -> None:
     spec = with_words("--wal-dir=/wal/etcd", spec=replace(BASE, binds=(*BASE.binds, "/nvme:/wal")))
     with pytest.raises(Unsupported, match="--wal-dir=/wal/etcd"):
-        quarantine(spec, name="q", data_host_path="/copy", labels={})
-    reset = quarantine(spec, name="q", data_host_path="/copy", wal_host_path="/w", labels={})
+        derive_isolated_container(spec, name="q", data_host_path="/copy", labels={})
+    reset = derive_isolated_container(spec, name="q", data_host_path="/copy", wal_host_path="/w", labels={})
     assert reset.binds[:2] == ("/copy:/data/etcd:Z", "/w:/wal/etcd")
     inside = with_words("--wal-dir=/data/etcd/wal")
-    assert quarantine(inside, name="q", data_host_path="/copy", labels={}).binds[0] == "/copy:/data/etcd:Z"
+    assert derive_isolated_container(inside, name="q", data_host_path="/copy", labels={}).binds[0] == "/copy:/data/etcd:Z"
 
 
 def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_refused() -> None:
     mounts = (Mount("bind", "/srv/data", "/data"), Mount("bind", "/b", "/b"), Mount("tmpfs", "", "/t"))
-    reset = quarantine(replace(BASE, binds=(), mounts=mounts), name="q", data_host_path="/copy", labels={})
+    reset = derive_isolated_container(replace(BASE, binds=(), mounts=mounts), name="q", data_host_path="/copy", labels={})
     assert reset.binds == ("/copy:/data/etcd",)
     assert reset.mounts == (Mount("bind", "/b", "/b", True), Mount("tmpfs", "", "/t"))
     volume = replace(
@@ -170,17 +170,17 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
         volumes=("/data",),
         mount_points=(MountPoint("volume", "/var/lib/docker/volumes/x/_data", "/data", "f" * 64),),
     )
-    reset = quarantine(volume, name="q", data_host_path="/copy", labels={})
+    reset = derive_isolated_container(volume, name="q", data_host_path="/copy", labels={})
     assert (reset.binds, reset.volumes, reset.mount_points) == (("/copy:/data/etcd",), (), ())
     nowhere = (replace(BASE, binds=()), replace(BASE, binds=("named:/data",)), replace(BASE, tmpfs=(("/data", ""),)))
     for spec in nowhere:
         with pytest.raises(Unsupported, match="/data/etcd of etcd is not mounted from the host"):
-            quarantine(spec, name="q", data_host_path="/copy", labels={})
+            derive_isolated_container(spec, name="q", data_host_path="/copy", labels={})
     read_only = replace(BASE, binds=("/srv/data:/data:ro,Z",), mounts=(Mount("tmpfs", "", "/t", read_only=True),))
-    reset = quarantine(read_only, name="q", data_host_path="/copy", labels={})
+    reset = derive_isolated_container(read_only, name="q", data_host_path="/copy", labels={})
     assert (reset.binds, reset.mounts) == (("/copy:/data/etcd:Z",), read_only.mounts)
     with pytest.raises(Unsupported, match="another mount is below /data/etcd"):
-        quarantine(replace(BASE, binds=(*BASE.binds, "/n:/data/etcd/member")), name="q", data_host_path="/c", labels={})
+        derive_isolated_container(replace(BASE, binds=(*BASE.binds, "/n:/data/etcd/member")), name="q", data_host_path="/c", labels={})
 
 
 # --- the starts ---
@@ -188,7 +188,7 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
 
 def test_a_plain_start_changes_name_and_labels_alone() -> None:
     spec = replace(BASE, labels=(("a", "b"),))
-    assert plain(spec, name="new", labels={"c": "d"}) == replace(spec, name="new", labels=(("a", "b"), ("c", "d")))
+    assert derive_normal_container(spec, name="new", labels={"c": "d"}) == replace(spec, name="new", labels=(("a", "b"), ("c", "d")))
 
 
 def test_anonymous_volumes_are_kept_by_name() -> None:
@@ -203,11 +203,11 @@ def test_anonymous_volumes_are_kept_by_name() -> None:
             MountPoint("volume", "/s", "/m", "c" * 64),
         ),
     )
-    kept = keep_volumes(spec)
+    kept = preserve_anonymous_volumes(spec)
     assert kept.volumes == ()
     assert kept.binds == (*BASE.binds, f"{name}:/anon", f"{'b' * 64}:/fromimage")
     assert kept.mounts == (Mount("volume", "c" * 64, "/m"),)
-    assert keep_volumes(kept) == kept
+    assert preserve_anonymous_volumes(kept) == kept
 
 
 def test_named_volumes_and_other_mounts_stay_unchanged() -> None:
@@ -222,22 +222,22 @@ def test_named_volumes_and_other_mounts_stay_unchanged() -> None:
             MountPoint("bind", "/s", "/b", "b" * 64),
         ),
     )
-    assert keep_volumes(spec) == spec
+    assert preserve_anonymous_volumes(spec) == spec
 
 
 def test_a_joiner_gets_the_new_initial_cluster_in_the_original_order() -> None:
     spec = with_words("--initial-cluster=etcd-node1=http://a:1,n2=http://b:1", "--discovery=x")
     cluster = {"n3": "http://c:1", "n2": "http://b:1,http://b:2", "etcd-node1": "http://a:1"}
-    joined = joiner(spec, name="etcd", initial_cluster=cluster, labels={}, restart="no")
+    joined = derive_joining_container(spec, name="etcd", initial_cluster=cluster, labels={}, restart="no")
     text = "etcd-node1=http://a:1,n2=http://b:1,n2=http://b:2,n3=http://c:1"
     assert (joined.command or ())[3:] == (f"--initial-cluster={text}", "--initial-cluster-state=existing")
     assert joined.restart == ""
-    assert joiner(spec, name="etcd", initial_cluster=text, labels={}).restart == "always"
+    assert derive_joining_container(spec, name="etcd", initial_cluster=text, labels={}).restart == "always"
     with pytest.raises(Refused, match="the joining member etcd-node1"):
-        joiner(spec, name="etcd", initial_cluster={"n2": "http://b:1"}, labels={})
-    named = joiner(spec, name="etcd", initial_cluster={"n9": "http://b:1"}, labels={}, member_name="n9")
-    assert EtcdConfig.of(named).name == "n9"
-    assert_no_force(joiner(with_words("--force-new-cluster", spec=spec), name="e", initial_cluster=cluster, labels={}))
+        derive_joining_container(spec, name="etcd", initial_cluster={"n2": "http://b:1"}, labels={})
+    named = derive_joining_container(spec, name="etcd", initial_cluster={"n9": "http://b:1"}, labels={}, member_name="n9")
+    assert EtcdConfig.from_spec(named).name == "n9"
+    refuse_force_new_cluster(derive_joining_container(with_words("--force-new-cluster", spec=spec), name="e", initial_cluster=cluster, labels={}))
 
 
 # --- identity ---
@@ -247,7 +247,7 @@ NEW = Identity("etcd-node2", ("10.0.0.2",), "node2")
 
 
 def exchanged(text: str, flag: str = "listen-client-urls", old: Identity = OLD, new: Identity = NEW) -> str:
-    spec, _ = exchange_identity(with_words(f"--{flag}={text}"), old, new)
+    spec, _ = replace_member_identity(with_words(f"--{flag}={text}"), old, new)
     return (spec.command or ())[-1].removeprefix(f"--{flag}=")
 
 
@@ -327,13 +327,13 @@ def test_a_list_of_both_members_ipv6_addresses_names_the_cluster() -> None:
     old, new = Identity("a1", ("fd00::1",)), Identity("a2", ("fd00::2",))
     for text, after in (("fd00::1,fd00::2", "fd00::1,fd00::2"), ("fd00::1,fd00::3", "fd00::2,fd00::3")):
         spec = replace(BASE, command=("etcd", f"--host-whitelist={text}"))
-        assert exchange_identity(spec, old, new)[0].command == ("etcd", f"--host-whitelist={after}")
+        assert replace_member_identity(spec, old, new)[0].command == ("etcd", f"--host-whitelist={after}")
 
 
 def test_a_generic_name_is_not_searched_for_in_paths() -> None:
     old, new = Identity("etcd", ("10.0.0.1",)), Identity("etcd2", ("10.0.0.2",))
     spec = replace(BASE, command=("etcd", "--name=etcd", "--data-dir=/data/etcd"))
-    result, replaced = exchange_identity(spec, old, new)
+    result, replaced = replace_member_identity(spec, old, new)
     assert replaced == (Replacement("--name", "etcd", "etcd2"),)
     assert result.binds == BASE.binds
 
@@ -355,7 +355,7 @@ def test_the_identity_is_replaced_in_variables_labels_binds_and_hostname() -> No
         more_networks=(("wan", Endpoint(ipv4="10.0.0.1", ipv6="fd00::5", aliases=("node1", "etcd"))),),
         publish=(Port("2379", ip="10.0.0.1", host="2379"),),
     )
-    result, replaced = exchange_identity(spec, OLD, NEW)
+    result, replaced = replace_member_identity(spec, OLD, NEW)
     assert result.env == (
         "ETCD_ADVERTISE_CLIENT_URLS=https://10.0.0.2:2379",
         "NODE=node2",
@@ -398,9 +398,9 @@ def test_the_identity_is_replaced_in_variables_labels_binds_and_hostname() -> No
 )
 def test_a_host_name_is_exchanged_where_both_are_known(old: str, new: str, after: str) -> None:
     before, other = replace(OLD, hostname=old), replace(NEW, hostname=new)
-    spec, _ = exchange_identity(replace(BASE, hostname="node1", env=("NODE=node1", "AT=http://[::1]:1")), before, other)
+    spec, _ = replace_member_identity(replace(BASE, hostname="node1", env=("NODE=node1", "AT=http://[::1]:1")), before, other)
     assert (spec.hostname, spec.env) == (after, (f"NODE={after}", "AT=http://[::1]:1"))
-    assert exchange_identity(BASE, before, other)[0].hostname == ""
+    assert replace_member_identity(BASE, before, other)[0].hostname == ""
 
 
 @pytest.mark.parametrize(
@@ -415,7 +415,7 @@ def test_a_host_name_is_exchanged_where_both_are_known(old: str, new: str, after
 )
 def test_a_hostname_is_replaced_inside_a_qualified_name(there: str, old: str, new: str, after: str) -> None:
     before, other = replace(OLD, hostname=old), replace(NEW, hostname=new)
-    assert exchange_identity(replace(BASE, hostname=there), before, other)[0].hostname == after
+    assert replace_member_identity(replace(BASE, hostname=there), before, other)[0].hostname == after
 
 
 @pytest.mark.parametrize(
@@ -429,7 +429,7 @@ def test_a_hostname_is_replaced_inside_a_qualified_name(there: str, old: str, ne
 )
 def test_a_hostname_is_replaced_in_a_certificate_file_name(there: str, after: str) -> None:
     """Where all hosts have all certificates, the new one had started with the other's."""
-    spec, _ = exchange_identity(replace(BASE, env=(f"ETCD_CERT_FILE={there}",)), OLD, NEW)
+    spec, _ = replace_member_identity(replace(BASE, env=(f"ETCD_CERT_FILE={there}",)), OLD, NEW)
     assert spec.env == (f"ETCD_CERT_FILE={after}",)
 
 
@@ -449,11 +449,11 @@ def test_several_addresses_are_exchanged_in_order_or_for_one() -> None:
         "https://10.0.0.9:1,https://10.0.0.9:1"
     )
     with pytest.raises(Refused, match="cannot match the addresses"):
-        exchange_identity(BASE, old, Identity("b", ("10.0.0.2", "10.0.0.3")))
+        replace_member_identity(BASE, old, Identity("b", ("10.0.0.2", "10.0.0.3")))
     with pytest.raises(Refused, match="no address of b"):
-        exchange_identity(BASE, old, Identity("b", ()))
+        replace_member_identity(BASE, old, Identity("b", ()))
     with pytest.raises(Refused, match="no address of a"):
-        exchange_identity(BASE, Identity("a", ()), new)
+        replace_member_identity(BASE, Identity("a", ()), new)
 
 
 def test_a_containers_identity_is_its_member_name_addresses_and_hostname() -> None:
@@ -462,13 +462,13 @@ def test_a_containers_identity_is_its_member_name_addresses_and_hostname() -> No
         "--advertise-client-urls=https://203.0.113.1:2379,https://10.0.0.1:4001",
         "--listen-client-urls=https://0.0.0.0:2379,https://127.0.0.1:1",
     )
-    assert identity_of(spec, {"Config": {"Hostname": "node1"}}) == Identity(
+    assert extract_member_identity(spec, {"Config": {"Hostname": "node1"}}) == Identity(
         "etcd-node1", ("10.0.0.1", "203.0.113.1"), "node1"
     )
-    named = identity_of(replace(spec, hostname="given"), {"Config": {"Hostname": "node1"}})
+    named = extract_member_identity(replace(spec, hostname="given"), {"Config": {"Hostname": "node1"}})
     assert named.hostname == "given"
-    assert identity_of(with_words("--listen-client-urls=unix:///run/etcd,http://localhost:1")).addresses == ()
-    assert identity_of(spec, {"Config": {"Hostname": None}}).hostname == identity_of(spec).hostname == ""
+    assert extract_member_identity(with_words("--listen-client-urls=unix:///run/etcd,http://localhost:1")).addresses == ()
+    assert extract_member_identity(spec, {"Config": {"Hostname": None}}).hostname == extract_member_identity(spec).hostname == ""
 
 
 OCTET = st.integers(0, 255)
@@ -488,11 +488,11 @@ def test_an_exchange_touches_its_own_address_only_and_can_be_turned_back(
     )
     spec = replace(spec, env=tuple(f"E{index}=https://{ip}:1" for index, ip in enumerate(others)))
     old, new = Identity("etcd-node1", (old_ip,)), Identity("etcd-node2", (new_ip,))
-    result, replaced = exchange_identity(spec, old, new)
+    result, replaced = replace_member_identity(spec, old, new)
     assert result.env == spec.env
     assert f"--advertise-client-urls=https://{new_ip}:1" in (result.command or ())
     assert len(replaced) == 4
-    assert exchange_identity(result, new, old)[0] == spec
+    assert replace_member_identity(result, new, old)[0] == spec
 
 
 def test_files_named_by_a_command_are_mapped_to_host_paths() -> None:
@@ -504,7 +504,7 @@ def test_files_named_by_a_command_are_mapped_to_host_paths() -> None:
         env=("ETCDCTL_CERT=/ssl/c.pem", "ETCDCTL_KEY=/k/own.pem", "ETCDCTL_CACERT=", "HISTFILE=/k/history"),
     )
     spec = replace(spec, mounts=(Mount("bind", "/m/", "/n"), Mount("volume", "v", "/v"), Mount("tmpfs", "", "/t")))
-    assert files_named(spec) == (
+    assert list_required_host_paths(spec) == (
         NamedPath("/srv/data", "/data", "--volume", "any"),
         NamedPath("/etc/ssl", "/ssl", "--volume", "any"),
         NamedPath("/etc/k", "/k", "--volume", "any"),
@@ -541,5 +541,5 @@ def test_files_named_by_a_command_are_mapped_to_host_paths() -> None:
 def test_a_name_with_another_as_its_prefix_is_replaced_in_full(
     old: Identity, new: Identity, before: str, after: str
 ) -> None:
-    spec, _ = exchange_identity(replace(BASE, command=("etcd", before)), old, new)
+    spec, _ = replace_member_identity(replace(BASE, command=("etcd", before)), old, new)
     assert spec.command == ("etcd", after)

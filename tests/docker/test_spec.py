@@ -6,25 +6,25 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.options import THROTTLES, read_mount
+from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.options import THROTTLES, parse_inspect_mount
 from fleetrecover.docker.parts import DeviceRequest, Endpoint, Healthcheck, Mount, MountPoint, Port, Throttle
 from fleetrecover.docker.spec import (
     ContainerSpec,
     ImageConfig,
-    container_spec,
-    from_docker,
-    host_path,
-    is_empty,
-    mounted_at,
-    normal_reference,
-    pinned,
-    read_image,
-    read_mount_points,
+    require_container_spec,
+    parse_docker_inspect,
+    container_to_host_path,
+    is_empty_json,
+    find_mount_for_path,
+    normalize_image_reference,
+    choose_image_reference,
+    parse_image_inspect,
+    parse_mount_points,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
 from fleetrecover.systemd.unit import UnitSpec
-from fleetrecover.util.text import words
+from fleetrecover.util.text import split_words
 
 ID, OTHER = "sha256:" + "a" * 64, "sha256:" + "b" * 64
 TAG = "quay.io/coreos/etcd:v3.5.1"
@@ -49,17 +49,17 @@ def test_a_moved_tag_is_replaced_by_the_image_id(
     reference: str, ran: str, image: ImageConfig | None, named: str
 ) -> None:
     """Else the container that is made anew would run another etcd than the one whose data it gets."""
-    assert pinned(reference, ran, image)[0] == named
+    assert choose_image_reference(reference, ran, image)[0] == named
 
 
 def document(*, host: Any = None, **config: Any) -> dict[str, Any]:
     return {"Id": "c" * 64, "Name": "/etcd", "Image": ID, "Config": {"Image": TAG, **config}, "HostConfig": host or {}}
 
 
-CONFIG = words(
+CONFIG = split_words(
     "Cmd Entrypoint Env Labels User WorkingDir ExposedPorts Volumes StopSignal Healthcheck Shell Image Hostname"
 )
-HOST = words(
+HOST = split_words(
     "NetworkMode PortBindings LogConfig SecurityOpt Devices DeviceRequests Binds Mounts MaskedPaths ReadonlyPaths"
     " Runtime IpcMode ShmSize Memory MemorySwap RestartPolicy Isolation"
 )
@@ -75,38 +75,38 @@ def test_null_fields_count_as_unset() -> None:
         "NetworkSettings": {"Networks": {"bridge": None}},
     }
     for found in (said_null, {"Image": ID, "Config": {}, "HostConfig": {}}):
-        assert from_docker(found) == ContainerSpec(image=ID, attach=())
-    assert from_docker({"Config": {"Image": TAG}, "HostConfig": {}}).image_id == ""
+        assert parse_docker_inspect(found) == ContainerSpec(image=ID, attach=())
+    assert parse_docker_inspect({"Config": {"Image": TAG}, "HostConfig": {}}).image_id == ""
     nothing = {"Id": ID, "RepoTags": None, "RepoDigests": None, "Config": dict.fromkeys(CONFIG)}
-    assert read_image(nothing) == read_image({"Id": ID, "Config": None}) == ImageConfig(id=ID)
+    assert parse_image_inspect(nothing) == parse_image_inspect({"Id": ID, "Config": None}) == ImageConfig(id=ID)
 
 
 @pytest.mark.parametrize("found", [{}, {"Config": {}}, {"Id": ID, "Config": "x"}])
 def test_an_invalid_image_document_is_a_format_error(found: dict[str, object]) -> None:
     with pytest.raises(FormatError, match="not an element of `docker image inspect`"):
-        read_image(found)
+        parse_image_inspect(found)
 
 
 def test_a_shell_setting_is_accepted_only_if_it_comes_from_the_image() -> None:
     shell = {"Shell": ["/bin/bash", "-c"]}
     image = {"Id": ID, "RepoTags": [TAG], "Config": shell}
-    assert from_docker(document(**shell), image).image == TAG
+    assert parse_docker_inspect(document(**shell), image).image == TAG
     for other in (None, {**image, "Config": {}}):
         with pytest.raises(Unsupported, match=r"Config\.Shell"):
-            from_docker(document(**shell), other)
+            parse_docker_inspect(document(**shell), other)
     with pytest.raises(Unsupported, match="Cmd: 'etcd --name=x' is one string"):
-        from_docker(document(Cmd="etcd --name=x"))
+        parse_docker_inspect(document(Cmd="etcd --name=x"))
 
 
 def test_a_setting_in_another_section_than_its_own_is_refused() -> None:
     with pytest.raises(Unsupported, match=r"Config\.Memory: 5"):
-        from_docker(document(Memory=5))
+        parse_docker_inspect(document(Memory=5))
 
 
 def test_an_image_that_is_named_by_its_digest_is_found_by_it() -> None:
     digest = "q.io/etcd@sha256:" + "d" * 64
     image = {"Id": ID, "RepoTags": [TAG], "RepoDigests": [digest]}
-    assert from_docker(document(Image=digest), image).image == digest
+    assert parse_docker_inspect(document(Image=digest), image).image == digest
 
 
 def test_published_ports_are_read_from_the_port_bindings() -> None:
@@ -115,7 +115,7 @@ def test_published_ports_are_read_from_the_port_bindings() -> None:
         "80": [{"HostPort": "8"}],
         "70/tcp": None,
     }
-    found = from_docker(document(host={"PortBindings": bindings}))
+    found = parse_docker_inspect(document(host={"PortBindings": bindings}))
     assert found.publish == (Port("80", "tcp", "8"), Port("90", "udp", "9", "::1"), Port("90", "udp"))
 
 
@@ -137,11 +137,11 @@ def test_published_ports_are_read_from_the_port_bindings() -> None:
 def test_a_request_for_a_device_is_read_or_refused(given: dict[str, Any], read: DeviceRequest | None) -> None:
     found = document(host={"DeviceRequests": [given]})
     if read is not None:
-        assert from_docker(found).device_requests == (read,)
-        assert from_argv(to_argv(from_docker(found))).device_requests == (read,)
+        assert parse_docker_inspect(found).device_requests == (read,)
+        assert parse_docker_run_argv(build_docker_run_argv(parse_docker_inspect(found))).device_requests == (read,)
         return
     with pytest.raises(Unsupported, match=r"DeviceRequests\.Capabilities"):
-        from_docker(found)
+        parse_docker_inspect(found)
 
 
 MASKED = ["/proc/kcore", "/sys/firmware"]
@@ -163,17 +163,17 @@ def test_custom_masked_paths_are_refused(
 ) -> None:
     found = document(host={"MaskedPaths": masked, "ReadonlyPaths": read_only})
     if options is not None:
-        assert from_docker(found).security_opts == options
+        assert parse_docker_inspect(found).security_opts == options
         return
     with pytest.raises(Unsupported, match="is not Docker's default list"):
-        from_docker(found)
+        parse_docker_inspect(found)
 
 
 @pytest.mark.parametrize(
     ("memory", "swap", "given"), [(100, 200, 0), (100, 300, 300), (100, -1, -1), (0, -1, -1), (1, 2, 0)]
 )
 def test_dockers_default_swap_limit_is_omitted(memory: int, swap: int, given: int) -> None:
-    found = from_docker(document(host={"Memory": memory, "MemorySwap": swap}))
+    found = parse_docker_inspect(document(host={"Memory": memory, "MemorySwap": swap}))
     assert (found.memory, found.memory_swap) == (memory, given)
 
 
@@ -181,26 +181,26 @@ def test_explicit_network_endpoint_settings_are_read() -> None:
     ipam = {"IPv4Address": "10.0.0.2", "IPv6Address": "fd00::2", "LinkLocalIPs": ["169.254.1.1"], "Future": None}
     lan = {"IPAMConfig": ipam, "Links": ["a:b"], "Aliases": ["c" * 12, "e"], "DriverOpts": {"x": "y"}}
     found = document(host={"NetworkMode": "lan"}) | {"NetworkSettings": {"Networks": {"lan": lan, "wan": None}}}
-    spec = from_docker(found)
+    spec = parse_docker_inspect(found)
     assert spec.endpoint == Endpoint(("e",), "10.0.0.2", "fd00::2", ("169.254.1.1",), ("a:b",), (("x", "y"),))
     assert spec.more_networks == (("wan", Endpoint()),)
     on_host = document(host={"NetworkMode": "host"}) | {"NetworkSettings": {"Networks": {"host": {"Aliases": ["e"]}}}}
     with pytest.raises(Unsupported, match="in addition to --network=host"):
-        from_docker(on_host)
+        parse_docker_inspect(on_host)
 
 
 def test_an_image_variable_absent_from_the_container_is_omitted() -> None:
     image = {"Id": ID, "RepoTags": [TAG], "Config": {"Env": ["PATH=/bin", "A=1"]}}
-    assert from_docker(document(Env=["A=1", "B=2"]), image).env == ("B=2",)
+    assert parse_docker_inspect(document(Env=["A=1", "B=2"]), image).env == ("B=2",)
 
 
 def test_only_health_check_fields_that_differ_from_the_image_are_retained() -> None:
     keys = ("Interval", "Timeout", "StartPeriod", "StartInterval", "Retries")
     check: dict[str, Any] = {"Test": ["CMD", "x"], **{key: number for number, key in enumerate(keys, 1)}}
     image = {"Id": ID, "RepoTags": [TAG], "Config": {"Healthcheck": check}}
-    assert from_docker(document(Healthcheck={**check, "Future": 0}), image).healthcheck is None
+    assert parse_docker_inspect(document(Healthcheck={**check, "Future": 0}), image).healthcheck is None
     for number, name in enumerate(("interval", "timeout", "start_period", "start_interval", "retries")):
-        other = from_docker(document(Healthcheck={**check, keys[number]: 9}), image)
+        other = parse_docker_inspect(document(Healthcheck={**check, keys[number]: 9}), image)
         assert other.healthcheck == Healthcheck(**{name: 9})  # type: ignore[arg-type]
 
 
@@ -208,10 +208,10 @@ def test_image_defaults_are_omitted_from_the_spec() -> None:
     config = {"Entrypoint": ["/entry"], "Cmd": ["/etcd"], "Env": ["PATH=/bin"], "WorkingDir": "/w", "User": "7"}
     image = {"Id": ID, "RepoTags": [TAG], "Config": config}
     same = {"Entrypoint": ["/entry"], "Cmd": ["/etcd"], "Env": ["A=1", "PATH=/bin"], "WorkingDir": "/w/", "User": "7"}
-    spec = from_docker(document(**same), image)
+    spec = parse_docker_inspect(document(**same), image)
     assert (spec.entrypoint, spec.command, spec.env, spec.workdir, spec.user) == (None, None, ("A=1",), "", "")
     assert spec.argv == ("/entry", "/etcd")
-    other = from_docker(document(**{**same, "Cmd": ["/etcd", "--name=n1"], "Env": ["PATH=/sbin"], "User": "0"}), image)
+    other = parse_docker_inspect(document(**{**same, "Cmd": ["/etcd", "--name=n1"], "Env": ["PATH=/sbin"], "User": "0"}), image)
     assert (other.entrypoint, other.command, other.env, other.user) == (
         None,
         ("/etcd", "--name=n1"),
@@ -227,7 +227,7 @@ def test_the_longest_matching_mount_decides_the_host_path() -> None:
         tmpfs=(("/d/tmp", ""),),
         mount_points=(MountPoint("volume", "/var/lib/docker/volumes/named/_data", "/v", "named"),),
     )
-    assert [host_path(spec, path) for path in ("/d/member", "/d/wal/0.wal", "/d/walk", "/v/x", "/d/tmp/x", "/e")] == [
+    assert [container_to_host_path(spec, path) for path in ("/d/member", "/d/wal/0.wal", "/d/walk", "/v/x", "/d/tmp/x", "/e")] == [
         "/srv/member",
         "/srv/wal/0.wal",
         "/srv/walk",
@@ -235,7 +235,7 @@ def test_the_longest_matching_mount_decides_the_host_path() -> None:
         None,
         None,
     ]
-    point = mounted_at(spec, "/d/wal/")
+    point = find_mount_for_path(spec, "/d/wal/")
     assert point is not None
     assert not point.writable
 
@@ -261,8 +261,8 @@ def test_a_path_has_a_host_path_only_if_its_mount_has_a_source(
     spec: dict[str, Any], point: MountPoint | None, on_host: str | None
 ) -> None:
     made = ContainerSpec("x", **spec)
-    assert mounted_at(made, "/d/x") == point
-    assert host_path(made, "/d/x") == on_host
+    assert find_mount_for_path(made, "/d/x") == point
+    assert container_to_host_path(made, "/d/x") == on_host
 
 
 def test_mount_types_are_inferred_for_old_docker_versions() -> None:
@@ -272,7 +272,7 @@ def test_mount_types_are_inferred_for_old_docker_versions() -> None:
         {"Source": "/v", "Destination": "/c", "Name": "v", "RW": False},
         {"Source": None, "Destination": "/t", "Name": None, "Type": "tmpfs"},
     ]
-    assert from_docker(found).mount_points == (
+    assert parse_docker_inspect(found).mount_points == (
         MountPoint("bind", "/a", "/b"),
         MountPoint("volume", "/v", "/c", "v", writable=False),
         MountPoint("tmpfs", "", "/t"),
@@ -298,9 +298,9 @@ def test_mounts_that_differ_from_the_requested_ones_are_refused(
     found["Mounts"] = [{"Type": kind, "Source": at, "Name": name, "Destination": "/d"} for kind, at, name in mounts]
     if said:
         with pytest.raises(Refused, match=said):
-            from_docker(found)
+            parse_docker_inspect(found)
     else:
-        assert from_docker(found).volumes == tuple(volumes)
+        assert parse_docker_inspect(found).volumes == tuple(volumes)
 
 
 @pytest.mark.parametrize(
@@ -315,7 +315,7 @@ def test_mounts_that_differ_from_the_requested_ones_are_refused(
     ],
 )
 def test_an_image_has_one_full_name(reference: str, full: str) -> None:
-    assert normal_reference(reference) == full
+    assert normalize_image_reference(reference) == full
 
 
 @pytest.mark.parametrize(
@@ -333,9 +333,9 @@ def test_without_image_details_the_image_name_decides_whether_bare_flags_are_etc
 
 
 def test_a_definition_of_another_runtime_is_unsupported() -> None:
-    assert container_spec(ContainerSpec(image="x")).image == "x"
+    assert require_container_spec(ContainerSpec(image="x")).image == "x"
     with pytest.raises(Unsupported, match="cannot create a container"):
-        container_spec(UnitSpec("etcd", ("/usr/bin/etcd",)))
+        require_container_spec(UnitSpec("etcd", ("/usr/bin/etcd",)))
 
 
 @pytest.mark.parametrize(
@@ -343,18 +343,18 @@ def test_a_definition_of_another_runtime_is_unsupported() -> None:
     [("", True), (0, True), ({"a": [None]}, True), ("x", False), ([0, 1], False), ({"a": 0, "b": 1}, False)],
 )
 def test_empty_inspect_values_are_recognised(value: object, empty: bool) -> None:
-    assert is_empty(value) is empty
+    assert is_empty_json(value) is empty
 
 
 def test_a_mount_without_a_type_is_a_volume() -> None:
     """And a setting that is not known is none while it is empty."""
-    assert read_mount({"Target": "/b", "Odd": None}) == Mount("volume", "", "/b")
+    assert parse_inspect_mount({"Target": "/b", "Odd": None}) == Mount("volume", "", "/b")
     with pytest.raises(Unsupported, match=r"Mounts\.Odd"):
-        read_mount({"Target": "/b", "Odd": 1})
+        parse_inspect_mount({"Target": "/b", "Odd": 1})
 
 
 def test_no_path_is_made_up_for_a_mount_that_names_none() -> None:
-    assert read_mount_points([{"Type": "tmpfs"}]) == (MountPoint("tmpfs", "", "", "", True),)
+    assert parse_mount_points([{"Type": "tmpfs"}]) == (MountPoint("tmpfs", "", "", "", True),)
 
 
 def test_a_device_without_a_rate_is_not_throttled() -> None:

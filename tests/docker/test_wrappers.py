@@ -5,22 +5,22 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.docker import rewrite
-from fleetrecover.docker.argv import from_argv
-from fleetrecover.docker.etcd_config import change, is_etcd
+from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.docker.etcd_config import set_etcd_flags, is_etcd_container
 from fleetrecover.docker.parts import Healthcheck
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd import config_file
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.etcd.config_file import flags_of
-from fleetrecover.etcd.wrappers import unwrap
+from fleetrecover.etcd.config_file import parse_config_file_flags
+from fleetrecover.etcd.wrappers import unwrap_etcd_command
 
 
 def spec(
     *words: str, env: tuple[str, ...] = (), image: str = "quay.io/coreos/etcd:v3.5.9", entry: str = ""
 ) -> ContainerSpec:
     options = [*(f"--env={each}" for each in env), *([f"--entrypoint={entry}"] if entry else [])]
-    return from_argv(["docker", "run", "-d", "--name=etcd", "--volume=/d:/data", *options, image, *words])
+    return parse_docker_run_argv(["docker", "run", "-d", "--name=etcd", "--volume=/d:/data", *options, image, *words])
 
 
 SEEN: dict[str, tuple[ContainerSpec, str, str]] = {
@@ -56,20 +56,20 @@ SEEN: dict[str, tuple[ContainerSpec, str, str]] = {
 @pytest.mark.parametrize("name", SEEN)
 def test_etcd_settings_are_read_through_a_wrapper(name: str) -> None:
     container, member, data = SEEN[name]
-    found = EtcdConfig.read(container)
+    found = EtcdConfig.parse_for_reading(container)
     assert (found.name, found.data_dir) == (member, data)
     assert found.opaque
-    assert is_etcd(container)
+    assert is_etcd_container(container)
 
 
 @pytest.mark.parametrize("name", SEEN)
 def test_a_wrapped_command_is_never_rewritten(name: str) -> None:
     container = SEEN[name][0]
     for attempt in (
-        lambda: EtcdConfig.of(container),
-        lambda: change(container, {"name": "x"}),
-        lambda: rewrite.quarantine(container, name="q", data_host_path="/copy", labels={}),
-        lambda: rewrite.joiner(container, name="j", initial_cluster={"n1": "http://a:2380"}, labels={}),
+        lambda: EtcdConfig.from_spec(container),
+        lambda: set_etcd_flags(container, {"name": "x"}),
+        lambda: rewrite.derive_isolated_container(container, name="q", data_host_path="/copy", labels={}),
+        lambda: rewrite.derive_joining_container(container, name="j", initial_cluster={"n1": "http://a:2380"}, labels={}),
     ):
         with pytest.raises(Unsupported, match="does not run etcd directly") as caught:
             attempt()
@@ -77,15 +77,15 @@ def test_a_wrapped_command_is_never_rewritten(name: str) -> None:
 
 
 def test_an_images_start_script_marks_the_command_as_scripted() -> None:
-    scripted = {name for name, (container, _, _) in SEEN.items() if EtcdConfig.read(container).scripted}
+    scripted = {name for name, (container, _, _) in SEEN.items() if EtcdConfig.parse_for_reading(container).scripted}
     assert scripted == {"kolla", "bitnami", "a script with nothing behind"}
     with pytest.raises(Unsupported, match="does not run etcd directly"):
-        EtcdConfig.read(ContainerSpec("img"))
+        EtcdConfig.parse_for_reading(ContainerSpec("img"))
 
 
 def test_a_plain_command_is_not_opaque() -> None:
-    assert EtcdConfig.read(spec("etcd", "--name=n1")).opaque == ""
-    assert EtcdConfig.read(spec("tini", "--", "etcd", "--name=n1")) == EtcdConfig.of(
+    assert EtcdConfig.parse_for_reading(spec("etcd", "--name=n1")).opaque == ""
+    assert EtcdConfig.parse_for_reading(spec("tini", "--", "etcd", "--name=n1")) == EtcdConfig.from_spec(
         spec("tini", "--", "etcd", "--name=n1")
     )
 
@@ -102,21 +102,21 @@ def test_a_plain_command_is_not_opaque() -> None:
     ],
 )
 def test_arguments_computed_by_a_shell_are_not_guessed(script: str) -> None:
-    found = unwrap(["sh", "-c", script], {})
+    found = unwrap_etcd_command(["sh", "-c", script], {})
     assert found is not None
     assert found.argv is None
 
 
 def test_arguments_after_a_wrapper_script_are_read_from_the_etcd_binary_on() -> None:
-    found = unwrap(["/run.sh", "--quiet", "/bin/etcd", "--name=a"], {})
+    found = unwrap_etcd_command(["/run.sh", "--quiet", "/bin/etcd", "--name=a"], {})
     assert found is not None and found.argv == ("/bin/etcd", "--name=a")
-    nothing = unwrap(["sh", "-c", " "], {})
+    nothing = unwrap_etcd_command(["sh", "-c", " "], {})
     assert nothing is not None and nothing.argv is None
 
 
 @pytest.mark.parametrize("words", [("etcdctl", "get"), ("sleep", "9"), ("sh", "-c", "etcdctl get x"), ("backup",)])
 def test_a_command_that_starts_no_etcd_server_is_not_etcd(words: tuple[str, ...]) -> None:
-    assert not is_etcd(spec(*words))
+    assert not is_etcd_container(spec(*words))
 
 
 # --- --config-file ------------------------------------------------------------------------------------------------------
@@ -142,7 +142,7 @@ cipher-suites: [A, B]
 
 def test_a_configuration_file_is_read_like_flags() -> None:
     container = spec("etcd", "--config-file=/etc/etcd.yml", "--name=ignored", env=("ETCD_DATA_DIR=/ignored",))
-    found = EtcdConfig.read(container, FILE)
+    found = EtcdConfig.parse_for_reading(container, FILE)
     assert (found.name, found.data_dir, found.wal_dir, found.heartbeat) == ("n3", "/data", "/wal", 250)
     assert (found.cert_file, found.peer_cert_file, found.peer_ca_file) == (
         "/tls/server.pem",
@@ -159,11 +159,11 @@ def test_a_configuration_file_is_read_like_flags() -> None:
 
 def test_a_config_file_named_by_a_variable_is_used_and_must_be_readable() -> None:
     container = spec("etcd", env=("ETCD_CONFIG_FILE=/etc/etcd.yml",))
-    assert EtcdConfig.read(container, "name: n1").name == "n1"
+    assert EtcdConfig.parse_for_reading(container, "name: n1").name == "n1"
     with pytest.raises(Unsupported, match="could not be read"):
-        EtcdConfig.read(container)
+        EtcdConfig.parse_for_reading(container)
     with pytest.raises(Unsupported, match="cannot be changed in the command"):
-        EtcdConfig.of(container)
+        EtcdConfig.from_spec(container)
 
 
 @pytest.mark.parametrize(
@@ -177,20 +177,20 @@ def test_a_config_file_named_by_a_variable_is_used_and_must_be_readable() -> Non
 )
 def test_an_invalid_config_file_is_named(text: str, said: str) -> None:
     with pytest.raises(Unsupported, match=said) as caught:
-        flags_of(text, "/etc/etcd.yml")
+        parse_config_file_flags(text, "/etc/etcd.yml")
     assert "/etc/etcd.yml" in caught.value.message
 
 
 def test_the_config_file_size_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(config_file, "MOST_BYTES", 7)
-    assert flags_of("name: a", "/f") == {"name": "a"}
+    assert parse_config_file_flags("name: a", "/f") == {"name": "a"}
     with pytest.raises(Unsupported, match="it has more than"):
-        flags_of("name: ab", "/f")
+        parse_config_file_flags("name: ab", "/f")
 
 
 def test_config_file_durations_are_nanoseconds_and_empty_values_are_unset() -> None:
     text = "grpc-keepalive-min-time: 5000000000\nauto-compaction-timeout: 5s\nelection-timeout: 5000\nwal-dir: ''"
-    assert flags_of(text, "/f") == {
+    assert parse_config_file_flags(text, "/f") == {
         "grpc-keepalive-min-time": "5000000000ns",
         "auto-compaction-timeout": "5s",
         "election-timeout": "5000",
@@ -198,11 +198,11 @@ def test_config_file_durations_are_nanoseconds_and_empty_values_are_unset() -> N
 
 
 def test_a_shell_wrapper_is_reported_before_a_config_file() -> None:
-    assert EtcdConfig.read(spec("sh", "-c", "etcd --config-file=/f"), "name: n1").opaque.startswith("sh -c")
+    assert EtcdConfig.parse_for_reading(spec("sh", "-c", "etcd --config-file=/f"), "name: n1").opaque.startswith("sh -c")
 
 
 def test_an_empty_file_has_only_defaults() -> None:
-    assert flags_of("", "/f") == {}
+    assert parse_config_file_flags("", "/f") == {}
 
 
 # --- health checks --------------------------------------------------------------------------------------------------------
@@ -225,7 +225,7 @@ def test_a_joiner_drops_a_health_check_that_docker_run_cannot_express(
     from dataclasses import replace
 
     check = Healthcheck(test, interval=5)
-    assert check.writable is writable
+    assert check.is_expressible_in_cli is writable
     container = replace(spec("etcd", "--name=n1", "--data-dir=/data"), healthcheck=check)
-    joiner = rewrite.joiner(container, name="etcd", initial_cluster={"n1": "http://a:2380"}, labels={})
+    joiner = rewrite.derive_joining_container(container, name="etcd", initial_cluster={"n1": "http://a:2380"}, labels={})
     assert joiner.healthcheck == (check if writable else None)

@@ -33,7 +33,7 @@ sync -f /etc/sudoers.d
 def add_account(lab: Lab) -> None:
     """Give each running host the account. It has the lab's key, and belongs to no group that could spare it sudo."""
     for host in lab.hosts:
-        if host.running:
+        if host.is_running:
             added = lab.exec(host.name, ["sh", "-c", _ADD_ACCOUNT], input=f"{ACCOUNT}:{PASSWORD}\n".encode())
             assert added.returncode == 0, added.stderr
 

@@ -106,7 +106,7 @@ class Bystander:
     # --- its life ---
 
     def _running(self) -> list[str]:
-        return [host for host in self.hosts if self.lab.host(host).running]
+        return [host for host in self.hosts if self.lab.host(host).is_running]
 
     def _write_inventory(self) -> None:
         etcd = f'runtime = "systemd"\nunit = "{NAME}"' if self.as_unit else f'container = "{NAME}"'
@@ -127,10 +127,10 @@ class Bystander:
         )
         if not self.as_unit:
             options = f"--detach --name={NAME} --restart=always --network=host -v {DATA}:{DATA}"
-            self.lab.shell(host, f"docker run {options} {rke.image_name(self.lab.version)} /usr/local/bin/etcd {flags}")
+            self.lab.shell(host, f"docker run {options} {rke.rke_etcd_image_name(self.lab.version)} /usr/local/bin/etcd {flags}")
             return
         self.lab.shell(host, f"mkdir -p {_PROGRAMS}")
-        for program in kubespray.programs(self.lab.version):
+        for program in kubespray.fetch_etcd_binaries(self.lab.version):
             self.lab.write(host, f"{_PROGRAMS}/{program.name}", program.read_bytes(), "755")
         unit = _UNIT.format(command=f"{_PROGRAMS}/etcd {flags}")
         self.lab.write(host, f"/etc/systemd/system/{NAME}.service", unit.encode())

@@ -7,7 +7,7 @@ from collections.abc import Collection, Iterator
 from contextlib import closing, contextmanager
 
 from fleetrecover.lab import Lab
-from fleetrecover.lab.drill import leader_of
+from fleetrecover.lab.drill import query_leader
 from fleetrecover.lab.system import wait_until
 from tests.e2e.witness import Gateway, span
 
@@ -21,7 +21,7 @@ _ELECTIONS = 30
 def give_lead(lab: Lab, hosts: Collection[str]) -> None:
     """Make the member on one of these hosts the leader. etcd 3.2 cannot be asked to, so it holds elections until one is."""
     for _ in range(_ELECTIONS):
-        leader = leader_of(lab)
+        leader = query_leader(lab)
         if leader in hosts:
             return
         if lab.version.startswith("3.2"):

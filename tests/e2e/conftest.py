@@ -12,9 +12,9 @@ import pytest
 
 from fleetrecover.lab import Lab
 from fleetrecover.lab.gobuild import NoGo
-from fleetrecover.lab.image import etcd_image
+from fleetrecover.lab.image import build_etcd_image
 from fleetrecover.lab.layout import base_directory
-from fleetrecover.lab.packages import version_of
+from fleetrecover.lab.packages import choose_etcd_version
 from tests.e2e.proxy import Line, proxied
 from tests.e2e.snapshots import restored, saved
 from tests.e2e.tool import Tool, end_started, inventory
@@ -68,9 +68,9 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
         runtime: str = "docker",
         kubernetes_version: str = "",
     ) -> tuple[Lab, Tool]:
-        etcd = version_of(etcd, None)  # on Ubuntu, the default is the mirror's own etcd
+        etcd = choose_etcd_version(etcd, None)  # on Ubuntu, the default is the mirror's own etcd
         try:
-            etcd_image(etcd, lambda _: None)
+            build_etcd_image(etcd, lambda _: None)
         except NoGo as error:
             pytest.skip(f"{error.message}: {error.hint}")
         kind = f"{'k' if kubernetes else 't'}{nodes}"
@@ -78,7 +78,7 @@ def fleet(labs: dict[str, Lab], tmp_path: Path) -> Iterator[Fleet]:
             kind = f"{''.join(word[:2] for word in runtime.replace('-', ',').split(','))}{nodes}"  # one letter is ambiguous
         kind += kubernetes_version.replace(".", "-")
         for other, unused in labs.items():
-            running = [host.name for host in unused.hosts if host.running]
+            running = [host.name for host in unused.hosts if host.is_running]
             if other != kind and running:  # twenty etcds that nobody looks at take as much of two cores as a recovery
                 unused.flush()
                 unused.power_off(*running)

@@ -43,7 +43,7 @@ class Kube:
     """Objects are named KIND/NS/NAME or KIND/NAME. `programs` is the directory of kubectl and helm."""
 
     def __init__(self, lab, programs=None):
-        self.lab, self.api, self.programs = lab, control_plane.client(lab.state), programs
+        self.lab, self.api, self.programs = lab, control_plane.create_api_client(lab.state), programs
 
     def get(self, name):
         try:
@@ -114,7 +114,7 @@ class Kube:
     def open_shop(self, config_maps):
         """Two StatefulSets, of which one owns its claims. Most claims are younger than all the config maps."""
         self.add_volumes(10)
-        workload.deploy(self.lab, "web")
+        workload.deploy_workload(self.lab, "web")
         self.make("services/shop/web", spec=NODE_PORT)
         for name, policy in (("db", "Retain"), ("cache", "Delete")):
             spec = pods_of(name, replicas=1, podManagementPolicy="Parallel")

@@ -9,7 +9,7 @@ from urllib.request import urlopen
 from fleetrecover.cluster.members import quorum
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
-from tests.e2e.tool import Tool, leader_of, restart_policy
+from tests.e2e.tool import Tool, query_leader, restart_policy
 
 
 def write_and_kill(
@@ -20,7 +20,7 @@ def write_and_kill(
     Returns the acknowledged, who led (`leader`, where that is known), and the others. The leader's log holds every acknowledged
     write; a follower's may lack any number of them, so the tests keep the leader's disk where they ask for all.
     """
-    leader = leader or leader_of(lab)
+    leader = leader or query_leader(lab)
     writer = lab.client().writer(prefix="/load/", threads=8)
     writer.start()
     writer.wait_for(count)

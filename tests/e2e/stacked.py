@@ -13,7 +13,7 @@ import yaml
 from fleetrecover.lab import conda, image, kubelets, pods
 from fleetrecover.lab.api_client import ApiClient
 from fleetrecover.lab.client import Client, Tls
-from fleetrecover.lab.packages import cache_directory, kubernetes_programs, renamed_into
+from fleetrecover.lab.packages import cache_directory, fetch_kubernetes_programs, create_directory_atomically
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 
@@ -40,11 +40,11 @@ def programs():
     """Return each program by its name. The lab itself keeps no scheduler."""
     extra = cache_directory() / f"kube-scheduler-{VERSION}"
     if not extra.is_dir():
-        with renamed_into(extra) as tree:
-            conda.install([f"kubernetes-server=={VERSION}"], tree.with_name("prefix"))
+        with create_directory_atomically(extra) as tree:
+            conda.install_conda_packages([f"kubernetes-server=={VERSION}"], tree.with_name("prefix"))
             tree.mkdir()
             shutil.copy(tree.with_name("prefix") / "bin/kube-scheduler", tree)
-    return {path.name: path for folder in (kubernetes_programs(VERSION), extra) for path in folder.iterdir()}
+    return {path.name: path for folder in (fetch_kubernetes_programs(VERSION), extra) for path in folder.iterdir()}
 
 
 def arguments(flags):
@@ -97,11 +97,11 @@ class Stacked:
         network = {"cniVersion": "0.3.1", "name": "lo", "type": "loopback"}  # a node needs one to be Ready
         lab.write(name, "/etc/cni/net.d/lo.conf", json.dumps(network).encode())
         lab.shell(name, "systemctl daemon-reload")
-        etcd = pods.reference(lab.version)
+        etcd = pods.kubeadm_etcd_image_name(lab.version)
         sources = {"etcd": etcd, "pause": kubelets.PAUSE}
         for component in COMPONENTS:
             sources[component] = f"{etcd.partition('/')[0]}/{component}:v{VERSION}"  # the name in the lab's cache
-            pods.StaticPod().import_layer(lab, spec, sources[component], image.program_image(found[component], VERSION))
+            pods.StaticPod().import_layer(lab, spec, sources[component], image.build_program_image(found[component], VERSION))
         lab.write(name, "/root/cluster.yaml", yaml.safe_dump(self._cluster()).encode())
         for wanted in lab.shell(name, "kubeadm config images list --config /root/cluster.yaml").split():
             source = sources[wanted.rpartition("/")[2].partition(":")[0]]

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import rke
-from fleetrecover.lab.system import all_pids
+from fleetrecover.lab.system import list_all_pids
 from tests.e2e.snapshots import content, destroy, empty_hosts, restored, saved, wait
 from tests.e2e.tool import Tool
 from tests.snapshots.s3 import serving
@@ -68,7 +68,7 @@ def watching(*needles):
 
     def watch():
         while not stop.wait(0.02):
-            for pid in all_pids():
+            for pid in list_all_pids():
                 with suppress(OSError):
                     line = Path(f"/proc/{pid}/cmdline").read_bytes()
                     seen.update(needle for needle in needles if needle.encode() in line)

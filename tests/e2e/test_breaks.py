@@ -37,7 +37,7 @@ def assert_all_there(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
     assert len(listed["members"]) == 3
     client = lab.client()
     for host in HOSTS:
-        assert client.verify(keys, host).whole, host
+        assert client.verify(keys, host).is_intact, host
     checked = tool.run("verify")
     assert checked.code == 0, checked.out + checked.err
     judged = tool.run("diagnose")

@@ -40,7 +40,7 @@ def test_every_key_comes_back_on_hosts_with_other_addresses(fleet, labs, server,
     assert taken["uploaded"] == "s3://backups/prod/nightly.zip"
     old.shell("etcd1", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/by-rke")
     database, name = old.host("etcd1").path("/var/lib/etcd/by-rke").read_bytes(), "2020-01-01T00:00:00Z_etcd"
-    state = rke_state(rke.image_name(VERSION), nodes)
+    state = rke_state(rke.rke_etcd_image_name(VERSION), nodes)
     (server.folder / f"{name}.zip").write_bytes(
         zip_of((f"/backup/{name}", database), (f"/etc/kubernetes/{name}.rkestate", state))
     )

@@ -13,7 +13,7 @@ from fleetrecover.facts import RunDir
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.survey.kept_data import probe_run_backups
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -54,7 +54,7 @@ def test_a_busy_members_database_is_surveyed_and_compared_with_a_backup(fleet):
             assert node.status.revision <= node.db.revision <= lab.client().revision()
         for run in ("same", "other"):
             keeping = replace(node, keeps=(RunDir(run, f"/root/{run}", None, original=True),))
-            [data] = look_at_kept(replace(survey, nodes=(keeping,)), transport, run).nodes[0].keep(run).kept
+            [data] = probe_run_backups(replace(survey, nodes=(keeping,)), transport, run).nodes[0].run_dir(run).kept
             assert (data.differs is None) == (run == "same")
         assert "key-page" in transport.sent
     lab.shell("etcd1", "rm -r /root/same /root/other")
@@ -77,7 +77,7 @@ def test_a_lease_between_the_reads_of_the_wal_and_the_database_is_no_lost_wal(fl
 
         monkeypatch.setattr(transport, "batch", with_a_lease)
         survey = take_survey(inventory, transport)
-    assert Replica.of(survey.nodes[0]).db_ahead_of_log
+    assert Replica.from_node(survey.nodes[0]).is_db_ahead_of_log
     assert diagnose(survey, RecoverOptions()).verdict is Verdict.HEALTHY
 
 

@@ -32,7 +32,7 @@ def store(lab, kind, state):
     text = json.dumps(state)
     data = base64.b64encode(text.encode()).decode() if kind == "secrets" else text
     body = {"metadata": {"name": NAME}, "data": {NAME: data}}
-    control_plane.client(lab.state).request("POST", f"/api/v1/namespaces/kube-system/{kind}", body)
+    control_plane.create_api_client(lab.state).request("POST", f"/api/v1/namespaces/kube-system/{kind}", body)
 
 
 @pytest.mark.parametrize(("nodes", "kind", "containers"), [(1, "secrets", "stopped"), (3, "configmaps", "removed")])
@@ -47,7 +47,7 @@ def test_a_custom_cluster_gets_its_certificates_from_its_own_database(fleet, nod
             lab.shell(host.name, "docker rm etcd")
     if nodes > 1:
         lab.shell("etcd3", "rm -r /var/lib/etcd/member")
-    image = ["--image", rke.image_name(lab.state.etcd)] if containers == "removed" else []
+    image = ["--image", rke.rke_etcd_image_name(lab.state.etcd)] if containers == "removed" else []
     said = words(tool.run("diagnose", "-v"))
     assert "lacks the certificates" in said and f"/registry/{kind}/kube-system/{NAME}" in said, said
     ran = tool.run("recover", *image, "--yes", lab.name)

@@ -172,7 +172,7 @@ def certify(lab, spec, authority):
     for name, content in files.items():
         lab.write(spec.name, f"{rke.SSL}/{name}.pem", content, "600")
     if spec.runtime == "static-pod":
-        lab.shell(spec.name, pods.certificates(spec))
+        lab.shell(spec.name, pods.build_certificate_script(spec))
 
 
 @pytest.mark.slow
@@ -246,7 +246,7 @@ def test_a_cluster_recreated_on_new_addresses_is_recovered(newcomer):
     for old, new in zip(lab.state.hosts, hosts, strict=True):
         change_address(lab, old.name, old.address, new.address)
         certify(lab, new, authority)
-        lab.shell(new.name, shlex.join(rke.etcd_run(new, hosts, lab.version, election=ELECTION)))
+        lab.shell(new.name, shlex.join(rke.build_etcd_run_argv(new, hosts, lab.version, election=ELECTION)))
     trust(lab, authority)
     screen = operator.begin(hosts[0].address)
     assert "address" in screen.headline
@@ -310,7 +310,7 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
     lab, operator = newcomer(1, "3.5.16", **KUBEADM)
     operator = operator.with_sudo_password()
     keys = with_a_past(lab)
-    workload.deploy(lab, "before")
+    workload.deploy_workload(lab, "before")
     end = issue_by_kubeadm(lab, seconds)
     lab.flush()
     lab.power_off("etcd1")
@@ -321,11 +321,11 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
     assert_cause(screen, "expired", *ISSUERS)
     assert "rke" not in screen.text.lower()
     assert "not ready" not in operator.follow(screen).text
-    assert control_plane.client(lab.state).is_ready()
+    assert control_plane.create_api_client(lab.state).is_ready()
     wait_until(lambda: gateway_answers(lab), "etcd's HTTP gateway", 180, 1)
     assert_served(lab, keys)
-    workload.deploy(lab, "after")  # it gets its pods only from a controller manager with the new certificate
-    assert workload.stored(lab, "deployments") == {"before", "after"}
+    workload.deploy_workload(lab, "after")  # it gets its pods only from a controller manager with the new certificate
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "after"}
     assert operator.type("fleetrecover diagnose").code == 0
 
 
@@ -351,7 +351,7 @@ def test_init_and_diagnose_report_unsupported_setups(newcomer):
     """The lab has no scheduler, so the labels and directories of the pod are made by hand."""
     lab, operator = newcomer(1, "3.5.16")
     spec = lab.state.hosts[0]
-    docker, run, *options = rke.etcd_run(spec, [spec], lab.version, election=ELECTION)
+    docker, run, *options = rke.build_etcd_run_argv(spec, [spec], lab.version, election=ELECTION)
 
     def run_pod(namespace, name, uid):
         labels = {"namespace": namespace, "name": name, "uid": uid}

@@ -52,7 +52,7 @@ def damage(lab, data):
 def test_a_milvus_etcd_without_name_or_peer_flags_is_supported(newcomer):
     lab, operator = bare_host(newcomer, "3.5.16")
     flags = "-advertise-client-urls=http://127.0.0.1:2379 -listen-client-urls http://0.0.0.0:2379 --data-dir /etcd"
-    image = rke.image_name(lab.version)
+    image = rke.rke_etcd_image_name(lab.version)
     lab.shell("etcd1", f"{RUN} --name={NAME} -p 2379:2379 -v /opt/milvus:/etcd {image} etcd {flags}")
     write(lab)
     damage(lab, "/opt/milvus")
@@ -93,7 +93,7 @@ def scripted_image(lab, home, data):
     options = shlex.join(f"--change={change}" for change in changes)
     lab.shell(
         "etcd1",
-        f"set -e; cd /root/image; docker create --name=base {rke.image_name(lab.version)}; docker export base | tar x;"
+        f"set -e; cd /root/image; docker create --name=base {rke.rke_etcd_image_name(lab.version)}; docker export base | tar x;"
         f"docker rm base; mv usr/local/bin .{home}/; mkdir -p .{data}; chmod -R a+rX .; chown -R 1001 .{data}/..;"
         f"tar c . | docker import {options} - scripted/etcd:{lab.version}",
     )
@@ -128,7 +128,7 @@ def test_operations_that_leave_a_scripted_container_unchanged_work(newcomer, hom
     assert "in no mount" not in operator.type("fleetrecover diagnose").text
 
 
-@types(manual.start, ContainerManualCommands.start)
+@types(manual.start_instance_command, ContainerManualCommands.start)
 def test_a_refusal_for_a_script_names_the_fault_first_and_the_way_out(newcomer):
     lab, operator = bare_host(newcomer, "3.4.23")
     operator = operator.with_sudo_password()

@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import Lab, crio
-from fleetrecover.lab.pods import reference
+from fleetrecover.lab.pods import kubeadm_etcd_image_name
 from tests.e2e import test_static_pod as pods
 from tests.e2e.conftest import ELECTION
 from tests.e2e.outages import assert_whole
@@ -22,7 +22,7 @@ pytestmark = [
     pytest.mark.slow,
     pytest.mark.lab,
     pytest.mark.timeout(1800),
-    pytest.mark.skipif(bool(crio.missing()), reason=crio.missing()),
+    pytest.mark.skipif(bool(crio.describe_missing_programs()), reason=crio.describe_missing_programs()),
 ]
 
 
@@ -59,7 +59,7 @@ def test_a_cluster_mixing_crio_and_containerd_is_recovered(tmp_path: Path) -> No
         acknowledged = lab.client().fill("/before/", 200)
         lab.remove_etcd("etcd3")
         lab.wipe("etcd3")
-        lab.shell("etcd3", f"{crio.Crio.emptied} podman rmi --force {reference('3.5.30')}")
+        lab.shell("etcd3", f"{crio.Crio.emptied} podman rmi --force {kubeadm_etcd_image_name('3.5.30')}")
         tool = Tool(lab.inventory, tmp_path / "state")
         assert tool.recover(lab.name).document["outcome"] == "recovered"
         assert_whole(lab, tool, acknowledged)

@@ -80,7 +80,7 @@ def leave_free(lab: Lab, name: str, megabytes: int) -> None:
 
 def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
     checked = tool.run("verify")
     assert checked.code == 0, checked.out
 

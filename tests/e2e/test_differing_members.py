@@ -6,7 +6,7 @@ import struct
 
 import pytest
 
-from fleetrecover.lab.client import encode
+from fleetrecover.lab.client import encode_base64
 from tests.e2e.advice import finding, quoted
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import saved
@@ -44,9 +44,9 @@ def miss_a_write(lab, *hosts):
 
 def update_through(lab, host, key):
     """Update a key as Kubernetes does, which succeeds only where its revision is the one that this member reports."""
-    [read] = request(lab, host, "kv/range", {"key": encode(key)})["kvs"]
-    compare = {"key": encode(key), "target": "MOD", "mod_revision": read["mod_revision"]}
-    put = {"requestPut": {"key": encode(key), "value": encode(f"through {host}")}}
+    [read] = request(lab, host, "kv/range", {"key": encode_base64(key)})["kvs"]
+    compare = {"key": encode_base64(key), "target": "MOD", "mod_revision": read["mod_revision"]}
+    put = {"requestPut": {"key": encode_base64(key), "value": encode_base64(f"through {host}")}}
     assert request(lab, host, "kv/txn", {"compare": [compare], "success": [put]})["succeeded"]
 
 

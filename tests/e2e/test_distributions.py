@@ -17,7 +17,7 @@ from tests.e2e.faults import killed
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole, lose_two_at_rest, power_cut
 from tests.e2e.test_init import init
-from tests.e2e.tool import Tool, leader_of, tree_hash
+from tests.e2e.tool import Tool, query_leader, tree_hash
 from tests.harness.faulty import Point
 
 pytestmark = [
@@ -68,7 +68,7 @@ def with_binaries(tool: Tool, directory: Path) -> Tool:
 
 
 def release(version: str) -> Path:
-    return kubespray.programs(version)[0].parent
+    return kubespray.fetch_etcd_binaries(version)[0].parent
 
 
 def await_hang(lab: Lab, name: str) -> None:
@@ -122,7 +122,7 @@ def test_a_first_server_without_server_and_token_joins_in_a_resumed_run(fleet: F
     lab.shell("etcd1", f"systemctl stop k3s; echo 'cluster-init: true' >{CONFIG}")
     lab.wipe("etcd1")
     wait_until(lambda: lab.client().healthy("etcd2"), "a leader")
-    killed(lab, replace(point, node=leader_of(lab)) if point.step == "RemoveMember" else point, "recover")
+    killed(lab, replace(point, node=query_leader(lab)) if point.step == "RemoveMember" else point, "recover")
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert lab.shell("etcd1", f"cat {CONFIG}") == "cluster-init: true\n"
     power_cut(lab)

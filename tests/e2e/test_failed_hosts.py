@@ -133,7 +133,7 @@ def test_the_survivor_is_not_started_if_a_dead_host_has_come_back(fleet: Fleet) 
 def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet, kind: str) -> None:
     lab, tool = fleet(3, OLD)
     written = lab.client().fill("/before/", 20)
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     if kind == "restore":
         saved(tool, "past")
         words = ["snapshot", "restore", "past", "--replace-living"]
@@ -152,7 +152,7 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
     assert ("will lose quorum" in " ".join(undone.err.split())) == (kind == "reset")
     assert {each["outcome"] for each in tool.run("runs", "--json").document["runs"]} == {"undone"}
     assert tool.recover(lab.name).code == 0
-    assert lab.client().verify(written, "etcd3").whole
+    assert lab.client().verify(written, "etcd3").is_intact
 
 
 def test_a_voter_that_dies_while_the_next_member_is_added_is_named_and_left_out(fleet: Fleet) -> None:

@@ -60,7 +60,7 @@ def test_fenced_nodes_stay_down_through_reboots_and_start_attempts(fleet: Fleet)
     done = tool.recover(lab.name).document
     assert done["outcome"] == "recovered"
     client = lab.client()
-    assert all(client.verify(keys, name).whole for name in HOSTS)
+    assert all(client.verify(keys, name).is_intact for name in HOSTS)
     assert original_containers(lab)["etcd1"] == before["etcd1"]
 
 
@@ -83,7 +83,7 @@ def test_an_etcd_process_that_docker_lost_track_of_is_fenced(fleet: Fleet) -> No
     done = tool.recover(lab.name).document
     assert (done["outcome"], done["survivor"]["name"]) == ("recovered", "etcd1")
     client = lab.client()
-    assert all(client.verify(keys, name).whole for name in HOSTS)
+    assert all(client.verify(keys, name).is_intact for name in HOSTS)
     assert etcds(lab) == dict.fromkeys(HOSTS, 1)
 
 
@@ -99,7 +99,7 @@ def test_a_container_that_rke_recreates_during_the_run_is_fenced_too(fleet: Flee
     done = tool.recover(lab.name).document
     assert (done["outcome"], done["survivor"]["name"]) == ("recovered", "etcd1")
     client = lab.client()
-    assert all(client.verify(keys, name).whole for name in HOSTS)
+    assert all(client.verify(keys, name).is_intact for name in HOSTS)
     checked = tool.run("verify")
     assert checked.code == 0, checked.out
 
@@ -130,7 +130,7 @@ def test_two_hosts_declared_dead_return_and_rejoin_as_new_members(fleet: Fleet) 
     assert [c["name"] for c in checked.document["checks"] if not c["ok"]].count("no returned member") == 1
     again = tool.recover(lab.name).document
     assert sorted(again["members"]) == list(HOSTS)
-    assert all(client.verify(keys, name).whole for name in HOSTS)
+    assert all(client.verify(keys, name).is_intact for name in HOSTS)
     checked = tool.run("verify")
     assert checked.code == 0, checked.out
     for name, member in old.items():
@@ -155,7 +155,7 @@ def test_equal_wals_keep_their_survivor_whatever_the_fence_flushes(fleet: Fleet,
     lab.power_off("etcd3")  # now each write reaches both WALs before its commit index does
     client = lab.client()
     keys = client.fill("/before/", 20, host="etcd4")
-    assert all(client.verify(keys, name).whole for name in ("etcd1", "etcd2"))
+    assert all(client.verify(keys, name).is_intact for name in ("etcd1", "etcd2"))
     lab.power_off("etcd4")
     if stop == "graceful":  # etcd2 is ahead by its commit index, until the fence stops etcd1
         survivor = "etcd2"
@@ -166,4 +166,4 @@ def test_equal_wals_keep_their_survivor_whatever_the_fence_flushes(fleet: Fleet,
     done = tool.recover(lab.name, "--dead", "etcd3,etcd4", "--method", method).document
     assert (done["survivor"]["name"], done["survivor"]["overridden"]) == (survivor, False)
     assert done["survivor"]["ranking"][0] != survivor, "the final commit indexes favour the other member"
-    assert all(client.verify(keys, name).whole for name in ("etcd1", "etcd2"))
+    assert all(client.verify(keys, name).is_intact for name in ("etcd1", "etcd2"))

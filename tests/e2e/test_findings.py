@@ -102,4 +102,4 @@ def test_a_disk_that_was_rolled_back_is_not_started_into_a_quorum(fleet: Fleet) 
     assert "rolled-back" in {found["code"] for found in document["findings"]}
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     client = lab.client()
-    assert all(client.verify(written, name).whole for name in HOSTS)
+    assert all(client.verify(written, name).is_intact for name in HOSTS)

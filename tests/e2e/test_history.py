@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from fleetrecover.lab.breaks import BREAKAGES
-from fleetrecover.lab.client import EtcdFailed, encode
+from fleetrecover.lab.client import EtcdFailed, encode_base64
 from tests import schemas
 from tests.e2e.snapshots import content, destroy, restored, saved
 from tests.e2e.test_distributions import as_installed, release, with_binaries
@@ -66,7 +66,7 @@ def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runt
     for key, value in odd.items():
         post(lab, "/kv/put", {"key": text(key), "value": text(value)})
     post(lab, "/lease/grant", {"ID": 7, "TTL": 3600})
-    post(lab, "/kv/put", {"key": encode("/app/leased"), "lease": 7})
+    post(lab, "/kv/put", {"key": encode_base64("/app/leased"), "lease": 7})
     expected = content(lab, "etcd1")
     lab.client().delete("/app/")
     lab.client().put("/app/00000007", "newer")
@@ -82,11 +82,11 @@ def test_deleted_keys_come_back_and_nothing_is_overwritten(fleet, tmp_path, runt
     assert tool.run("undelete", "--prefix", "/app/", "--at", "1m ago", "--yes", lab.name).code == 20
     ran = tool.run("undelete", *words, "--yes", lab.name, "-v", "--log", str(tmp_path / "log"))
     assert ran.code == 10 and "/app/00000007 (overwritten)" in ran.out, ran.err
-    del expected[encode("/app/leased")]
+    del expected[encode_base64("/app/leased")]
     assert content(lab, "etcd3") == expected | now
 
     assert typed(tool, lab, history["next"], 10)["outcome"] == "nothing"
-    post(lab, "/kv/deleterange", {"key": encode("/app/secret")})  # what an interrupted run leaves
+    post(lab, "/kv/deleterange", {"key": encode_base64("/app/secret")})  # what an interrupted run leaves
     assert typed(tool, lab, history["next"], 10)["created"] == 1
     records = "".join(each.read_text() for each in (*tool.state.rglob("*.jsonl"), tmp_path / "log"))
     assert "/app/secret" in records and "hunter2" not in records + ran.out + ran.err

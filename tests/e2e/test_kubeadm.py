@@ -26,17 +26,17 @@ MANIFESTS = "/etc/kubernetes/manifests"
 def test_one_command_restores_over_a_deleted_data_directory(fleet: Fleet) -> None:
     """The real kubelet has started an empty cluster there, and the API server has kept running."""
     lab, tool = fleet(1, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")
-    workload.deploy(lab, "before")
+    workload.deploy_workload(lab, "before")
     saved(tool, "nightly")
     before = manifests(lab)
-    with Watcher(control_plane.client(lab.state)) as watcher:
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         lab.shell("etcd1", "rm -rf /var/lib/etcd/member")
         lab.kill_etcd("etcd1")
         lab.wait_healthy()
-        assert workload.stored(lab, "deployments") == set()
+        assert workload.list_objects_in_etcd(lab, "deployments") == set()
         done = restored(tool, lab, "nightly", "--replace-living")
-        assert workload.prove(lab, watcher).ok
-    assert workload.stored(lab, "deployments") == {"before", "after"}
+        assert workload.verify_kubernetes(lab, watcher).ok
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "after"}
     assert "API server ready" in {check["name"] for check in done["checks"]}
     assert manifests(lab) == before
 
@@ -44,17 +44,17 @@ def test_one_command_restores_over_a_deleted_data_directory(fleet: Fleet) -> Non
 @pytest.mark.slow
 def test_three_members_are_restored_after_an_interruption_and_undone(fleet: Fleet) -> None:
     lab, tool = fleet(3, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")
-    workload.deploy(lab, "before")
+    workload.deploy_workload(lab, "before")
     saved(tool, "nightly")
-    workload.deploy(lab, "later")
+    workload.deploy_workload(lab, "later")
     before = manifests(lab)
-    with Watcher(control_plane.client(lab.state)) as watcher:
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         killed(
             lab, Point("AdoptRestored", "etcd2", "adopt-restored"), "snapshot", "restore", "nightly", "--replace-living"
         )
         done = restored(tool, lab, "nightly", "--replace-living")
-        assert workload.prove(lab, watcher).ok
-    assert workload.stored(lab, "deployments") == {"before", "after"}
+        assert workload.verify_kubernetes(lab, watcher).ok
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "after"}
     assert manifests(lab) == before
 
     undone = tool.run("undo", done["run"], "--yes", lab.name)
@@ -62,8 +62,8 @@ def test_three_members_are_restored_after_an_interruption_and_undone(fleet: Flee
     assert undone.code == 0, undone.err
     assert "the revision goes back down" in said and "Downtime:" in said and "no quorum" not in said.split("[1/")[0]
     lab.wait_healthy()
-    workload.deploy(lab, "again")  # An API server that had not been restarted would never see it.
-    assert workload.stored(lab, "deployments") == {"before", "later", "again"}
+    workload.deploy_workload(lab, "again")  # An API server that had not been restarted would never see it.
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "later", "again"}
     assert manifests(lab) == before
 
 
@@ -78,20 +78,20 @@ def use_keys(lab: Lab, *names: str) -> None:
 @pytest.mark.slow
 def test_a_snapshot_from_before_a_key_rotation_is_refused_until_the_key_is_back(fleet: Fleet) -> None:
     lab, tool = fleet(1, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")
-    api, flag = control_plane.client(lab.state), "--encryption-provider-config=/etc/kubernetes/pki/encryption.yaml"
+    api, flag = control_plane.create_api_client(lab.state), "--encryption-provider-config=/etc/kubernetes/pki/encryption.yaml"
     use_keys(lab, "old")
     lab.shell("etcd1", f"sed '/^    - kube-apiserver$/a\\    - {flag}' {MANIFESTS}/kube-apiserver.yaml >/root/new")
     lab.shell("etcd1", f"mv /root/new {MANIFESTS}/kube-apiserver.yaml")
     wait_until(lambda: lab.exec("etcd1", ["pgrep", "-f", "[e]ncryption-provider"]).returncode == 0, "the flag", 300)
-    workload.deploy(lab, "before")
+    workload.deploy_workload(lab, "before")
     saved(tool, "nightly")
     use_keys(lab, "new")
     refused = tool.run("snapshot", "restore", "nightly", "--replace-living", "--yes", lab.name)
     assert refused.code == 20 and "aescbc:old" in refused.err, refused.err
     use_keys(lab, "new", "old")
     restored(tool, lab, "nightly", "--replace-living")
-    workload.deploy(lab, "after")
-    wait_until(lambda: api.cached("secrets")[0] == {"before", "after"}, "both secrets", workload.PATIENCE)
+    workload.deploy_workload(lab, "after")
+    wait_until(lambda: api.list_from_cache("secrets")[0] == {"before", "after"}, "both secrets", workload.PROOF_TIMEOUT)
 
 
 @pytest.mark.slow

@@ -36,10 +36,10 @@ def lose_all_but_a_lagging_member(lab, watcher):
     lab.wait_healthy(["etcd1", "etcd2"])
     writer = lab.client().writer(prefix="/lag/", threads=4, timeout=30, hosts=["etcd1", "etcd2"])
     writer.start()
-    writer.wait_for(LAG, workload.PATIENCE)
+    writer.wait_for(LAG, workload.PROOF_TIMEOUT)
     writer.stop()
-    workload.deploy(lab, "late")
-    wait_until(lambda: "late" in watcher.names, "the watcher to see the late config map", workload.PATIENCE)
+    workload.deploy_workload(lab, "late")
+    wait_until(lambda: "late" in watcher.names, "the watcher to see the late config map", workload.PROOF_TIMEOUT)
     lose_disks(lab, "etcd1", "etcd2")
     lab.reconnect("etcd3")
 
@@ -59,12 +59,12 @@ def statuses(document):
 )
 def test_kubernetes_works_after_a_recovery_from_a_lagging_survivor(fleet, kubernetes, etcd, runtime):
     lab, tool = fleet(3, etcd, runtime=runtime, kubernetes_version=kubernetes)
-    workload.deploy(lab, "before")
-    with Watcher(control_plane.client(lab.state)) as watcher:
+    workload.deploy_workload(lab, "before")
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         lose_all_but_a_lagging_member(lab, watcher)
         recovered = tool.recover(lab.name).document
         assert recovered["survivor"]["name"] == "etcd3"
-        proof = workload.prove(lab, watcher)
+        proof = workload.verify_kubernetes(lab, watcher)
         assert proof.ok, (proof, watcher.failure)
         assert {"before", "after"} <= watcher.names and "late" not in watcher.names
     verified = tool.run("verify", "--json")
@@ -77,12 +77,12 @@ def test_without_the_bump_the_lagging_case_fails_and_verify_says_so(fleet, tmp_p
     lab, tool = fleet(3, "3.5.16", kubernetes_version="1.34.3")
     tool = replace(tool, inventory=tmp_path / "hosts.toml")
     tool.inventory.write_text(lab.inventory.read_text() + "\n[kubernetes]\nrestart = []\n")
-    workload.deploy(lab, "before")
-    with Watcher(control_plane.client(lab.state)) as watcher:
+    workload.deploy_workload(lab, "before")
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         lose_all_but_a_lagging_member(lab, watcher)
         recovered = tool.run("recover", "--json", "--yes", lab.name, "--keep-revision")
         assert (recovered.code, recovered.document["outcome"]) == (10, "recovered"), recovered.err
-        proof = workload.prove(lab, watcher, patience=15)
+        proof = workload.verify_kubernetes(lab, watcher, timeout=15)
     assert proof == workload.KubernetesProof("1.34.3", False, False, False)
     verified = tool.run("verify", "--json")
     assert (verified.code, statuses(verified.document)["API server lists"]) == (10, "failed")

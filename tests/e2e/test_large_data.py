@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from fleetrecover.lab.client import encode
+from fleetrecover.lab.client import encode_base64
 from tests.e2e.outages import assert_whole, lose_most
 
 pytestmark = [pytest.mark.lab, pytest.mark.timeout(900)]
@@ -69,7 +69,7 @@ def compacted_with_leases(lab):
         client.put("/twice", value)
     with closing(client.connect("etcd1")) as connection:
         lease = connection.request("POST", "/v3/lease/grant", {"TTL": 3600})["ID"]
-        connection.request("POST", "/v3/kv/put", {"key": encode("/leased"), "value": encode("x"), "lease": lease})
+        connection.request("POST", "/v3/kv/put", {"key": encode_base64("/leased"), "value": encode_base64("x"), "lease": lease})
 
 
 @pytest.mark.slow

@@ -142,7 +142,7 @@ def test_like_installs_the_missing_certificates_and_overwrites_none(fleet, metho
             "certificatePEM": (ssl / f"{name}.pem").read_text(),
             "keyPEM": (ssl / f"{name}-key.pem").read_text(),
         }
-    state = json.loads(rke_state(rke.image_name(lab.state.etcd), {host.address: host.hostname for host in lab.hosts}))
+    state = json.loads(rke_state(rke.rke_etcd_image_name(lab.state.etcd), {host.address: host.hostname for host in lab.hosts}))
     state["desiredState"]["certificatesBundle"], state["currentState"] = bundle, {}
     (like := tmp_path / "cluster.rkestate").write_text(json.dumps(state))
     for host in lab.hosts:

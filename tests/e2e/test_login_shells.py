@@ -11,7 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from fleetrecover.lab import Lab
-from fleetrecover.lab.install import services_stay_down
+from fleetrecover.lab.install import block_service_starts
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_disks
 from tests.e2e.tool import original_containers
@@ -45,7 +45,7 @@ def have(shell: str) -> bool:
         return shutil.which("busybox") is not None
     if shutil.which(shell) is None and os.geteuid() == 0 and shutil.which("apt-get") is not None:
         command = ["apt-get", "install", "-y", "-qq", "--no-install-recommends", "-o", "DPkg::Lock::Timeout=300", shell]
-        with services_stay_down():
+        with block_service_starts():
             subprocess.run(
                 command, check=False, capture_output=True, env={**os.environ, "DEBIAN_FRONTEND": "noninteractive"}
             )

@@ -12,7 +12,7 @@ from fleetrecover.commands.probes import parse_proof
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import _connecting, open_transport
-from fleetrecover.survey.verify import verify, whole_fleet
+from fleetrecover.survey.verify import verify_cluster, expect_all_hosts_as_members
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -41,7 +41,7 @@ def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
 
     def compared(proof):
         with closing(open_transport(inventory, inventory.hosts)) as transport:
-            _, found = verify(inventory, transport, lambda survey: replace(whole_fleet(survey), proof=proof))
+            _, found = verify_cluster(inventory, transport, lambda survey: replace(expect_all_hosts_as_members(survey), proof=proof))
         return next(check for check in found.checks if check.name == "revision")
 
     assert proof.bump and "matches the survivor's" in compared(proof).detail
@@ -65,5 +65,5 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
     monkeypatch.chdir(tmp_path)
     with linked(lab, 0, 0) as (path, _):
         monkeypatch.setenv("FLEETRECOVER_SSH_CONFIG", str(path / "ssh_config"))
-        assert root.run(["recover", "--from", lab.host(survivor).address, "--dry-run"]) == 0
+        assert root.run_command_line(["recover", "--from", lab.host(survivor).address, "--dry-run"]) == 0
     assert events == [*["connect"] * 3, "whole WAL", "rest of the WAL"]

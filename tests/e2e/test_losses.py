@@ -5,7 +5,7 @@ import tarfile
 import pytest
 
 from fleetrecover.commands.etcdctl import KEY_PAGE
-from fleetrecover.lab.client import encode
+from fleetrecover.lab.client import encode_base64
 from tests import schemas
 
 pytestmark = pytest.mark.lab
@@ -31,10 +31,10 @@ def write_later(lab):
     for key in ("configmaps/shop/settings", "leases/kube-system/kube-scheduler"):
         client.put(f"/registry/{key}", VALUE, "etcd1")
     assert lab.etcdctl("etcd1", "del", "/registry/namespaces/retired").returncode == 0
-    key = encode("/registry/configmaps/shop/untouched")
+    key = encode_base64("/registry/configmaps/shop/untouched")
     refused = {
         "compare": [{"key": key, "target": "MOD", "mod_revision": 999_999}],
-        "success": [{"request_put": {"key": key, "value": encode(VALUE)}}],
+        "success": [{"request_put": {"key": key, "value": encode_base64(VALUE)}}],
     }
     connection = client.connect("etcd1")
     assert not connection.request("POST", f"{client.api}/kv/txn", refused).get("succeeded")

@@ -6,7 +6,7 @@ from contextlib import suppress
 import pytest
 
 from fleetrecover.lab.api_client import ApiFailed
-from fleetrecover.lab.client import EtcdFailed, encode
+from fleetrecover.lab.client import EtcdFailed, encode_base64
 from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import quoted
 from tests.e2e.kube import Kube
@@ -71,7 +71,7 @@ def test_the_printed_commands_bring_back_what_only_the_lost_writes_created(
     lab.shell(survivor, "iptables -I OUTPUT -p tcp -m multiport --ports 2380 -j DROP")
     if was_leader:  # its log gets a write that no other member has, at the revision of the first lost one
         with suppress(EtcdFailed):
-            client.connect(survivor, 0.5).request("POST", "/v3/kv/put", {"key": encode("/unanswered"), "value": ""})
+            client.connect(survivor, 0.5).request("POST", "/v3/kv/put", {"key": encode_base64("/unanswered"), "value": ""})
     lab.wait_healthy(dead)
     for key in ("/orders/1", "/orders/2", "/orders/cancelled", "/old/changed", "/old/changed-then-gone"):
         client.put(key, "lost", dead[0])

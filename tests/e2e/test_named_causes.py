@@ -36,7 +36,7 @@ def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_add
 def run_etcd(lab, name, peer_address, *options, listens="0.0.0.0"):
     """Create the host's container anew. Its peers use plain HTTP, so that no certificate has to name their addresses."""
     specs = lab.state.hosts
-    words = rke.etcd_run(next(spec for spec in specs if spec.name == name), specs, VERSION)
+    words = rke.build_etcd_run_argv(next(spec for spec in specs if spec.name == name), specs, VERSION)
     line = shlex.join([*words[:2], *options, *words[2:]]).replace("https://0.0.0.0:2380", f"http://{listens}:2380")
     for spec in specs:
         line = line.replace(f"https://{spec.address}:2380", f"http://{peer_address(spec.address)}:2380")

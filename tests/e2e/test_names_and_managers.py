@@ -11,7 +11,7 @@ from fleetrecover.lab.system import wait_until
 from fleetrecover.steps import ROLLING
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, lose_disks, tells_members, write_and_kill
-from tests.e2e.tool import leader_of, state_of
+from tests.e2e.tool import query_leader, state_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -44,7 +44,7 @@ def back_to_etcd(lab: Lab) -> None:
 def test_containers_with_different_names_are_recovered_under_those_names(fleet: Fleet) -> None:
     """etcd1, etcd2, etcd3, and the inventory says nothing: found by what runs, recovered whole, and called so again."""
     lab, tool = fleet(3, "3.5.30")
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     named_by_member(lab)
     try:
         acknowledged, _, others = write_and_kill(lab, leader=leader)

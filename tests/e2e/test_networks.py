@@ -103,7 +103,7 @@ def test_a_recovery_survives_a_jump_host_outage(fleet: Fleet, tmp_path: Path) ->
         assert "re-checking the node before continuing" in err
         assert proxy.dropped
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
 
 
 @pytest.mark.slow
@@ -143,7 +143,7 @@ def test_a_recovery_survives_a_lossy_link_max_sessions_1_and_a_slow_sudo(fleet: 
         assert done["outcome"] == "recovered"
         assert all(proxy.dropped for proxy in proxies), [proxy.dropped for proxy in proxies]
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
     assert tool.run("verify").code == 0
 
 
@@ -164,7 +164,7 @@ def test_a_recovery_survives_hung_connections(fleet: Fleet, tmp_path: Path) -> N
         assert json.loads(out)["outcome"] == "recovered"
         assert re.search("no (response|keepalive) for", err), err
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
 
 
 @pytest.mark.slow
@@ -184,4 +184,4 @@ def test_a_joiner_with_a_frozen_sshd_is_left_out_and_added_by_the_next_recover(f
         lab.shell("etcd3", f"kill -CONT {' '.join(pids)}")
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact

@@ -46,7 +46,7 @@ def test_rkes_prefix_path_decides_where_the_data_goes(fleet, tmp_path):
     lab, tool = fleet(3, "3.5.16")
     with zipfile.ZipFile(STORED / "8c61c399" / "snapshot.zip") as packed:
         database = packed.read(packed.namelist()[0])
-    state = rke_state(rke.image_name("3.5.16"), {}, prefix="/opt/rke")
+    state = rke_state(rke.rke_etcd_image_name("3.5.16"), {}, prefix="/opt/rke")
     (tmp_path / "s.zip").write_bytes(zip_of(("/backup/s", database), ("/etc/kubernetes/s.rkestate", state)))
     empty_hosts(lab)
     for host in lab.hosts:
@@ -67,7 +67,7 @@ def test_a_snapshot_of_an_earlier_release_lists_and_restores(fleet, tmp_path, re
     empty_hosts(lab)
     [row] = tool.run("snapshot", "list", "--local", str(tmp_path), "--json").document["snapshots"]
     assert (row["state"], row["revision"]) == ("whole", 21)
-    done = restored(tool, lab, "snapshot", "--local", str(tmp_path), "--image", rke.image_name("3.4.23"))
+    done = restored(tool, lab, "snapshot", "--local", str(tmp_path), "--image", rke.rke_etcd_image_name("3.4.23"))
     assert (len(done["members"]), len(content(lab, "etcd3"))) == (3, row["keys"])
     members = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
     assert sorted(member["name"] for member in members) == ["etcd-etcd1", "etcd-etcd2", "etcd-etcd3"]

@@ -4,7 +4,7 @@ import pytest
 
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import destroy, saved
-from tests.e2e.tool import ROOT, leader_of, tree_hash
+from tests.e2e.tool import ROOT, query_leader, tree_hash
 from tests.terminal import commands_in, on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -30,7 +30,7 @@ def test_with_only_a_snapshot_left_it_is_restored(fleet):
 
 def test_a_silent_member_of_an_available_cluster_is_removed_once_it_is_named(fleet):
     lab, tool = fleet(3)
-    silent = next(name for name in OTHERS if name != leader_of(lab))
+    silent = next(name for name in OTHERS if name != query_leader(lab))
     lab.power_off(silent)
     done = recover(lab, tool, dead=silent)
     assert (done.code, done.asked) == (10, (DEAD, CONFIRM))

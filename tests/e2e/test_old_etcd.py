@@ -53,8 +53,8 @@ def test_repair_and_restore_on_3_2(fleet: Fleet) -> None:
 
 @pytest.mark.slow
 def test_3_1_is_refused_with_nothing_changed(fleet: Fleet, tmp_path: Path) -> None:
-    conda.install(["etcd==3.1.16"], tmp_path / "etcd")
-    lab, tool = fleet(3, packages.adopt(tmp_path / "etcd/bin"))
+    conda.install_conda_packages(["etcd==3.1.16"], tmp_path / "etcd")
+    lab, tool = fleet(3, packages.cache_custom_etcd_build(tmp_path / "etcd/bin"))
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker stop etcd && rm -rf /var/lib/etcd/member")
     started = lab.shell("etcd1", "docker inspect -f '{{.State.Status}} {{.State.StartedAt}}' etcd")

@@ -35,7 +35,7 @@ QUADLET = "/etc/containers/systemd/etcd.container"
 def quadlets(lab: Lab) -> Iterator[None]:
     """Every host's container as a quadlet of the same options: its unit makes it, and it is gone when it stops."""
     for spec in lab.state.hosts:
-        words = rke.etcd_run(spec, lab.state.hosts, lab.version)[2:]
+        words = rke.build_etcd_run_argv(spec, lab.state.hosts, lab.version)[2:]
         at = next(number for number, word in enumerate(words) if not word.startswith("--"))
         given = [word[2:].partition("=")[::2] for word in words[:at]]
         lines = [f"{name.capitalize()}={value}" for name, value in given if name == "volume"]

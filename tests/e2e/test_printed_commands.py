@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.units import drop_in
+from fleetrecover.commands.units import blocking_drop_in_path
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab, breaks, rke, systemd
@@ -37,13 +37,13 @@ MANIFEST = "/etc/kubernetes/manifests/etcd.yaml"
 def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
     """Run RKE's etcd container on a host, with words of its command replaced."""
     spec = next(each for each in lab.state.hosts if each.name == name)
-    line = shlex.join(rke.etcd_run(spec, lab.state.hosts, lab.version, election=ELECTION))
+    line = shlex.join(rke.build_etcd_run_argv(spec, lab.state.hosts, lab.version, election=ELECTION))
     for old, new in swaps:
         line = line.replace(old, new)
     lab.shell(name, line)
 
 
-@types(manual.stop, manual.set_autostart, manual.rename, manual.remove, manual.switch_cron)
+@types(manual.stop_instance_command, manual.set_autostart, manual.rename_instances_command, manual.remove_instance_command, manual.toggle_cron_lines)
 @types(ContainerManualCommands.autostart, ContainerManualCommands.no_autostart)
 @types(ContainerManualCommands.rename, ContainerManualCommands.remove)
 def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(fleet: Fleet) -> None:
@@ -63,13 +63,13 @@ def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(f
     assert "docker stop" in finding(tool, "second-container")["advice"]
     follow(tool, "second-container")
     follow(tool, "leftover-container")
-    breaks.manager(lab, "etcd1")
+    breaks.add_etcd_cron_job(lab, "etcd1")
     try:
         follow(tool, "managed-by-cron")
         follow(tool, "switched-off")
         assert lab.shell("etcd1", f"cat {breaks.CRON}") == breaks.MANAGER
     finally:
-        breaks.manager_gone(lab, "etcd1")
+        breaks.remove_etcd_cron_job(lab, "etcd1")
     assert list_containers(lab, "etcd1") == ["etcd", ROLLING]
     assert_whole(lab, tool, keys)
 
@@ -115,7 +115,7 @@ def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) 
     lab, tool = with_sudo_password(*fleet(1))
     keys, image = lab.client().fill("/k/", 5), f"127.0.0.1:5000/etcd:v{lab.version}"
     lab.write("etcd1", "/root/registry.py", Path(__file__).with_name("registry.py").read_bytes())
-    lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {rke.image_name(lab.version)}")
+    lab.shell("etcd1", f"docker rm -f etcd; docker save -o /root/image.tar {rke.rke_etcd_image_name(lab.version)}")
     server = lab.shell("etcd1", "setsid python3 /root/registry.py /root/image.tar 5000 >/dev/null 2>&1 & echo $!")
     try:
         refused = tool.run("recover", "--yes", lab.name, "--image", image)
@@ -157,7 +157,7 @@ def test_moving_a_damaged_database_away_lets_etcd_rebuild_it(fleet: Fleet) -> No
     assert_whole(lab, tool, keys)
 
 
-@types(manual.update_peer_urls)
+@types(manual.update_peer_urls_command)
 def test_a_peer_url_that_names_another_host_is_corrected_through_a_healthy_member(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(3))
     first, _, third = (host.address for host in lab.state.hosts)
@@ -185,7 +185,7 @@ def test_a_downgrade_is_cancelled_by_the_printed_command(fleet: Fleet) -> None:
 
 
 @pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
-@types(manual.start_unit, manual.disable_unit, manual.release_unit)
+@types(manual.start_unit, manual.disable_unit, manual.unblock_unit_command)
 def test_commands_for_units_leave_etcd_running_under_its_own(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(1, "3.5.30"))
     keys = lab.client().fill("/k/", 5)
@@ -194,7 +194,7 @@ def test_commands_for_units_leave_etcd_running_under_its_own(fleet: Fleet) -> No
         lab.shell("etcd1", "systemctl stop etcd; docker rm -f etcd")
         type_lines(finding(tool, "no-container")["advice"])
         lab.wait_healthy()
-        held = drop_in("etcd.service")
+        held = blocking_drop_in_path("etcd.service")
         lab.shell("etcd1", f"mkdir -p $(dirname {held})")
         lab.write("etcd1", held, HELD)
         lab.shell("etcd1", "systemctl daemon-reload")
@@ -212,7 +212,7 @@ HELD = b"# fleetrecover r20260101T000000Z-abcd: this unit is held while the run 
 OTHER = b"[Service]\nExecStart=/usr/bin/etcd\n[Install]\nWantedBy=lab.target\n"
 
 
-@types(manual.move_data)
+@types(manual.rename_data_dir_command)
 def test_a_copied_disk_is_moved_away_and_a_reinstalled_host_gets_its_certificates(fleet: Fleet) -> None:
     lab, tool = with_sudo_password(*fleet(3))
     keys = lab.client().fill("/k/", 5)
@@ -235,7 +235,7 @@ def run_rke_up(lab, listed, added=None):
     """
 
     def run_container(host):
-        line = shlex.join(rke.etcd_run(host, listed, lab.version, election=ELECTION))
+        line = shlex.join(rke.build_etcd_run_argv(host, listed, lab.version, election=ELECTION))
         lab.shell(host.name, line.replace("state=new", "state=existing") if added else line)
         lab.wait_healthy([host.name])
 

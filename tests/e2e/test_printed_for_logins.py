@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands.login_shell import HELPER_LABEL, is_root
+from fleetrecover.commands.login_shell import HELPER_LABEL, probe_root_access
 from fleetrecover.errors import RemoteError
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
@@ -299,10 +299,10 @@ def test_a_login_that_relies_on_the_docker_group_checks_and_times_docker(worksta
         # The advice is for a Docker that has given a root shell, and hangs when the next one is needed.
         with closing(open_transport(inventory)) as transport:
             reader = NodeReader(inventory.hosts[0], transport)
-            assert reader.read(is_root())
+            assert reader.read(probe_root_access())
             lab.write("etcd1", "/usr/local/bin/docker", hanging.encode(), "755")
             lab.shell("etcd1", f"docker ps -q --filter label={HELPER_LABEL}=root | xargs -r docker rm -f")
             with pytest.raises(RemoteError) as hung:
-                reader.read(is_root())
+                reader.read(probe_root_access())
         timed = command_with("time docker ", hung.value.hint)
         assert "Server" in type_on(lab, "etcd1", timed).text

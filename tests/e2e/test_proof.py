@@ -14,7 +14,7 @@ from fleetrecover import limits
 from fleetrecover.apply import isolation, reseed
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
-from fleetrecover.apply.isolation import isolated_answer
+from fleetrecover.apply.isolation import build_isolated_health_poll
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
@@ -62,12 +62,12 @@ def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
     lab.etcdctl("etcd1", "lease", "keep-alive", "--once", lease)
     revision = lab.client().put("/last", "x", "etcd1")
     leave_the_first(lab)
-    prove = reseed.prove
+    prove = reseed.record_seed_revision_and_hash
 
     def late(applier: Driver, step: ProveSeed) -> str:
-        ctl = Etcdctl(applier.rt(step.node), step.container, LOOPBACK)
-        answers = isolated_answer(applier, step.node, step.container, ctl, "it ended")
-        while not answers() or applier.read(step.node, ctl.status()).header.revision == revision + step.bump:
+        ctl = Etcdctl(applier.runtime_for(step.node), step.container, LOOPBACK)
+        answers = build_isolated_health_poll(applier, step.node, step.container, ctl, "it ended")
+        while not answers() or applier.run_probe(step.node, ctl.query_status()).header.revision == revision + step.bump:
             time.sleep(1)
         return prove(applier, step)
 
@@ -76,8 +76,8 @@ def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
     bump = report.revision.bump
     assert bool(bump) is not keep
     assert report.revision_before == revision
-    assert report.judgement is not None
-    [check] = [each for each in report.judgement.checks if each.name == "revision"]
+    assert report.verification is not None
+    [check] = [each for each in report.verification.checks if each.name == "revision"]
     # The copy has moved past a bumped revision, which is compacted and can be hashed only while it is the current one.
     proven = (
         f"not behind the survivor's {revision + bump}" if bump else f"the hash at {revision} matches the survivor's"
@@ -119,7 +119,7 @@ def test_members_that_agree_with_each_other_but_not_with_the_proof_fail_the_chec
     lab, _ = fleet(3, "3.4.23")
     lab.client().put("/last", "x", "etcd1")
     leave_the_first(lab)
-    proof = isolation.read_proof
+    proof = isolation.query_revision_and_hash
 
     def other(*given: Any) -> Any:
         return replace(proof(*given), hash=1)

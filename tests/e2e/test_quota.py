@@ -51,7 +51,7 @@ def assert_writable(lab, tool, keys):
     assert tool.run("diagnose").code == 0
 
 
-@types(manual.retire, manual.restart_unit)
+@types(manual.stop_and_rename_command, manual.restart_unit)
 @pytest.mark.parametrize(("runtime", "nodes"), [("docker", 3), ("systemd", 1), ("static-pod", 1)])
 def test_the_printed_change_raises_the_quota_and_keeps_every_key(fleet, runtime, nodes):
     lab, tool = with_sudo_password(*fleet(nodes, runtime=runtime))

@@ -86,7 +86,7 @@ class Rancher:
         script, edit = IMAGES[tag]
         self.lab.write("etcd1", "/root/entrypoint.sh", script.encode(), "755")
         self.sh(
-            f"mkdir /root/{tag}; cd /root/{tag}; docker create --name=base {rke.image_name(self.lab.version)};"
+            f"mkdir /root/{tag}; cd /root/{tag}; docker create --name=base {rke.rke_etcd_image_name(self.lab.version)};"
             "docker export base | tar x; docker rm base; mkdir -p usr/bin; mv usr/local/bin/* /root/entrypoint.sh usr/bin;"
             f"for name in mkdir ln cat; do ln -sf /bin/busybox bin/$name; done; {edit};"
             "tar c . | docker import -c 'ENTRYPOINT [\"entrypoint.sh\"]' -c 'WORKDIR /var/lib/rancher'"
@@ -152,7 +152,7 @@ def test_nospace_is_cleared_and_a_snapshot_saved_without_a_restart(newcomer, tag
     rancher.assert_served()
 
 
-@types(manual.stand_in_for_rancher, manual.back_to_rancher)
+@types(manual.swap_rancher_for_plain_etcd, manual.switch_back_to_rancher)
 @pytest.mark.parametrize(
     ("tags", "data", "damaged"),
     [
@@ -174,7 +174,7 @@ def test_damaged_files_are_named_and_recovered_by_the_printed_steps(newcomer, ta
     assert damaged in screen.headline
     [swap] = {line for line in quoted(screen.text) if "docker create" in line}
     assert ("IMAGE" in swap) == (rancher.tag == "stable")
-    assert operator.type(swap.replace("IMAGE", rke.image_name(rancher.lab.version))).code == 0
+    assert operator.type(swap.replace("IMAGE", rke.rke_etcd_image_name(rancher.lab.version))).code == 0
     recovered = operator.type("fleetrecover recover")
     if damaged == "WAL":
         [restore] = [line for line in quoted(recovered.text) if line.startswith("fleetrecover snapshot restore")]

@@ -49,7 +49,7 @@ def refused_and_obeyed(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
     assert done["revision_after"] >= done["revision_before"]
     deadline = time.monotonic() + 30
     client = lab.client()
-    while not all(client.verify(keys, host.name).whole for host in lab.hosts):
+    while not all(client.verify(keys, host.name).is_intact for host in lab.hosts):
         assert time.monotonic() < deadline
         time.sleep(1)
     assert tool.run("verify").code == 0

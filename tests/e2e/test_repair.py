@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
-from tests.e2e.tool import Tool, leader_of, original_containers
+from tests.e2e.tool import Tool, query_leader, original_containers
 
 pytestmark = pytest.mark.lab
 
@@ -40,7 +40,7 @@ def assert_whole(
 ) -> None:
     client = lab.client()
     for host in hosts:
-        assert client.verify(keys, host).whole
+        assert client.verify(keys, host).is_intact
         asked = "docker inspect -f '{{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' etcd"
         assert lab.shell(host, asked).strip() == "running always"
     client.put("/after", "repair", hosts[0])
@@ -64,7 +64,7 @@ def test_a_wiped_member_is_replaced(at_work, version: str) -> None:
 @pytest.mark.parametrize("serves", [True, False], ids=["serving", "stopped"])
 def test_a_member_with_other_content_is_replaced_without_an_alarm(at_work, serves: bool) -> None:
     lab, tool, work = at_work("3.5.16")
-    odd = leader_of(lab)
+    odd = query_leader(lab)
     lab.shell(odd, "docker stop etcd")
     database = lab.host(odd).path("/var/lib/etcd/member/snap/db")
     database.write_bytes(database.read_bytes().replace(b"00000007=x", b"00000007=y"))

@@ -36,7 +36,7 @@ def test_a_rejoined_node_can_be_the_survivor_of_the_next_recovery(fleet: Fleet) 
     again = tool.recover(lab.name, "--method", "reset").document
     assert again["survivor"]["name"] == "etcd2"
     client = lab.client()
-    assert all(client.verify(keys, name).whole for name in HOSTS)
+    assert all(client.verify(keys, name).is_intact for name in HOSTS)
     assert lab.shell("etcd2", "docker inspect -f '{{.Id}} {{.HostConfig.RestartPolicy.Name}}' etcd").split() == made
     assert tool.run("verify").code == 0
     undone = tool.run("undo", again["run"], "--yes", lab.name)
@@ -62,6 +62,6 @@ def test_a_run_resumes_after_a_newly_added_voter_is_declared_dead(fleet: Fleet, 
     assert "--dead etcd2" in ran.err
     done = tool.recover(lab.name, "--dead", "etcd2").document
     assert (done["outcome"], sorted(done["members"])) == ("recovered", ["etcd1", "etcd3"])
-    assert lab.client().verify(keys | {"/since": "x"}, "etcd3").whole
+    assert lab.client().verify(keys | {"/since": "x"}, "etcd3").is_intact
     ran = tool.run("recover", "--dead", "etcd2", "--yes", lab.name)
     assert ran.code in (0, 10), "nothing is left open"

@@ -54,7 +54,7 @@ def leader_of(lab: Lab) -> str:
     """Who leads now, by everybody's own answer."""
     for host in lab.hosts:
         node = node_of(lab, host.name, Processes())
-        said = node.read(Processes().ctl(node.one("etcd")).status())
+        said = node.read(Processes().ctl(node.one("etcd")).query_status())
         if said.leader == said.header.member_id:
             return host.name
     raise AssertionError("nobody leads")
@@ -75,7 +75,7 @@ def start_all(lab: Lab) -> None:
     for host in lab.hosts:
         rt, node = Processes(), node_of(lab, host.name, Processes())
         for one in node.all():
-            if one.armed:
+            if one.runs_or_autostarts:
                 node.act(rt.start(one.name))
 
 

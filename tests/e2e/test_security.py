@@ -125,7 +125,7 @@ def test_a_recovery_on_hostile_nodes_runs_no_injected_command_and_leaks_no_secre
     assert run("report", done["run"], "--html", str(html)).code == 0
     lab.shell("etcd1", "rm -f /tmp/watching")
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
     members = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
     assert MEMBER_NAME in {member["name"] for member in members}
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.rke import parse_version_tuple
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import DIRECTORY, by_clock, content, destroy, hash_at, restored, saved
@@ -150,7 +150,7 @@ def test_snapshots_are_interchangeable_with_etcds_own_tools(fleet: Fleet, versio
         plain = archive.read(entry)
     lab.host("etcd1").path("/var/lib/etcd/ours.db").write_bytes(plain)
     inside = "/var/lib/rancher/etcd"
-    their = "etcdctl" if version_tuple(version) < (3, 6) else "etcdutl"
+    their = "etcdctl" if parse_version_tuple(version) < (3, 6) else "etcdutl"
     lab.shell(
         "etcd1",
         f"docker exec -e ETCDCTL_API=3 etcd {their} snapshot restore {inside}/ours.db --data-dir {inside}/theirs",

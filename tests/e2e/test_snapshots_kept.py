@@ -100,7 +100,7 @@ def test_a_restore_works_on_hosts_without_container_or_image(fleet: Fleet, tmp_p
     saved(tool, "snap")
     like = tmp_path / "inspect.json"
     like.write_text(lab.shell("etcd1", "docker inspect etcd"))
-    image = rke.image_name("3.5.16")
+    image = rke.rke_etcd_image_name("3.5.16")
     for host in lab.hosts:
         lab.shell(host.name, "docker rm -f etcd >/dev/null; rm -rf /var/lib/etcd/member")
     for name in ("etcd2", "etcd3"):

@@ -125,7 +125,7 @@ def test_a_foreign_too_new_or_unusable_snapshot_is_refused(fleet: Fleet, tmp_pat
     lab, tool = fleet(3, "3.4.23")
     lab.client().fill("/k/", 200, 200)
     saved(tool, "good", "--fetch", str(tmp_path))
-    other_snapshot(lab, rke.image_name("3.4.23"))
+    other_snapshot(lab, rke.rke_etcd_image_name("3.4.23"))
     before = {host.name: state_of(lab, host.name) for host in lab.hosts}
 
     def attempt(wanted: str, *more: str) -> Ran:

@@ -56,7 +56,7 @@ def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer)
 
 def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(newcomer):
     lab, operator = newcomer(1)
-    image = rke.image_name(lab.state.etcd)
+    image = rke.rke_etcd_image_name(lab.state.etcd)
     lab.shell("etcd1", f"docker run -d --name shop -v /srv/shop:/data --entrypoint etcd {image} --data-dir=/data")
     await_wal(lab, "/srv/shop")
     lab.shell("etcd1", "docker stop shop")
@@ -69,7 +69,7 @@ def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(ne
 
 def test_several_members_on_one_host_are_refused_and_the_printed_command_starts_them(newcomer):
     lab, operator = newcomer(1)
-    names, image = ["store-a", "store-b"], rke.image_name(lab.state.etcd)
+    names, image = ["store-a", "store-b"], rke.rke_etcd_image_name(lab.state.etcd)
     peers = ",".join(f"{name}=http://127.0.0.1:{port}" for port, name in enumerate(names, 3380))
     lab.remove_etcd("etcd1")
     lab.wipe("etcd1")
@@ -111,7 +111,7 @@ def test_a_refusal_names_the_wrong_certificates_of_every_host(newcomer):
     assert all(f"not for {host.address}" in refusal for host in lab.hosts)
 
 
-@types(manual.kubeadm_peer_certificate)
+@types(manual.kubeadm_reissue_peer_cert)
 def test_kubeadm_issues_the_peer_certificates_of_every_host_by_the_printed_commands(newcomer):
     lab, operator = newcomer(3, "3.5.16", **KUBEADM)
     keys, authority = with_a_past(lab), pki.Authority("etcd-ca")
@@ -148,7 +148,7 @@ def field(number, body):
 def full_state(lab):
     state = state_of(lab)
     nodes = [{"address": host.address, "hostnameOverride": host.hostname, "role": ["etcd"]} for host in lab.state.hosts]
-    config = {"nodes": nodes, "systemImages": {"etcd": rke.image_name(lab.state.etcd)}}
+    config = {"nodes": nodes, "systemImages": {"etcd": rke.rke_etcd_image_name(lab.state.etcd)}}
     return json.dumps({name: part | {"rkeConfig": config} for name, part in state.items()}).encode()
 
 
@@ -201,7 +201,7 @@ def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
     restored = operator.type(f"{line} --yes prod")
     if files_with_state is in_a_bundle:
         assert (restored.code, "--image IMAGE" in restored.text) == (20, True)
-        restored = operator.type(f"{line} --yes prod --image {rke.image_name(lab.state.etcd)}")
+        restored = operator.type(f"{line} --yes prod --image {rke.rke_etcd_image_name(lab.state.etcd)}")
     assert (restored.code, source in " ".join(restored.text.split())) == (0, True)
     assert_served(lab, keys)
     assert all("kube-ca-key" not in lab.shell(host.name, f"ls {rke.SSL}") for host in lab.hosts)
@@ -224,7 +224,7 @@ def assert_writes_the_state_file_once(lab, line, directory):
 
 def test_a_host_of_the_snapshot_that_is_silent_or_has_other_data_is_left_out(newcomer):
     lab, operator = newcomer(3, "3.5.16")
-    files, image = in_the_database(lab), rke.image_name(lab.state.etcd)
+    files, image = in_the_database(lab), rke.rke_etcd_image_name(lab.state.etcd)
     lab.power_off("etcd3")
     for name in ("etcd1", "etcd2"):
         lab.shell(name, f"docker rm -f etcd; rm -r /var/lib/etcd/*; mkdir -p {SNAPSHOTS}")

@@ -15,8 +15,8 @@ import yaml
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
-from fleetrecover.lab.kinds import kind_of
-from fleetrecover.lab.kubelets import alone
+from fleetrecover.lab.kinds import host_kind_of
+from fleetrecover.lab.kubelets import restart_without_apiserver
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import runtime_of
 from tests.e2e.conftest import ELECTION
@@ -62,7 +62,7 @@ def lose_two(lab: Lab) -> tuple[dict[str, str], str]:
     """
     acknowledged, leader, _ = lose_two_at_rest(lab, "systemctl disable kubelet 2>/dev/null")
     for spec in lab.state.hosts:  # the lab's unit counts as started before the engine answers
-        wait_until(lambda spec=spec: lab.exec(spec.name, kind_of(spec).asked).returncode == 0, "the engine", 120)
+        wait_until(lambda spec=spec: lab.exec(spec.name, host_kind_of(spec).asked).returncode == 0, "the engine", 120)
     return acknowledged, leader
 
 
@@ -85,7 +85,7 @@ def test_two_lost_disks_of_three_are_recovered_and_undone(three: tuple[Lab, Tool
     if lab.version != version:
         lab.reset_etcd(version)
     for host in lab.hosts:
-        alone(lab, host.name)
+        restart_without_apiserver(lab, host.name)
     before = manifests(lab)
     acknowledged, leader = lose_two(lab)
     tree = tree_hash(lab, leader, f"{DATA}/member")
@@ -167,7 +167,7 @@ def test_a_kubelet_that_cannot_start_etcd_never_costs_the_quorum(three: tuple[La
     lab.power_off("etcd2", "etcd3")
     tool.recover(lab.name, "--dead", "etcd2,etcd3")
     lab.power_on("etcd2")
-    kind_of(lab.state.hosts[1]).clear(lab, lab.state.hosts[1])
+    host_kind_of(lab.state.hosts[1]).clear(lab, lab.state.hosts[1])
     lab.wipe("etcd2")
     drop_in = "/etc/systemd/system/kubelet.service.d/broken.conf"
     lab.write("etcd2", drop_in, b"[Service]\nExecStart=\nExecStart=/bin/sh -c 'echo no config.yaml; exit 1'\n")
@@ -190,4 +190,4 @@ def test_a_kubelet_that_cannot_start_etcd_never_costs_the_quorum(three: tuple[La
         lab.shell("etcd2", f"rm {drop_in}; systemctl daemon-reload; systemctl restart kubelet")
     assert tool.recover(lab.name, "--dead", "etcd3").document["missing"] == ["etcd3"]
     assert term() == before, "a leader that loses its quorum steps down"
-    assert lab.client().verify(acknowledged, "etcd2").whole
+    assert lab.client().verify(acknowledged, "etcd2").is_intact

@@ -12,7 +12,7 @@ import pytest
 
 from fleetrecover.lab import Lab, control_plane, workload
 from fleetrecover.lab.api_client import Watcher
-from fleetrecover.lab.pods import MANIFEST, reference
+from fleetrecover.lab.pods import MANIFEST, kubeadm_etcd_image_name
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
 from tests.e2e import test_static_pod as pods
@@ -61,7 +61,7 @@ def test_two_lost_disks_are_recovered_and_undone(three, method):
 def test_a_repair_leaves_the_operators_own_container_called_etcd_alone(three):
     """The joining member runs for a while under the manifest's name, which is etcd too."""
     lab, _ = three
-    theirs = lab.shell("etcd3", f"docker create --name=etcd {reference(VERSION)} etcdctl version")
+    theirs = lab.shell("etcd3", f"docker create --name=etcd {kubeadm_etcd_image_name(VERSION)} etcdctl version")
     pods.test_a_member_that_lost_its_disk_is_repaired(three)
     assert lab.shell("etcd3", "docker ps -aq --no-trunc --filter name=^/etcd$") == theirs
     assert lab.shell("etcd3", "docker ps -aq --filter name=fleetrecover") == ""
@@ -72,7 +72,7 @@ def test_a_host_without_a_manifest_or_image_gets_both(three):
     acknowledged = lab.client().fill("/before/", 200)
     lab.remove_etcd("etcd3")
     lab.wipe("etcd3")
-    lab.shell("etcd3", f"docker rm -f $(docker ps -aq); docker rmi --force {reference(VERSION)}")
+    lab.shell("etcd3", f"docker rm -f $(docker ps -aq); docker rmi --force {kubeadm_etcd_image_name(VERSION)}")
     assert tool.recover(lab.name).document["outcome"] == "recovered"
     assert_whole(lab, tool, acknowledged)
 
@@ -152,18 +152,18 @@ def test_a_scheduled_snapshot_is_restored(three):
 def test_a_restore_below_kubeadms_control_plane_and_its_undo(fleet):
     """kubeadm 1.20.3 has written the manifests, and the API server is restarted through Docker."""
     lab, tool = fleet(1, VERSION, runtime=RUNTIME, kubernetes_version="1.20.3")
-    workload.deploy(lab, "before")
+    workload.deploy_workload(lab, "before")
     saved(tool, "nightly")
-    workload.deploy(lab, "later")
+    workload.deploy_workload(lab, "later")
     before, server = pods.manifests(lab), lab.shell("etcd1", "pgrep -x kube-apiserver")
-    with Watcher(control_plane.client(lab.state)) as watcher:
+    with Watcher(control_plane.create_api_client(lab.state)) as watcher:
         done = restored(tool, lab, "nightly", "--replace-living")
-        assert workload.prove(lab, watcher).ok
+        assert workload.verify_kubernetes(lab, watcher).ok
     assert lab.shell("etcd1", "pgrep -x kube-apiserver") != server
-    assert workload.stored(lab, "deployments") == {"before", "after"}
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "after"}
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     assert undone.code == 0, undone.err
     lab.wait_healthy()
-    workload.deploy(lab, "again")
-    assert workload.stored(lab, "deployments") == {"before", "later", "again"}
+    workload.deploy_workload(lab, "again")
+    assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "later", "again"}
     assert pods.manifests(lab) == before

@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.lab.drill import leader_of
+from fleetrecover.lab.drill import query_leader
 from tests.e2e.conditions import give_lead, watching
 from tests.e2e.witness import Witness
 
@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 def test_the_short_stop_loses_no_write_that_the_survivor_had(fleet, etcd, outage):
     """The leader and a follower take turns as the survivor, and so do the methods."""
     lab, tool = fleet(3, etcd)
-    client, leader, leader_survives = lab.client(), leader_of(lab), outage % 2 == 0
+    client, leader, leader_survives = lab.client(), query_leader(lab), outage % 2 == 0
     survivor = next(host.name for host in lab.hosts if (host.name == leader) is leader_survives)
     lost = [host.name for host in lab.hosts if host.name != survivor]
     with watching(lab, survivor):

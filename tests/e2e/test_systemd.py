@@ -165,7 +165,7 @@ def test_a_snapshot_is_saved_and_restored(fleet: Fleet) -> None:
     assert done.document["outcome"] == "restored"
     assert definitions(lab) == before
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
 
 
 @pytest.mark.slow

@@ -29,7 +29,7 @@ SERVERS = "grep -lsxE 'etcd|kube-apiserver' /proc/[0-9]*/comm || true"
 @pytest.fixture(scope="module")
 def programs(tmp_path_factory):
     prefix = tmp_path_factory.mktemp("clients") / "prefix"
-    conda.install(["kubernetes-helm=3", "kubernetes-client=1.34"], prefix)
+    conda.install_conda_packages(["kubernetes-helm=3", "kubernetes-client=1.34"], prefix)
     return prefix / "bin"
 
 
@@ -132,7 +132,7 @@ def test_an_interrupted_and_a_killed_undelete_are_finished_by_repeating_them(fle
     had = kube.state()
     kube.delete("namespaces/shop")
     if nodes > 1:
-        control_plane.spread(lab)
+        control_plane.start_on_other_hosts(lab)
     servers = processes(lab, SERVERS)
     words = ("undelete", "--namespace", "shop", "--yes", lab.name)
 

@@ -11,7 +11,7 @@ from fleetrecover.lab import Lab, systemd
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
 from tests.e2e.snapshots import saved
-from tests.e2e.tool import Tool, leader_of, tree_hash
+from tests.e2e.tool import Tool, query_leader, tree_hash
 from tests.harness.shapes import MAKES, manage, unmanage
 
 pytestmark = [
@@ -49,7 +49,7 @@ def managed() -> Iterator[list[Lab]]:
 
 def boot(lab: Lab) -> None:
     for name in HOSTS:
-        systemd.boot(lab, name)
+        systemd.boot_systemd(lab, name)
 
 
 def power_cycle(lab: Lab) -> None:
@@ -151,7 +151,7 @@ def test_a_restore_holds_and_then_releases_the_units(fleet: Fleet, managed: list
     assert done.document["outcome"] == "restored"
     assert states(lab) == dict.fromkeys(HOSTS, "active /etcd on-failure running")
     for name in HOSTS:
-        assert lab.client().verify(written, name).whole
+        assert lab.client().verify(written, name).is_intact
         assert lab.exec(name, ["test", "-e", DROP_IN]).returncode != 0
 
 
@@ -160,7 +160,7 @@ def test_undo_restores_the_data_and_releases_the_units(fleet: Fleet, managed: li
     lab, tool = fleet(3, "3.5.30")
     managed.append(lab)
     manage(lab, MAKES)
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     others = [name for name in HOSTS if name != leader]
     lab.client().fill("/before/", 50)
     for name in HOSTS:

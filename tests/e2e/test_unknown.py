@@ -144,7 +144,7 @@ def test_unmounted_disks_block_until_they_are_mounted_or_given_up(fleet, given_u
         assert tool.run("recover", "--yes", lab.name).code == 12
         if given_up:
             assert tool.recover(lab.name, "--survivor", "etcd1").code == 10
-            assert lab.client().verify(early, "etcd1").whole
+            assert lab.client().verify(early, "etcd1").is_intact
         assert [lab.shell(name, f"ls -A {DATA}") for name in ("etcd2", "etcd3")] == ["", ""]
         if not given_up:
             type_lines(finding(tool, "unmounted")["advice"])

@@ -11,7 +11,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
 from fleetrecover.flows.observe import RecoverEnvironment
 from fleetrecover.flows.recover import recover
@@ -20,7 +20,7 @@ from fleetrecover.lab import Lab
 from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet
 from tests.e2e.outages import assert_whole, write_and_kill
-from tests.e2e.tool import Tool, leader_of, restart_policy, tree_hash
+from tests.e2e.tool import Tool, query_leader, restart_policy, tree_hash
 from tests.fakes.local import Quiet
 from tests.harness.fault_matrix import picture
 
@@ -50,7 +50,7 @@ def test_three_lost_disks_of_five_are_recovered_and_undone(fleet: Fleet) -> None
 
 def lead(lab: Lab, name: str) -> None:
     """Make that host's member the leader."""
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     if leader != name:
         [status] = json.loads(lab.etcdctl(name, "endpoint", "status", "-w", "json").stdout)
         moved = lab.etcdctl(leader, "move-leader", f"{status['Status']['header']['member_id']:x}")
@@ -119,7 +119,7 @@ def test_joins_on_3_5_16_leave_the_way_to_3_6_open(fleet: Fleet) -> None:
     assert (tool.recover(lab.name).code, stale()) == (0, [])
     lose_two(lab)
     assert (tool.recover(lab.name, "--method", "reset").code, stale()) == (0, ["info"])
-    assert lab.client().verify(acknowledged, "etcd3").whole
+    assert lab.client().verify(acknowledged, "etcd3").is_intact
 
 
 def test_stale_learners_are_reported_by_all_commands(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -217,7 +217,7 @@ def beyond_its_commit(lab: Lab) -> str:
         writer.stop()
         time.sleep(0.5)  # etcd commits every 100 ms
         lab.kill_all_at_once(power=False)
-        seen = {host.name: inspect(lab.host(host.name).path("/var/lib/etcd")) for host in lab.hosts}
+        seen = {host.name: inspect_path(lab.host(host.name).path("/var/lib/etcd")) for host in lab.hosts}
         logs = {name: each.log for name, each in seen.items() if isinstance(each.log, Log)}
         best = max(logs, key=lambda name: logs[name].last)
         db = seen[best].db

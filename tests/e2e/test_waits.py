@@ -11,7 +11,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.run_ids import run_paths
-from fleetrecover.flows.session import hold_nodes
+from fleetrecover.flows.session import lock_nodes
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab.system import wait_until
 from fleetrecover.records.journal import Journal
@@ -20,7 +20,7 @@ from fleetrecover.survey.collect import take_survey
 from tests.apply.test_stages import Onlooker
 from tests.e2e.advice import type_lines, with_sudo_password
 from tests.e2e.conftest import Fleet
-from tests.e2e.tool import leader_of
+from tests.e2e.tool import query_leader
 from tests.fakes.drivers import recovery_driver
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -42,7 +42,7 @@ def test_members_that_crash_at_each_start_end_the_wait_with_their_fatal_line(fle
 def test_another_voter_adds_the_member_that_the_first_refuses(fleet: Fleet, tmp_path: Path) -> None:
     """Two followers do not reach each other: both serve, and both call the cluster unhealthy. The leader reaches both."""
     lab, _ = fleet(3, "3.4.23")
-    leader = leader_of(lab)
+    leader = query_leader(lab)
     asked, unreached = (host for host in lab.hosts if host.name != leader)
     inventory, events, url = load_fleet(lab.inventory), Onlooker(), f"https://{asked.address}:2390"
     lab.shell(asked.name, f"ip route add blackhole {unreached.address}")
@@ -53,7 +53,7 @@ def test_another_voter_adds_the_member_that_the_first_refuses(fleet: Fleet, tmp_
         with closing(open_transport(inventory)) as transport, closing(Journal(tmp_path / "r1.jsonl", "r1")) as journal:
             survey = take_survey(inventory, transport)
             node = survey.node(asked.name)
-            with hold_nodes(
+            with lock_nodes(
                 SimpleNamespace(transport=transport, events=events, sleep=time.sleep), survey.nodes, "r1"
             ) as held:
                 add = s.AddMember(

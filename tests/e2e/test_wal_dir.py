@@ -9,7 +9,7 @@ from contextlib import ExitStack, contextmanager
 import pytest
 
 from fleetrecover.lab import Lab
-from fleetrecover.lab.rke import etcd_run, image_name
+from fleetrecover.lab.rke import build_etcd_run_argv, rke_etcd_image_name
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import image_on
 from tests.e2e.snapshots import restored, saved
@@ -41,8 +41,8 @@ def begun_with_wal_directories(lab: Lab) -> None:
     state = lab.state
     for spec in state.hosts:
         _, volume, inside = WALS[spec.name]
-        words = etcd_run(spec, state.hosts, state.etcd)
-        at = words.index(image_name(state.etcd))
+        words = build_etcd_run_argv(spec, state.hosts, state.etcd)
+        at = words.index(rke_etcd_image_name(state.etcd))
         words[at:at] = [volume] if volume else []
         lab.shell(spec.name, shlex.join([*words, f"--wal-dir={inside}"]))
     lab.wait_healthy()
@@ -57,7 +57,7 @@ def hashes(lab: Lab, name: str) -> tuple[str, str]:
 
 def everything_is_there(lab: Lab, tool: Tool, written: dict[str, str]) -> None:
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name).whole
+        assert lab.client().verify(written, host.name).is_intact
         wal = WALS[host.name][0]
         lab.shell(host.name, f"ls {wal}/*.wal >/dev/null; [ ! -e {MEMBER}/wal ]")
         assert "etcd" in list_containers(lab, host.name)

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.lab import Lab
-from fleetrecover.lab.drill import leader_of
+from fleetrecover.lab.drill import query_leader
 from fleetrecover.lab.layout import DOCKER
 from tests import forked
 from tests.e2e.proxy import Proxy

@@ -68,7 +68,7 @@ class JudgedTool(Tool):
 
     @property
     def api(self):
-        return control_plane.client(self.lab.state)
+        return control_plane.create_api_client(self.lab.state)
 
     def run(self, *words, timeout=300):
         if words[:1] != ("undelete",) or "--dry-run" in words:

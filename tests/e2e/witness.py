@@ -246,7 +246,7 @@ class Witness:
 
     def _try(self, host: str, request):
         """Return what a request gives, or None. The first may be dropped in an election, and the second comes after it."""
-        for _ in range(2 if self.lab.host(host).running else 0):
+        for _ in range(2 if self.lab.host(host).is_running else 0):
             with self.connect(host, 2 * self.election) as gateway, suppress(Unavailable):
                 return request(gateway)
         return None

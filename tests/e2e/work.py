@@ -12,13 +12,13 @@ from contextlib import closing, contextmanager
 from itertools import count, cycle
 
 from fleetrecover.lab import EtcdFailed, Lab
-from fleetrecover.lab.client import PORT, decode, encode
+from fleetrecover.lab.client import PORT, decode_base64, encode_base64
 from fleetrecover.lab.system import wait_until
 from tests.e2e.tool import Tool, restart_policy
 from tests.etcd.writers import lease
 
 PREFIX = "/work/"
-WATCHED = {"key": encode(PREFIX), "range_end": encode("/work0")}
+WATCHED = {"key": encode_base64(PREFIX), "range_end": encode_base64("/work0")}
 RENEWALS_A_SECOND = 20
 NODES = 10
 COMPACT_EVERY = 10.0
@@ -93,7 +93,7 @@ class Work:
         self.wait_for_writes()
         with self._creating:
             for name in self.client.members:
-                assert self.client.verify(self.acknowledged, name).whole, name
+                assert self.client.verify(self.acknowledged, name).is_intact, name
                 wait_until(
                     lambda name=name: self.watched == self.client.read(PREFIX, name), f"the watcher to match {name}"
                 )
@@ -115,7 +115,7 @@ class Work:
         with closing(self.client.connect(name, TIMEOUT)) as connection:
 
             def put(key: str, value: bytes) -> int:
-                body = {"key": encode(key), "value": b64encode(value).decode()}
+                body = {"key": encode_base64(key), "value": b64encode(value).decode()}
                 return int(connection.request("POST", f"{self.client.api}/kv/put", body)["header"]["revision"])
 
             due = time.monotonic()
@@ -137,7 +137,7 @@ class Work:
         if not self._watched_revision:
             with closing(self.client.connect(name, TIMEOUT)) as connection:
                 listed = connection.request("POST", f"{self.client.api}/kv/range", WATCHED)
-            self.watched = {decode(each["key"]): decode(each["value"]) for each in listed.get("kvs", [])}
+            self.watched = {decode_base64(each["key"]): decode_base64(each["value"]) for each in listed.get("kvs", [])}
             self._watched_revision = int(listed["header"]["revision"])
         address, context = self.client.members[name], self.lab.tls.context()
         with closing(http.client.HTTPSConnection(address, PORT, timeout=TIMEOUT, context=context)) as stream:
@@ -151,5 +151,5 @@ class Work:
                     self._watched_revision = 0
                     return
                 for event in result.get("events", []):
-                    self.watched[decode(event["kv"]["key"])] = decode(event["kv"]["value"])
+                    self.watched[decode_base64(event["kv"]["key"])] = decode_base64(event["kv"]["value"])
                     self._watched_revision = int(event["kv"]["mod_revision"])

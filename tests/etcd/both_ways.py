@@ -17,7 +17,7 @@ def outlined(data):
     """Return a segment as it arrives from a node."""
     with tempfile.NamedTemporaryFile(suffix=".wal") as file:
         Path(file.name).write_bytes(data)
-        return NodeReader(Host("n1", "127.0.0.1"), LocalTransport()).read(probes.wal_outline(file.name))
+        return NodeReader(Host("n1", "127.0.0.1"), LocalTransport()).read(probes.read_wal_outline(file.name))
 
 
 def outcome(segments, snaps=(), **options):

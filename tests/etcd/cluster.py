@@ -18,7 +18,7 @@ from pathlib import Path
 from types import TracebackType
 from typing import Any
 
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.rke import parse_version_tuple
 from tests.etcd import binaries
 
 _WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
@@ -174,7 +174,7 @@ class Cluster:
 
     def snapshot_status(self, path: Path) -> str:
         """What etcd's own tool says of a snapshot, as JSON: from 3.6 on it is etcdutl."""
-        if version_tuple(self.version) < (3, 6):
+        if parse_version_tuple(self.version) < (3, 6):
             return self.ctl("snapshot", "status", str(path), "-w", "json").stdout
         argv = [str(binaries.find(self.version, "etcdutl")), "snapshot", "status", str(path), "-w", "json"]
         return subprocess.run(argv, capture_output=True, text=True, check=True).stdout

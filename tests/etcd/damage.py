@@ -13,10 +13,10 @@ from pathlib import Path
 
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.etcd.bump import bump_plan
-from fleetrecover.etcd.frames import ENTRY, FRAME, span_of
+from fleetrecover.etcd.bump import plan_revision_bump
+from fleetrecover.etcd.frames import ENTRY, FRAME, record_span
 from fleetrecover.etcd.seed import MARGIN, Seed
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.rke import parse_version_tuple
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
@@ -36,7 +36,7 @@ class Client:
     """etcd's JSON gateway on loopback."""
 
     def __init__(self, cluster):
-        self.prefix = {(3, 2): "/v3alpha", (3, 3): "/v3beta"}.get(version_tuple(cluster.version)[:2], "/v3")
+        self.prefix = {(3, 2): "/v3alpha", (3, 3): "/v3beta"}.get(parse_version_tuple(cluster.version)[:2], "/v3")
         self.port, self.headers = cluster.nodes[0].client_port, {}
 
     def ask(self, path, body, *, check=True):
@@ -87,7 +87,7 @@ class Past:
 
 def facts_of(path):
     with path.open("rb") as file:
-        return bbolt.read_facts(snapshot.reader(file))
+        return bbolt.read_db_facts(snapshot.file_range_reader(file))
 
 
 def restore(cluster, file):
@@ -103,7 +103,7 @@ def restore(cluster, file):
 def bump(data, by=BUMP):
     database = data / "member/snap/db"
     with database.open("rb") as file:
-        patches = bbolt.run_read_plan(bump_plan("db", facts_of(database).revision + by), snapshot.reader(file))
+        patches = bbolt.run_read_plan(plan_revision_bump("db", facts_of(database).revision + by), snapshot.file_range_reader(file))
     for patch in patches:
         overwrite(database, patch.offset, patch.data)
 
@@ -118,7 +118,7 @@ def earlier_life(cluster, history):
     cluster.stop(node)
     if history == "bumped":
         before, log = node.data.rename(cluster.directory / "before"), read(cluster.directory / "before")
-        seed_from(before, node.data, Seed.of(log, log.node_id, log.hard_state.term + MARGIN))
+        seed_from(before, node.data, Seed.from_log(log, log.node_id, log.hard_state.term + MARGIN))
         bump(node.data)
     else:
         restore(cluster, origin)
@@ -191,7 +191,7 @@ def key_pages(path):
     """Return (page id, whether it is a leaf) for the bucket `key`, in the order of its revisions."""
     content = path.read_bytes()
     with path.open("rb") as file:
-        root = bbolt.read_meta(snapshot.reader(file)).root * PAGE
+        root = bbolt.read_meta(snapshot.file_range_reader(file)).root * PAGE
 
     def elements(at):
         return range(at + 16, at + 16 + 16 * struct.unpack_from("<H", content, at + 10)[0], 16)
@@ -287,7 +287,7 @@ def entry_frames(member):
     content, offset, found = last_segment(member).read_bytes(), 0, []
     while frame := FRAME.unpack_from(content, offset)[0]:
         found += [offset] if content[offset + 9] == ENTRY else []
-        offset = span_of(frame, offset)[2]
+        offset = record_span(frame, offset)[2]
     return found
 
 

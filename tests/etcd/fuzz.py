@@ -22,11 +22,11 @@ from functools import partial
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, protobuf, snapshot
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, FRAME, Damage, frame_record, parse_record, span_of
+from fleetrecover.etcd.frames import CRC, ENTRY, FRAME, Damage, encode_wal_frame, parse_record, record_span
 from fleetrecover.etcd.log import Log, compare_logs
-from fleetrecover.etcd.snap import read_snap
-from fleetrecover.etcd.stores import differences, named
-from fleetrecover.etcd.wal import raise_commit, read_log
+from fleetrecover.etcd.snap import parse_snap_file
+from fleetrecover.etcd.stores import diff_wal_and_db_members, complete_members_from_db
+from fleetrecover.etcd.wal import build_commit_advance_record, read_log
 from tests.etcd import cases, writers
 
 FIRST = "0000000000000000-0000000000000000.wal"
@@ -95,7 +95,7 @@ def reseal(chance: random.Random, data: bytes) -> bytes:
         (frame,) = FRAME.unpack_from(data, offset)
         if not frame:
             break
-        start, end, offset = span_of(frame, offset)
+        start, end, offset = record_span(frame, offset)
         try:
             kind, _, body, size = parse_record(data, start, end, "")
         except Damage:
@@ -119,7 +119,7 @@ def reseal(chance: random.Random, data: bytes) -> bytes:
     crc = 0
     for kind, content in records:
         crc = crc if kind == CRC else crc32c(content, crc)
-        out += frame_record(kind, content, crc)
+        out += encode_wal_frame(kind, content, crc)
     return bytes(out) + bytes(chance.choice((0, 8, 64)))
 
 
@@ -137,7 +137,7 @@ class Source:
     @property
     def body(self) -> bytes:
         """The raftpb.Snapshot in the .snap file, without its checksum."""
-        return protobuf.content(protobuf.message(self.snap[1], {1: protobuf.VARINT, 2: protobuf.BYTES}, source=""), 2)
+        return protobuf.bytes_in_field(protobuf.parse_message(self.snap[1], {1: protobuf.VARINT, 2: protobuf.BYTES}, source=""), 2)
 
     @property
     def saved(self) -> bytes:
@@ -153,10 +153,10 @@ def read_wal(source: Source, data: bytes) -> object:
     with contextlib.suppress(FormatError):
         read_log([(SECOND, data)], partial=True)
     with contextlib.suppress(FormatError):
-        differences(named(read_log([(SECOND, data)], by_record=True), source.facts), source.facts)
+        diff_wal_and_db_members(complete_members_from_db(read_log([(SECOND, data)], by_record=True), source.facts), source.facts)
     log = read_log([(FIRST, data)], [source.snap])
-    raise_commit(log)
-    differences(log, source.facts)
+    build_commit_advance_record(log)
+    diff_wal_and_db_members(log, source.facts)
     return compare_logs(log, source.log)
 
 
@@ -165,8 +165,8 @@ def reader(data: bytes) -> Callable[[bbolt.Ranges], list[bytes]]:
 
 
 def read_db(source: Source, data: bytes) -> object:
-    facts = bbolt.read_facts(reader(data), count_keys=True, attempts=1)
-    return differences(source.log, facts)
+    facts = bbolt.read_db_facts(reader(data), count_keys=True, attempts=1)
+    return diff_wal_and_db_members(source.log, facts)
 
 
 def reseal_db(chance: random.Random, data: bytes) -> bytes:
@@ -193,7 +193,7 @@ ANSWERS: tuple[Callable[[str], object], ...] = (
     etcdctl.parse_member_list,
     etcdctl.parse_member_add,
     etcdctl.parse_alarm_list,
-    etcdctl.parse_count,
+    etcdctl.parse_key_count,
     etcdctl.parse_snapshot_status,
     etcdctl.parse_get,
 )
@@ -215,7 +215,7 @@ def made() -> Source:
     """A log with all that any version writes, and a database with pages of all kinds."""
     wal, snap = wal_seed(), writers.snap(4, 20, [(1, "n1", False), (2, "n2", False)])
     db = writers.etcd_db(60, inline=False)
-    facts = replace(bbolt.read_facts(reader(db)), storage_version="3.7.0")
+    facts = replace(bbolt.read_db_facts(reader(db)), storage_version="3.7.0")
     return Source("made", wal, snap, db, read_log([(FIRST, wal)], [snap]), facts)
 
 
@@ -229,7 +229,7 @@ def recorded(version: str) -> Source:
     wal += bytes(-len(wal) % 8 + 64)
     pages = -(-len(directory.snap["db"].rstrip(b"\0")) // 4096)
     db = directory.snap["db"][: pages * 4096]
-    return Source(version, wal, snap, db, read_log([(FIRST, wal)], [snap]), bbolt.read_facts(reader(db)))
+    return Source(version, wal, snap, db, read_log([(FIRST, wal)], [snap]), bbolt.read_db_facts(reader(db)))
 
 
 MADE = made()
@@ -250,8 +250,8 @@ def targets(source: Source) -> tuple[Target, ...]:
     return (
         Target(f"wal, {source.name}", lambda chance: mutate(chance, source.wal), partial(read_wal, source)),
         Target(f"wal, {source.name}, resealed", lambda chance: reseal(chance, source.wal), partial(read_wal, source)),
-        Target(f"snap, {source.name}", lambda chance: mutate(chance, source.snap[1]), partial(read_snap, "x")),
-        Target(f"snap, {source.name}, resealed", lambda chance: reseal_snap(chance, body), partial(read_snap, "x")),
+        Target(f"snap, {source.name}", lambda chance: mutate(chance, source.snap[1]), partial(parse_snap_file, "x")),
+        Target(f"snap, {source.name}, resealed", lambda chance: reseal_snap(chance, body), partial(parse_snap_file, "x")),
         Target(f"bbolt, {source.name}", lambda chance: mutate(chance, source.db), partial(read_db, source)),
         Target(
             f"bbolt, {source.name}, resealed", lambda chance: reseal_db(chance, source.db), partial(read_db, source)

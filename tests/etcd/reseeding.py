@@ -6,14 +6,14 @@ import shutil
 from collections.abc import Sequence
 from pathlib import Path
 
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.seed import HEAD, Seed, segments
+from fleetrecover.etcd.seed import HEAD, Seed, plan_seeded_segments
 
 
 def read(directory: Path) -> Log:
     """The log in a data directory, which must be readable."""
-    found = inspect(directory)
+    found = inspect_path(directory)
     assert isinstance(found.log, Log), found.log
     return found.log
 
@@ -32,7 +32,7 @@ def seed_from(source: Path, target: Path, seed: Seed, log: Log | None = None) ->
         {name: _part(path, 0, HEAD) for name, path in paths.items()},
         {name: path.stat().st_size for name, path in paths.items()},
     )
-    for each in segments(log, begins, sizes, seed):
+    for each in plan_seeded_segments(log, begins, sizes, seed):
         with (target / "member/wal" / each.path).open("wb") as file:
             copied = _part(paths[each.path], each.begin, each.size) if each.size else b""  # a cut adds a segment
             file.write(each.head + copied + each.behind)
@@ -56,5 +56,5 @@ def seeded(parts: Sequence[tuple[str, bytes]], seed: Seed, log: Log) -> list[tup
                 each.length, b"\0"
             ),
         )
-        for each in segments(log, begins, sizes, seed)
+        for each in plan_seeded_segments(log, begins, sizes, seed)
     ]

@@ -32,7 +32,7 @@ class Recorder:
 @pytest.mark.parametrize("keys", [0, 1, 50, 5000])
 def test_database_facts_are_read_for_each_page_size_and_layout(inline: bool, page_size: int, keys: int) -> None:
     read = Recorder(etcd_db(keys, 12, inline=inline, page_size=page_size))
-    facts = bbolt.read_facts(read)
+    facts = bbolt.read_db_facts(read)
     assert facts.page_size == page_size
     assert facts.txid == 7
     assert facts.consistent_index == 12
@@ -47,7 +47,7 @@ def test_database_facts_are_read_for_each_page_size_and_layout(inline: bool, pag
     assert not facts.auth_enabled
     assert facts.stable
     assert len(read.batches) <= 5
-    assert bbolt.read_facts(read, count_keys=True).keys == keys
+    assert bbolt.read_db_facts(read, count_keys=True).keys == keys
 
 
 @pytest.mark.parametrize("below", [2, 7, 1 << 30], ids=["a deep tree", "a tree", "a flat one"])
@@ -59,12 +59,12 @@ def test_the_last_writes_are_found_in_a_tree_of_any_depth(below: int, keys: int)
     content = {b"key": rows | no_write, b"auth": {revision(1): b""}, b"lease": {b"1": b""}, b"meta": {}}
     data = DbWriter(below=below).build(content)
     read = Recorder(data)
-    last = bbolt.run_read_plan(bbolt.writes_plan("db"), read)
+    last = bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), read)
     assert [*last] == [key[:17] for key in sorted(rows)[-len(last) :]]
     assert len(last) == len(rows) or len(last) > 500
     assert sum(len(each) for each in read.batches) < 500, "however many there are, few pages are read"
     for first, end in ((2, 2), (40, 49), (2900, 2900), (2999, 9999)):
-        found = bbolt.run_read_plan(bbolt.writes_plan("db", revision(first), revision(end, 1)), read)
+        found = bbolt.run_read_plan(bbolt.plan_write_digests_read("db", revision(first), revision(end, 1)), read)
         assert [*found] == [key[:17] for key in sorted(rows) if revision(first) <= key[:17] <= revision(end, 1)]
         assert found.items() <= last.items() or min(found) < min(last)
 
@@ -73,9 +73,9 @@ def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyP
     """What is taken from a node is bounded, whatever its database claims."""
     rows = {revision(n): b"x" * 20_000 for n in range(2, 12)}
     data = DbWriter().build({b"key": rows, b"meta": {}})
-    assert len(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))) == 10
+    assert len(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))) == 10
     monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
-    assert [*bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
+    assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
 
 
 def test_for_one_write_only_its_own_pages_are_read() -> None:
@@ -86,7 +86,7 @@ def test_for_one_write_only_its_own_pages_are_read() -> None:
     levels = deepest(writer)
     for key in rows:
         read = Recorder(data)
-        assert [*bbolt.run_read_plan(bbolt.writes_plan("db", key, key), read)] == [key]
+        assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db", key, key), read)] == [key]
         assert [len(batch) for batch in read.batches] == [6, 1, *[1] * levels]
 
 
@@ -105,8 +105,8 @@ def test_the_tree_depth_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     levels = deepest(writer)
     assert levels > 3
     reads: dict[str, Callable[[], object]] = {
-        "the last revision": lambda: bbolt.read_facts(Recorder(data)).revision,
-        "the last writes": lambda: max(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(data))),
+        "the last revision": lambda: bbolt.read_db_facts(Recorder(data)).revision,
+        "the last writes": lambda: max(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))),
         "all keys": lambda: len(list(dict(bbolt.walk_buckets(Recorder(data)))[b"key"])),
     }
     monkeypatch.setattr(_pages, "MAX_DEPTH", levels)
@@ -126,26 +126,26 @@ def test_an_oversized_metadata_bucket_is_refused(monkeypatch: pytest.MonkeyPatch
     for limit, most, said in (("MAX_PAGES", leaves + 1, "pages"), ("MAX_NODE", leaves * 4096, "bytes")):
         with monkeypatch.context() as patch:
             patch.setattr(_pages, limit, most)
-            assert len(bbolt.read_facts(Recorder(data)).removed) == 499
+            assert len(bbolt.read_db_facts(Recorder(data)).removed) == 499
             patch.setattr(_pages, limit, most - 1)
             with pytest.raises(FormatError, match=f"more than {most - 1} {said} that should be small"):
-                bbolt.read_facts(Recorder(data))
+                bbolt.read_db_facts(Recorder(data))
 
 
 def test_excessive_or_truncated_overflow_pages_are_refused(monkeypatch: pytest.MonkeyPatch) -> None:
     data = DbWriter().build({b"key": {revision(9): b"x" * 30_000}, b"meta": {}})
     monkeypatch.setattr(_pages, "MAX_NODE", 7 * 4096)
-    assert bbolt.read_facts(Recorder(data)).revision == 9
+    assert bbolt.read_db_facts(Recorder(data)).revision == 9
     monkeypatch.setattr(_pages, "MAX_NODE", 7 * 4096 - 1)
     with pytest.raises(FormatError, match="claims 7 overflow pages"):
-        bbolt.read_facts(Recorder(data))
+        bbolt.read_db_facts(Recorder(data))
     monkeypatch.undo()
 
     def cut(ranges: Sequence[tuple[int, int]]) -> list[bytes]:
         return [data[at : at + size - (size > 4096)] for at, size in ranges]
 
     with pytest.raises(FormatError, match="overflow pages are cut off by the end of the file"):
-        bbolt.read_facts(cut)
+        bbolt.read_db_facts(cut)
 
 
 def test_overlapping_overflow_pages_are_refused() -> None:
@@ -158,7 +158,7 @@ def test_overlapping_overflow_pages_are_refused() -> None:
         if b"removed" in content[:4096] and content[8:10] == b"\x02\0":
             struct.pack_into("<I", data, page * 4096 + 12, pages - page - 1)
     with pytest.raises(FormatError, match="pages overlap"):
-        bbolt.read_facts(Recorder(bytes(data)))
+        bbolt.read_db_facts(Recorder(bytes(data)))
 
 
 @pytest.mark.parametrize(
@@ -180,14 +180,14 @@ def test_a_damaged_branch_page_of_the_key_bucket_is_a_format_error(at: int, form
     struct.pack_into(f"<{form}", data, branch + at, value)
     if said:
         with pytest.raises(FormatError, match=said):
-            bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(bytes(data)))
+            bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))
     else:
-        assert max(bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(bytes(data)))) == revision(199)
+        assert max(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))) == revision(199)
 
 
 def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
     one, other = (
-        bbolt.run_read_plan(bbolt.writes_plan("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
+        bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
         for key in (revision(5), revision(5, tombstone=True))
     )
     assert one.keys() == other.keys()
@@ -196,15 +196,15 @@ def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
 
 def test_values_on_overflow_pages_are_read() -> None:
     data = DbWriter().build({b"key": {revision(9, 1, True): b"x" * 30_000}, b"meta": {b"consistent_index": bytes(8)}})
-    assert bbolt.read_facts(Recorder(data)).revision == 9
-    assert snapshot.status(io.BytesIO(data)).total_keys == 2
+    assert bbolt.read_db_facts(Recorder(data)).revision == 9
+    assert snapshot.compute_snapshot_status(io.BytesIO(data)).total_keys == 2
 
 
 def test_compaction_of_everything_keeps_the_revision() -> None:
     data = DbWriter().build(
         {b"key": {}, b"meta": {b"finishedCompactRev": revision(40), b"scheduledCompactRev": revision(41)}}
     )
-    facts = bbolt.read_facts(Recorder(data))
+    facts = bbolt.read_db_facts(Recorder(data))
     assert (facts.revision, facts.compact_revision, facts.scheduled_compact_revision) == (40, 40, 41)
 
 
@@ -219,7 +219,7 @@ def test_compaction_of_everything_keeps_the_revision() -> None:
 def test_an_enabled_downgrade_is_read(value: bytes, enabled: bool) -> None:
     """As 3.5.16 writes it (membership.DowngradeInfo)."""
     data = DbWriter().build({b"key": {}, b"meta": {}, b"cluster": {b"clusterVersion": b"3.5.0", b"downgrade": value}})
-    facts = bbolt.read_facts(Recorder(data))
+    facts = bbolt.read_db_facts(Recorder(data))
     assert (bool(facts.downgrade), facts.cluster_version) == (enabled, "3.5.0")
 
 
@@ -230,7 +230,7 @@ def test_an_enabled_downgrade_is_read(value: bytes, enabled: bool) -> None:
 def test_an_alarm_is_read_with_its_member_and_type(member: int, kind: int, alarm: bbolt.Alarm) -> None:
     raised = {varint_field(1, member) + varint_field(2, kind): b""}
     data = DbWriter().build({b"key": {}, b"meta": {}, b"alarm": raised})
-    assert bbolt.read_facts(Recorder(data)).alarms == (alarm,)
+    assert bbolt.read_db_facts(Recorder(data)).alarms == (alarm,)
 
 
 GOOD = {"flags": 4, "magic": 0xED0CDAED, "version": 2, "size": 4096, "root": 2, "high": 3}
@@ -293,10 +293,10 @@ def test_a_damaged_page_is_a_format_error(inline: bool, at: int | str, form: str
         for _, pairs in bbolt.walk_buckets(Recorder(bytes(data))):
             list(pairs)
     if "outside any" in said:  # it is no bucket of alarms, then
-        assert bbolt.read_facts(Recorder(bytes(data))).alarms == ()
+        assert bbolt.read_db_facts(Recorder(bytes(data))).alarms == ()
         return
     with pytest.raises(FormatError, match=said):
-        bbolt.read_facts(Recorder(bytes(data)))
+        bbolt.read_db_facts(Recorder(bytes(data)))
 
 
 @pytest.mark.parametrize(
@@ -323,12 +323,12 @@ def test_a_multi_page_metadata_bucket_is_read_completely_or_refused(
         told = {"itself": branch, "the next": following}.get(str(value), value)
         struct.pack_into(f"<{form}", data, branch * 4096 + at, told)
         with pytest.raises(FormatError, match=said):
-            bbolt.read_facts(Recorder(bytes(data)))
+            bbolt.read_db_facts(Recorder(bytes(data)))
         with pytest.raises(FormatError, match=said):
             for _, pairs in bbolt.walk_buckets(Recorder(bytes(data))):
                 list(pairs)
         return
-    assert bbolt.read_facts(Recorder(bytes(data))).removed == frozenset(range(1, 500))
+    assert bbolt.read_db_facts(Recorder(bytes(data))).removed == frozenset(range(1, 500))
     assert {name: len(list(pairs)) for name, pairs in bbolt.walk_buckets(Recorder(bytes(data)))} == {
         b"key": 0,
         b"members_removed": 499,
@@ -338,7 +338,7 @@ def test_a_multi_page_metadata_bucket_is_read_completely_or_refused(
 
 def stored(**buckets: dict[bytes, bytes]) -> bbolt.DbFacts:
     whole: dict[bytes, dict[bytes, bytes]] = {b"key": {}, b"meta": {}}
-    return bbolt.read_facts(Recorder(DbWriter().build(whole | {name.encode(): rows for name, rows in buckets.items()})))
+    return bbolt.read_db_facts(Recorder(DbWriter().build(whole | {name.encode(): rows for name, rows in buckets.items()})))
 
 
 @pytest.mark.parametrize(
@@ -370,43 +370,43 @@ def test_a_new_database_gives_default_facts() -> None:
     assert stored(cluster={b"downgrade": b'{"enabled":true}'}).downgrade == "unknown"
     for missing in (b"key", b"meta"):
         with pytest.raises(FormatError, match="it has no buckets `meta` and `key`"):
-            bbolt.read_facts(Recorder(DbWriter().build({missing: {}})))
+            bbolt.read_db_facts(Recorder(DbWriter().build({missing: {}})))
 
 
 def test_older_meta_counts_when_the_newer_is_damaged() -> None:
     data = bytearray(etcd_db())
-    assert bbolt.read_facts(Recorder(bytes(data))).txid == 7
+    assert bbolt.read_db_facts(Recorder(bytes(data))).txid == 7
     data[4096 + 40] ^= 1
-    assert bbolt.read_facts(Recorder(bytes(data))).txid == 6
+    assert bbolt.read_db_facts(Recorder(bytes(data))).txid == 6
     data[40] ^= 1
     with pytest.raises(FormatError, match="checksum"):
-        bbolt.read_facts(Recorder(bytes(data)))
+        bbolt.read_db_facts(Recorder(bytes(data)))
 
 
 def test_first_meta_damaged_page_size_is_found_from_the_second() -> None:
     data = bytearray(etcd_db(page_size=16384))
     data[:100] = bytes(100)
-    assert bbolt.read_facts(Recorder(bytes(data))).page_size == 16384
+    assert bbolt.read_db_facts(Recorder(bytes(data))).page_size == 16384
 
 
 def test_a_truncated_database_is_a_format_error() -> None:
     data = etcd_db(500)
     with pytest.raises(FormatError, match="cut off"):
-        bbolt.read_facts(Recorder(data), size=len(data) - 4096)
+        bbolt.read_db_facts(Recorder(data), size=len(data) - 4096)
     with pytest.raises(FormatError, match="cut off"):
-        bbolt.read_facts(Recorder(data[:-4096]))
+        bbolt.read_db_facts(Recorder(data[:-4096]))
 
 
 def test_a_bbolt_database_of_another_program_is_refused() -> None:
     data = DbWriter().build({b"services": {b"a": b"b"}})
     with pytest.raises(FormatError, match="not etcd's"):
-        bbolt.read_facts(Recorder(data))
+        bbolt.read_db_facts(Recorder(data))
 
 
 @pytest.mark.parametrize("data", [b"", bytes(70_000), b"\xff" * 70_000, b"SQLite format 3\0" * 5000])
 def test_a_file_that_is_no_database_is_refused(data: bytes) -> None:
     with pytest.raises(FormatError):
-        bbolt.read_facts(Recorder(data))
+        bbolt.read_db_facts(Recorder(data))
 
 
 def test_a_page_cycle_is_a_format_error() -> None:
@@ -417,9 +417,9 @@ def test_a_page_cycle_is_a_format_error() -> None:
     for element in range(count):
         struct.pack_into("<Q", data, head + 16 + 16 * element + 8, branch)
     with pytest.raises(FormatError, match="overlap"):
-        bbolt.read_facts(Recorder(bytes(data)))
+        bbolt.read_db_facts(Recorder(bytes(data)))
     with pytest.raises(FormatError, match=r"cycle|overlap"):
-        snapshot.status(io.BytesIO(bytes(data)))
+        snapshot.compute_snapshot_status(io.BytesIO(bytes(data)))
 
 
 @pytest.mark.parametrize(
@@ -433,7 +433,7 @@ def test_the_last_key_page_may_not_overflow_past_the_end_of_the_database(at: int
     last = max(page for page, content in writer.pages.items() if content[8:10] == b"\x02\0" and b"x" * 100 in content)
     struct.pack_into(form, data, last * 4096 + at, 65535 if form == "<H" else pages - last)
     with pytest.raises(FormatError, match=said):
-        bbolt.read_facts(Recorder(bytes(data)), count_keys=False)
+        bbolt.read_db_facts(Recorder(bytes(data)), count_keys=False)
 
 
 def test_a_concurrent_write_causes_a_reread_or_marks_the_facts_unstable() -> None:
@@ -451,22 +451,22 @@ def test_a_concurrent_write_causes_a_reread_or_marks_the_facts_unstable() -> Non
         data = one if calls == 1 else bytes(other)
         return [data[offset : offset + size] for offset, size in ranges]
 
-    facts = bbolt.read_facts(changing)
+    facts = bbolt.read_db_facts(changing)
     assert (facts.consistent_index, facts.txid, facts.stable) == (6, 9, True)
     calls = 0
-    assert not bbolt.read_facts(changing, attempts=1).stable
+    assert not bbolt.read_db_facts(changing, attempts=1).stable
 
 
 def test_a_reader_returning_too_few_ranges_is_a_format_error() -> None:
     with pytest.raises(FormatError, match="ranges, expected"):
-        bbolt.read_facts(lambda ranges: [])
+        bbolt.read_db_facts(lambda ranges: [])
 
 
 def test_a_damaged_inline_bucket_is_reported_without_a_page_offset() -> None:
     head = struct.Struct("<QQQHHI")
     data = etcd_db().replace(head.pack(0, 0, 0, 0x02, 3, 0), head.pack(0, 0, 0, 0x02, 999, 0))
     with pytest.raises(FormatError, match=r"^db: the page claims 999 elements"):
-        bbolt.read_facts(Recorder(data))
+        bbolt.read_db_facts(Recorder(data))
 
 
 @pytest.mark.parametrize("inline", [True, False])
@@ -475,7 +475,7 @@ def test_a_damaged_element_is_reported_with_its_offset_unless_inline(inline: boo
     element = data.index(b"onlyone") - 16
     struct.pack_into("<I", data, element + 12, 9999)
     with pytest.raises(FormatError, match="reaches over the end") as caught:
-        bbolt.read_facts(Recorder(bytes(data)))
+        bbolt.read_db_facts(Recorder(bytes(data)))
     assert caught.value.offset == (None if inline else element)
 
 
@@ -491,7 +491,7 @@ def test_a_live_database_is_not_followed_through_pages_that_a_commit_has_reused(
         read.data = fresh if committed else getattr(read, "data", stale)
         return [read.data[offset : offset + size] for offset, size in ranges]
 
-    facts = bbolt.read_facts(read)
+    facts = bbolt.read_db_facts(read)
     assert (facts.txid, facts.stable) == (8, True) and max(asked) < 20
 
 

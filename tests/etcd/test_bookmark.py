@@ -82,7 +82,7 @@ def test_a_short_wal_is_always_read_in_full():
 def test_a_node_sends_nothing_before_the_bookmark(tmp_path, skip):
     content = b"x" * 200_000
     (path := tmp_path / "a.wal").write_bytes(content)
-    probe = probes.wal_file(str(path), skip)
+    probe = probes.read_wal_file(str(path), skip)
     done = subprocess.run(["sh", "-c", probe.command.script], capture_output=True, check=True)
     assert (
         probe.parse(Result(probe.command, 0, done.stdout, done.stderr))

@@ -2,8 +2,8 @@
 
 import pytest
 
-from fleetrecover.etcd.clock import LEASES, RevisionClock, disagreement, read_renewal, without_fast_clocks
-from fleetrecover.etcd.protobuf import bytes_field, number_field
+from fleetrecover.etcd.clock import LEASES, RevisionClock, find_worst_clock_skew, parse_lease_renewal, drop_fast_clock_renewals
+from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from tests.fakes.history import stored
 
 START = 10_000
@@ -14,14 +14,14 @@ def renewals(holders, wrong, seconds):
     found = []
     for revision in range(START, START + 1200):
         holder = holders[revision % len(holders)]
-        stamp = number_field(1, revision + seconds * holder.startswith(wrong))
-        spec = bytes_field(1, holder.encode()) + bytes_field(4, stamp)
-        found.append(read_renewal(LEASES + holder.encode(), stored(spec=spec), revision))
+        stamp = encode_number_field(1, revision + seconds * holder.startswith(wrong))
+        spec = encode_bytes_field(1, holder.encode()) + encode_bytes_field(4, stamp)
+        found.append(parse_lease_renewal(LEASES + holder.encode(), stored(spec=spec), revision))
     return found
 
 
 def clock(found):
-    return RevisionClock(((each.revision, each.time) for each in without_fast_clocks(found)), 1e9)
+    return RevisionClock(((each.revision, each.time) for each in drop_fast_clock_renewals(found)), 1e9)
 
 
 @pytest.mark.parametrize("seconds", [600, 45, -600])
@@ -30,8 +30,8 @@ def test_one_wrong_clock_is_outvoted_and_named(holders, seconds):
     found = renewals(holders.split(), "a", seconds)
     for moment in (START + 20, START + 700, START + 1199):
         assert moment - 6 <= clock(found).before(moment) < moment
-        assert moment - 6 <= clock(found).time_of(moment) <= moment
-    assert disagreement(found)[seconds < 0].writer == "a"
+        assert moment - 6 <= clock(found).time_of_revision(moment) <= moment
+    assert find_worst_clock_skew(found)[seconds < 0].writer == "a"
 
 
 @pytest.mark.parametrize("seconds", [600, -600])
@@ -41,4 +41,4 @@ def test_between_two_clocks_a_time_never_means_a_later_revision(seconds):
 
 def test_clocks_that_agree_all_count():
     found = renewals(["a", "b", "c"], "a", 0)
-    assert list(without_fast_clocks(found)) == found and disagreement(found) is None
+    assert list(drop_fast_clock_renewals(found)) == found and find_worst_clock_skew(found) is None

@@ -26,9 +26,9 @@ def row(revision, value=b"spec"):
 )
 def test_a_removed_row_is_a_change_unless_a_compaction_explains_it(removed, newest, changed):
     commit = LastCommit(index=20, removed={KEY: removed})
-    assert commit.changed_revision({KEY: newest} if newest else {}) == changed
+    assert commit.find_damaged_revision({KEY: newest} if newest else {}) == changed
 
 
 @pytest.mark.parametrize(("newest", "changed"), [(row(7), 7), (row(9), 0)])
 def test_an_old_row_that_reappears_is_a_change_only_if_it_is_the_newest(newest, changed):
-    assert LastCommit(index=20, added=(row(7),)).changed_revision({KEY: newest}) == changed
+    assert LastCommit(index=20, added=(row(7),)).find_damaged_revision({KEY: newest}) == changed

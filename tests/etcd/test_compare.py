@@ -36,7 +36,7 @@ def fork(one: Log, other: Log) -> int | None:
 def test_a_wal_that_reaches_back_to_the_bootstrap_counts_as_complete(
     snapshot: tuple[int, int], first: int, whole: bool
 ) -> None:
-    assert log(1, [(2, 9)], snapshot=snapshot, first=first).from_the_beginning is whole
+    assert log(1, [(2, 9)], snapshot=snapshot, first=first).has_full_history is whole
 
 
 @pytest.mark.parametrize(
@@ -54,7 +54,7 @@ def test_a_wal_that_reaches_back_to_the_bootstrap_counts_as_complete(
 def test_the_first_known_position_comes_from_the_snapshot_or_first_entry(
     runs: list[tuple[int, int]], snapshot: tuple[int, int], first: int, known: tuple[int, int]
 ) -> None:
-    assert log(1, runs, snapshot=snapshot, first=first).first_known == Position(*known)
+    assert log(1, runs, snapshot=snapshot, first=first).first_known_position == Position(*known)
 
 
 @pytest.mark.parametrize(
@@ -65,7 +65,7 @@ def test_a_wal_reports_the_index_from_which_voter_changes_are_known(
     count: int, snapshot: tuple[int, int], first: int, known: int
 ) -> None:
     runs = [(2, count)] if count else []
-    assert log(1, runs, snapshot=snapshot, first=first).changes_known_from == known
+    assert log(1, runs, snapshot=snapshot, first=first).first_index_of_voter_history == known
 
 
 # --- decided entries ---

@@ -13,10 +13,10 @@ from hypothesis import given, strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, entries, etcdctl, frames, membership, protobuf, snapshot, wal
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, _try_parse_record_head, frame_record, parse_head, parse_record, span_of
-from fleetrecover.etcd.membership import cluster_id, hex_id, member_from_json, member_id, parse_member_id
-from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.snap import parse_name, read_snap
+from fleetrecover.etcd.frames import CRC, ENTRY, _try_parse_record_head, encode_wal_frame, parse_record_head, parse_record, record_span
+from fleetrecover.etcd.membership import compute_cluster_id, hex_id, member_from_json, compute_member_id, parse_member_id
+from fleetrecover.etcd.protobuf import encode_varint
+from fleetrecover.etcd.snap import parse_snap_name, parse_snap_file
 from tests.etcd import cases
 from tests.etcd.fuzz import ANSWERS
 from tests.etcd.writers import bytes_field, etcd_db, snap, varint_field
@@ -31,19 +31,19 @@ def test_crc32c_is_castagnoli_and_chains() -> None:
 
 @given(st.integers(0, protobuf.MASK64))
 def test_varint_round_trip(value: int) -> None:
-    data = protobuf.write_varint(value)
+    data = protobuf.encode_varint(value)
     assert protobuf.read_varint(data, 0, len(data)) == (value, len(data))
 
 
 def test_varints_of_every_length_round_trip() -> None:
     for bits in range(65):
         for value in {(1 << bits) - 1, 1 << bits, (1 << bits) + 1} - {1 << 64, (1 << 64) + 1}:
-            data = protobuf.write_varint(value)
+            data = protobuf.encode_varint(value)
             assert len(data) == max(1, -(-value.bit_length() // 7))
             assert protobuf.read_varint(data, 0, len(data)) == (value, len(data))
     for value in (-1, 1 << 64):
         with pytest.raises(ValueError, match="not an unsigned 64-bit number"):
-            protobuf.write_varint(value)
+            protobuf.encode_varint(value)
 
 
 @pytest.mark.parametrize(
@@ -59,14 +59,14 @@ def test_varints_of_every_length_round_trip() -> None:
 )
 def test_bad_fields_name_their_offset(data: bytes, message: str) -> None:
     with pytest.raises(FormatError, match=message) as caught:
-        list(protobuf.fields(data, source="x", base=100))
+        list(protobuf.iter_fields(data, source="x", base=100))
     assert caught.value.offset is not None
     assert caught.value.offset >= 100
 
 
 def test_each_protobuf_field_is_returned_with_its_offset() -> None:
     data = bytes_field(1, b"ab") + varint_field(2, 300) + b"\x1d\x07\0\0\0"
-    assert list(protobuf.fields(data, base=100)) == [
+    assert list(protobuf.iter_fields(data, base=100)) == [
         protobuf.Field(1, protobuf.BYTES, 0, b"ab", 102),
         protobuf.Field(2, protobuf.VARINT, 300, b"", 105),
         protobuf.Field(3, protobuf.FIXED32, 7, b"", 108),
@@ -75,20 +75,20 @@ def test_each_protobuf_field_is_returned_with_its_offset() -> None:
 
 def test_packed_and_unpacked_number_lists_are_read_alike() -> None:
     one_by_one = varint_field(1, 7) + varint_field(1, 300)
-    packed = bytes_field(1, write_varint(7) + write_varint(300))
-    assert membership.conf_state(one_by_one) == membership.conf_state(packed) == membership.ConfState((7, 300), ())
+    packed = bytes_field(1, encode_varint(7) + encode_varint(300))
+    assert membership.parse_conf_state(one_by_one) == membership.parse_conf_state(packed) == membership.ConfState((7, 300), ())
     with pytest.raises(FormatError, match="field 1 is not a list of numbers"):
-        membership.conf_state(b"\x0d\x07\0\0\0")
+        membership.parse_conf_state(b"\x0d\x07\0\0\0")
 
 
 def test_wrong_wire_type_is_refused() -> None:
     with pytest.raises(FormatError, match="wire type 2, not 0"):
-        protobuf.message(bytes_field(1, b"x"), {1: protobuf.VARINT})
+        protobuf.parse_message(bytes_field(1, b"x"), {1: protobuf.VARINT})
 
 
 def test_frame_is_padded_to_eight() -> None:
     for size in range(40):
-        data = frame_record(2, bytes(size), 1 << 31)
+        data = encode_wal_frame(2, bytes(size), 1 << 31)
         assert len(data) % 8 == 0
 
 
@@ -97,15 +97,15 @@ def test_frame_is_padded_to_eight() -> None:
 def test_a_record_header_gives_type_checksum_and_data_offset(
     size: int | None, crc: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    data = frame_record(ENTRY, None if size is None else b"x" * size, crc)
-    start, end, after = span_of(int.from_bytes(data[:8], "little", signed=True), 0)
+    data = encode_wal_frame(ENTRY, None if size is None else b"x" * size, crc)
+    start, end, after = record_span(int.from_bytes(data[:8], "little", signed=True), 0)
     assert after == len(data)
     assert parse_record(data, start, end, "") == (ENTRY, crc, end - (size or 0), size or 0)
     if crc >= 1 << 28 and size is not None and size < 128:  # as nearly all are: read without a loop
         monkeypatch.setattr(frames, "read_varint", None)
         monkeypatch.setattr(protobuf, "parse_message", None)
         assert parse_record(data, start, end, "")[1] == crc
-    found = parse_head(data, start, end)
+    found = parse_record_head(data, start, end)
     if size is None or end - start < 8:
         assert found is None, "it is read the slow way"
     else:
@@ -113,14 +113,14 @@ def test_a_record_header_gives_type_checksum_and_data_offset(
 
 
 def test_a_checksum_has_32_bits_however_many_are_written() -> None:
-    data = b"\x08\x02\x10" + write_varint(1 << 35 | 7) + b"\x1a\x01x"
-    assert parse_head(data, 0, len(data)) == (ENTRY, 7, len(data) - 1, 1)
+    data = b"\x08\x02\x10" + encode_varint(1 << 35 | 7) + b"\x1a\x01x"
+    assert parse_record_head(data, 0, len(data)) == (ENTRY, 7, len(data) - 1, 1)
 
 
 def test_read_only_requests_are_classified_by_type() -> None:
-    assert entries.read_kind(varint_field(1, 7) + bytes_field(2, b"QGET")) == entries.READ_V2
-    assert entries.read_kind(bytes_field(10, b"")) == entries.READ
-    assert entries.read_kind(bytes_field(10, varint_field(1, 1))) is None
+    assert entries.classify_read_only_entry(varint_field(1, 7) + bytes_field(2, b"QGET")) == entries.READ_V2
+    assert entries.classify_read_only_entry(bytes_field(10, b"")) == entries.READ
+    assert entries.classify_read_only_entry(bytes_field(10, varint_field(1, 1))) is None
 
 
 def test_a_record_with_reordered_fields_is_parsed() -> None:
@@ -130,11 +130,11 @@ def test_a_record_with_reordered_fields_is_parsed() -> None:
 
 def test_the_scan_after_damage_accepts_only_well_formed_records() -> None:
     """Where one is looked for behind damage: its frame, its tags, its kind and the length of its data must all be right."""
-    good = frame_record(ENTRY, b"x" * 12, 1 << 30)
+    good = encode_wal_frame(ENTRY, b"x" * 12, 1 << 30)
     found = _try_parse_record_head(bytes(8) + good, 8, 8 + len(good))
     assert found == (ENTRY, 1 << 30, 26, 12, 40)
     assert _try_parse_record_head(good, 0, len(good) - 8) is None, "it runs over the end"
-    assert _try_parse_record_head(frame_record(CRC, b"x" * 12, 1 << 30), 0, 64) is None, "a checksum has no data"
+    assert _try_parse_record_head(encode_wal_frame(CRC, b"x" * 12, 1 << 30), 0, 64) is None, "a checksum has no data"
     for at, value in ((8, 0x18), (10, 0x18), (16, 0x22), (17, 11)):
         odd = bytearray(good)
         odd[at] = value
@@ -148,7 +148,7 @@ def test_a_two_byte_record_type_is_not_read_as_one_byte() -> None:
     checksum_and_data = b"\xff\xff\xff\xff\x0f" + bytes_field(3, b"x")
     for kind, read in ((0x7F, True), (0x80, False)):
         data = bytes([0x08, kind, 0x10]) + checksum_and_data
-        assert (parse_head(data, 0, len(data)) is not None) is read
+        assert (parse_record_head(data, 0, len(data)) is not None) is read
 
 
 @pytest.mark.parametrize("text", ["", "xyz", "0x12", "1" * 17, "-1", "\u0663", "AB"])
@@ -166,7 +166,7 @@ def test_hex_id_round_trip() -> None:
 
 
 def test_a_snap_file_gives_term_index_and_members() -> None:
-    found = read_snap(*snap(3, 20, [(1, "n1", False), (4, "n4", True)], removed=[2]))
+    found = parse_snap_file(*snap(3, 20, [(1, "n1", False), (4, "n4", True)], removed=[2]))
     assert (found.term, found.index) == (3, 20)
     assert found.configuration.voters == {1}
     assert found.configuration.learners == {4}
@@ -175,14 +175,14 @@ def test_a_snap_file_gives_term_index_and_members() -> None:
 
 
 def test_snap_and_wal_file_names_are_parsed() -> None:
-    assert parse_name("0000000000000013-0000000000000014.snap") == (19, 20)
-    assert wal.parse_name("0000000000000013-0000000000000014.wal") == (19, 20)
+    assert parse_snap_name("0000000000000013-0000000000000014.snap") == (19, 20)
+    assert wal.parse_segment_name("0000000000000013-0000000000000014.wal") == (19, 20)
 
 
 @pytest.mark.parametrize("data", [varint_field(1, 0) + bytes_field(2, b"x"), varint_field(1, 5) + bytes_field(2, b"")])
 def test_a_snap_without_a_checksum_or_a_body_is_empty(data: bytes) -> None:
     with pytest.raises(FormatError, match="the snapshot is empty"):
-        read_snap("x.snap", data)
+        parse_snap_file("x.snap", data)
 
 
 @pytest.mark.parametrize(
@@ -198,21 +198,21 @@ def test_a_snap_without_a_checksum_or_a_body_is_empty(data: bytes) -> None:
 def test_client_keys_in_the_v2_store_are_detected(more: dict[str, object], foreign: bool) -> None:
     """`/0` is etcd's own; `/2` are the users, of whom there may be none."""
     name, data = snap(3, 20)
-    outer = protobuf.message(data, {2: protobuf.BYTES})[2].data
-    parts = protobuf.message(outer, {1: protobuf.BYTES, 2: protobuf.BYTES})
+    outer = protobuf.parse_message(data, {2: protobuf.BYTES})[2].data
+    parts = protobuf.parse_message(outer, {1: protobuf.BYTES, 2: protobuf.BYTES})
     store = json.loads(parts[1].data)
     store["Root"]["Children"] |= more
     body = bytes_field(1, json.dumps(store).encode()) + bytes_field(2, parts[2].data)
-    assert read_snap(name, varint_field(1, crc32c(body)) + bytes_field(2, body)).foreign is foreign
+    assert parse_snap_file(name, varint_field(1, crc32c(body)) + bytes_field(2, body)).foreign is foreign
     for name in ("0000000000000014.snap.db", "0000000000000003-0000000000000014.snap.broken", "db", "tmp1"):
-        assert parse_name(name) is None
+        assert parse_snap_name(name) is None
 
 
 def test_any_flip_in_a_snap_is_seen() -> None:
     name, data = snap(3, 20)
     for offset in range(len(data)):
         with pytest.raises(FormatError) as caught:
-            read_snap(name, data[:offset] + bytes([data[offset] ^ 0x10]) + data[offset + 1 :])
+            parse_snap_file(name, data[:offset] + bytes([data[offset] ^ 0x10]) + data[offset + 1 :])
         assert caught.value.source == name
 
 
@@ -223,7 +223,7 @@ def test_any_flip_in_a_snap_is_seen() -> None:
 def test_a_snap_with_a_malformed_store_is_refused(store: bytes) -> None:
     body = bytes_field(1, store) + bytes_field(2, varint_field(2, 5) + varint_field(3, 1))
     with pytest.raises(FormatError):
-        read_snap("x", varint_field(1, crc32c(body)) + bytes_field(2, body))
+        parse_snap_file("x", varint_field(1, crc32c(body)) + bytes_field(2, body))
 
 
 # -- members
@@ -235,23 +235,23 @@ def test_ids_are_made_as_etcd_makes_them(version: str) -> None:
     [directory] = cases.directories(version, "single").values()
     log = directory.log()
     [member] = log.configuration.members
-    assert member_id(member.peer_urls, "etcd-cluster") == log.node_id
-    assert cluster_id([log.node_id]) == log.cluster_id
+    assert compute_member_id(member.peer_urls, "etcd-cluster") == log.node_id
+    assert compute_cluster_id([log.node_id]) == log.cluster_id
 
 
 def test_the_conf_state_size_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     data = varint_field(1, 7) + varint_field(2, 9)
     monkeypatch.setattr(membership, "MAX_CONF_STATE", len(data))
-    assert membership.conf_state(data) == membership.ConfState((7,), (9,))
+    assert membership.parse_conf_state(data) == membership.ConfState((7,), (9,))
     with pytest.raises(FormatError, match=f"a configuration of {len(data) + 1} bytes"):
-        membership.conf_state(data + b"x")
+        membership.parse_conf_state(data + b"x")
 
 
 def test_a_non_string_v2_store_value_is_refused() -> None:
     children = {"members": {"Children": {}}, "removed_members": {"Children": {}}, "version": {"Value": 3}}
     store = json.dumps({"Root": {"Children": {"0": {"Children": children}}}}).encode()
     with pytest.raises(FormatError, match="a value in the v2 store is not a string"):
-        membership.members_from_v2store(store, source="x.snap")
+        membership.parse_v2_store_members(store, source="x.snap")
 
 
 @pytest.mark.parametrize("urls", ["http://n1:2380", {"http://n1:2380": 1}, [1], ["http://n1:2380", None]])
@@ -271,7 +271,7 @@ def test_a_snapshot_is_read_with_or_without_a_checksum() -> None:
     assert bare.checksum.sha256 == hashlib.sha256(data).hexdigest()
     told: list[int] = []
     whole = data + hashlib.sha256(data).digest()
-    assert snapshot.verify(io.BytesIO(whole), told.append) == snapshot.Checksum(True, True, bare.checksum.sha256)
+    assert snapshot.verify_snapshot_checksum(io.BytesIO(whole), told.append) == snapshot.Checksum(True, True, bare.checksum.sha256)
     assert sum(told) == len(data)
     facts = snapshot.read_snapshot(io.BytesIO(whole), full=True)
     assert facts.status is not None
@@ -359,7 +359,7 @@ def test_the_alarm_list_is_parsed() -> None:
 
 @pytest.mark.parametrize(
     "parse",
-    [each for each in ANSWERS if each is not etcdctl.parse_count],  # which reads a count that is not there as 0
+    [each for each in ANSWERS if each is not etcdctl.parse_key_count],  # which reads a count that is not there as 0
 )
 @pytest.mark.parametrize(
     "text",
@@ -446,24 +446,24 @@ def test_an_error_in_a_snap_names_its_file_offset(store: bytes, voters: bytes, b
     body = bytes_field(1, store) + bytes_field(2, bytes_field(1, voters) + varint_field(2, 9) + varint_field(3, 2))
     data = varint_field(1, crc32c(body)) + bytes_field(2, body)
     with pytest.raises(FormatError) as caught:
-        read_snap("x.snap", data)
+        parse_snap_file("x.snap", data)
     assert caught.value.offset == data.index(bad)
 
 
 def test_a_snap_without_its_store_is_refused() -> None:
     body = bytes_field(2, bytes_field(1, varint_field(1, 1)) + varint_field(2, 9) + varint_field(3, 2))
     with pytest.raises(FormatError, match=r"x\.snap"):
-        read_snap("x.snap", varint_field(1, crc32c(body)) + bytes_field(2, body))
+        parse_snap_file("x.snap", varint_field(1, crc32c(body)) + bytes_field(2, body))
 
 
 @pytest.mark.parametrize("size", [0, 1, 513])
 def test_a_file_that_was_cut_anywhere_is_hashed_to_its_last_byte(size: int) -> None:
-    assert snapshot.verify(io.BytesIO(b"x" * size)).sha256 == hashlib.sha256(b"x" * size).hexdigest()
+    assert snapshot.verify_snapshot_checksum(io.BytesIO(b"x" * size)).sha256 == hashlib.sha256(b"x" * size).hexdigest()
 
 
 @pytest.mark.parametrize("behind", [0, 32, 511])
 def test_sealing_replaces_bytes_after_the_last_page_with_the_checksum(behind: int) -> None:
     pages = b"p" * 4096
     file = io.BytesIO(pages + b"x" * behind)
-    snapshot.seal(file)
+    snapshot.append_snapshot_checksum(file)
     assert file.getvalue() == pages + hashlib.sha256(pages).digest()

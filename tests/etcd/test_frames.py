@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import frames
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import ENTRY, METADATA, SECTOR, SNAPSHOT, STATE, check_end, frame_record, judge
+from fleetrecover.etcd.frames import ENTRY, METADATA, SECTOR, SNAPSHOT, STATE, check_segment_tail, encode_wal_frame, classify_torn_or_corrupt
 from fleetrecover.etcd.wal import read_log
 from tests.etcd.writers import cluster, put
 
@@ -22,7 +22,7 @@ def chain(kinds: str, crc: int = 1 << 31) -> bytes:
     for number, kind in enumerate(kinds):
         data = bytes([number + 1]) * LONG
         crc = crc32c(data, crc)
-        out += frame_record(KINDS[kind], data, crc)
+        out += encode_wal_frame(KINDS[kind], data, crc)
     return out
 
 
@@ -78,14 +78,14 @@ def test_a_complete_but_damaged_last_record_is_not_a_torn_write() -> None:
     with pytest.raises(FormatError, match="the checksum does not match: the log is damaged"):
         read_log([(name, harmed)])
     with pytest.raises(FormatError, match="x: the log is damaged"):
-        judge(name, whole, writer.offsets[-1], "x", True)
+        classify_torn_or_corrupt(name, whole, writer.offsets[-1], "x", True)
 
 
 @pytest.mark.parametrize(("more", "reason"), [(0, ""), (7, "a frame is cut off"), (8, ""), (9, ""), (4096, "")])
 def test_zeros_behind_the_last_record_are_its_preallocated_space(more: int, reason: str) -> None:
     """Fewer than a frame's length are none of etcd's."""
     data = chain("E")
-    torn = check_end("0.wal", data + bytes(more), len(data), True)
+    torn = check_segment_tail("0.wal", data + bytes(more), len(data), True)
     assert (torn is None) is (not reason)
     assert torn is None or torn.reason.startswith(reason)
 
@@ -101,7 +101,7 @@ def test_an_incomplete_record_header_gives_no_length() -> None:
 
 
 def test_a_header_cut_before_its_length_field_is_not_parsed() -> None:
-    head = frame_record(ENTRY, put("k"), 1 << 31)[8:]
+    head = encode_wal_frame(ENTRY, put("k"), 1 << 31)[8:]
     assert head[8] == 0x1A
-    assert frames.parse_head(head, 0, 9) is None
-    assert frames.parse_head(head, 0, 10) is not None
+    assert frames.parse_record_head(head, 0, 9) is None
+    assert frames.parse_record_head(head, 0, 10) is not None

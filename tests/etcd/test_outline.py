@@ -12,12 +12,12 @@ import pytest
 from fleetrecover.commands import probes
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.log import compare_logs
-from fleetrecover.etcd.outline import read_outline
+from fleetrecover.etcd.outline import assemble_segment
 from fleetrecover.etcd.wal import Bookmark, read_log
 from fleetrecover.model import Host
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util.parsing import unzipped
+from fleetrecover.util.parsing import gunzip_bounded
 from tests.etcd import both_ways, cases, fuzz
 from tests.etcd.test_renewals import renewing
 from tests.etcd.writers import cluster, put
@@ -61,7 +61,7 @@ def test_values_stay_on_the_node(tmp_path):
     node, segments = Node(), busy(3000).entry(2, 3004, put("large", SECRET * 90_000)).state(2, 1, 3004).done()
     assert node.read(tmp_path, segments) == read_log(segments)
     assert len(node.sent) < 3000 * 10 + 10_000
-    assert SECRET.encode() not in unzipped(node.sent, 1 << 20, "outline") + node.sent
+    assert SECRET.encode() not in gunzip_bounded(node.sent, 1 << 20, "outline") + node.sent
 
 
 @pytest.mark.parametrize("perl", ["exit 127", "printf half; echo 'Out of memory!' >&2; exit 1"])
@@ -179,7 +179,7 @@ def test_a_malformed_outline_is_an_error_and_never_a_shorter_log(tmp_path):
     items = gzip.decompress(node.sent)
     for size in range(len(items)):
         with pytest.raises(FormatError, match="malformed"):
-            read_outline(items[:size], reached, b"", name)
+            assemble_segment(items[:size], reached, b"", name)
     for _ in range(300):
         with suppress(FormatError):  # but no other exception
-            read_log([(name, read_outline(fuzz.mutate(dice, items), reached, b"", name))])
+            read_log([(name, assemble_segment(fuzz.mutate(dice, items), reached, b"", name))])

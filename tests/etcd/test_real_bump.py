@@ -11,14 +11,14 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.bumps import BUMP
-from fleetrecover.commands.bump import KeyDigest, content, patch_database
+from fleetrecover.commands.bump import KeyDigest, hash_unleased_keys, patch_database
 from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
-from fleetrecover.etcd.bump import bump_plan
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.bump import plan_revision_bump
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Result
@@ -47,7 +47,7 @@ class Local:
 def keys_of(
     cluster: Cluster, node: Node, page: int = KEYS_PER_PAGE, shell: Sequence[str] = ("sh",), **how: bool | int
 ) -> KeyDigest:
-    probe = content(Etcdctl(Local(cluster.version), "etcd", node.client), page, **how)
+    probe = hash_unleased_keys(Etcdctl(Local(cluster.version), "etcd", node.client), page, **how)
     done = subprocess.run([*shell, "-c", probe.command.script], capture_output=True, check=False)
     return probe.parse(Result(probe.command, done.returncode, done.stdout, done.stderr))
 
@@ -58,9 +58,9 @@ def revision_of(cluster: Cluster, node: Node) -> int:
 
 def bump(data: Path) -> int:
     """Patch a stopped member's database with the script that a node runs. Returns the new revision."""
-    target = inspect(data).db.revision + BUMP
+    target = inspect_path(data).db.revision + BUMP
     with (data / "member/snap/db").open("rb") as file:
-        patches = bbolt.run_read_plan(bump_plan("db", target), snapshot.reader(file))
+        patches = bbolt.run_read_plan(plan_revision_bump("db", target), snapshot.file_range_reader(file))
     action = patch_database(RunPaths(str(data.parent.parent), data.parent.name), data.name, patches)
     subprocess.run(["sh", "-c", action.command.script], check=True)
     return target
@@ -82,7 +82,7 @@ def test_a_bumped_cluster_has_its_keys_cancels_old_watches_and_takes_a_new_membe
 
         # Without its peer the member has no quorum, and only applies its log.
         first.data.rename(tmp_path / "original")
-        seed_from(tmp_path / "original", first.data, replace(Seed.of(log, ids[0], MARGIN), padding=2, cut=True))
+        seed_from(tmp_path / "original", first.data, replace(Seed.from_log(log, ids[0], MARGIN), padding=2, cut=True))
         cluster.start(first, "--snapshot-count=1")
         wait_until(lambda: read(first.data).snapshot.index > log.last.index, "a snapshot of the whole log")
         cluster.stop(first, signal.SIGKILL)
@@ -91,7 +91,7 @@ def test_a_bumped_cluster_has_its_keys_cancels_old_watches_and_takes_a_new_membe
         assert not set(read(source).segments) & set(log.segments)
 
         for node, member in zip(cluster.nodes, ids, strict=True):
-            seed_from(source, node.data, Seed.of(read(source), member, 2 * MARGIN))
+            seed_from(source, node.data, Seed.from_log(read(source), member, 2 * MARGIN))
         cluster.start_all()
         for node in cluster.nodes:
             assert (revision_of(cluster, node), keys_of(cluster, node)) == (own + BUMP, before)

@@ -12,11 +12,11 @@ import pytest
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, snapshot
-from fleetrecover.etcd.frames import ENTRY, FRAME, span_of
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.frames import ENTRY, FRAME, record_span
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Append, Broken, Log
-from fleetrecover.etcd.wal import raise_commit
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.etcd.wal import build_commit_advance_record
+from fleetrecover.lab.rke import parse_version_tuple
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd import binaries, cases
@@ -26,9 +26,9 @@ pytestmark = [pytest.mark.lab, pytest.mark.parametrize("version", binaries.ALL)]
 
 
 def read(directory: Path) -> Log:
-    found = inspect(directory)
+    found = inspect_path(directory)
     assert isinstance(found.log, Log), found.log
-    assert not found.contradiction
+    assert not found.wal_db_inconsistency
     return found.log
 
 
@@ -36,7 +36,7 @@ def applied(directory: Path) -> int:
     """The last index that is in the database."""
     path = directory / "member/snap/db"
     with path.open("rb") as file:
-        return bbolt.read_facts(snapshot.reader(file), size=path.stat().st_size).consistent_index
+        return bbolt.read_db_facts(snapshot.file_range_reader(file), size=path.stat().st_size).consistent_index
 
 
 def write(directory: Path, append: Append) -> None:
@@ -89,7 +89,7 @@ def killed_cluster(version: str, directory: Path) -> tuple[Path, str]:
 def test_advancing_the_commit_index_keeps_the_last_acknowledged_write(version: str, tmp_path: Path) -> None:
     survivor, last = killed_cluster(version, tmp_path / "cluster")
     log = read(survivor)
-    append = raise_commit(log)
+    append = build_commit_advance_record(log)
     with reset(version, survivor, tmp_path / "kept", append) as (cluster, node):
         assert etcdctl.parse_get(cluster.ctl("get", last, "-w", "json").stdout).count == 1
         (member,) = etcdctl.parse_member_list(cluster.ctl("member", "list", "-w", "json").stdout).members
@@ -99,7 +99,7 @@ def test_advancing_the_commit_index_keeps_the_last_acknowledged_write(version: s
     after = read(tmp_path / "kept")
     assert after.configuration.voters == {log.node_id}
     assert after.configuration.removed == log.configuration.voters - {log.node_id}
-    assert (log.expelled, after.expelled) == (frozenset(), after.configuration.removed)
+    assert (log.force_removed_voters, after.force_removed_voters) == (frozenset(), after.configuration.removed)
     assert after.node_id == log.node_id
     assert after.cluster_id == log.cluster_id
 
@@ -120,7 +120,7 @@ def test_advancing_the_commit_index_keeps_all_writes_after_a_kill_under_load(ver
         acknowledged = written_under_load(cluster, 21)
         directories = [node.data for node in cluster.nodes]
     survivor = max(directories, key=lambda directory: read(directory).last)
-    with reset(version, survivor, tmp_path / "kept", raise_commit(read(survivor))) as (cluster, _):
+    with reset(version, survivor, tmp_path / "kept", build_commit_advance_record(read(survivor))) as (cluster, _):
         listed = cluster.ctl("get", "w", "--prefix", "--keys-only").stdout.split()
         assert len(acknowledged) > 20
         assert acknowledged <= set(listed)
@@ -139,15 +139,15 @@ def test_etcd_repairs_a_tail_that_the_reader_calls_torn(version: str, tmp_path: 
         db.unlink()  # it is ahead of the log now
     for snap in (source / "member/snap").glob("*.snap"):
         snap.unlink()
-    found = inspect(source)
+    found = inspect_path(source)
     assert isinstance(found.log, Log)
     log = found.log
     assert log.torn is not None
     assert log.last.index == whole.last.index - 1
-    if version_tuple(version) >= (3, 7):
+    if parse_version_tuple(version) >= (3, 7):
         assert start_on(version, source) is None
         return
-    with reset(version, source, tmp_path / "repaired", raise_commit(log)) as (cluster, node):
+    with reset(version, source, tmp_path / "repaired", build_commit_advance_record(log)) as (cluster, node):
         cluster.stop(node)
     repaired = read(tmp_path / "repaired")
     assert repaired.term_at(log.last.index) == log.last.term
@@ -160,7 +160,7 @@ def entry_offsets(data: bytes) -> list[int]:
     found: list[int] = []
     offset = 0
     while (frame := FRAME.unpack_from(data, offset)[0]) != 0:
-        start, _, after = span_of(frame, offset)
+        start, _, after = record_span(frame, offset)
         if data[start + 1] == ENTRY:
             found.append(offset)
         offset = after
@@ -176,7 +176,7 @@ def test_etcd_fails_to_start_on_a_wal_that_the_reader_calls_damaged(version: str
     offsets = entry_offsets(bytes(data))
     data[offsets[int((len(offsets) - 1) * where)] + 40] ^= 0x21
     segment.write_bytes(data)
-    assert isinstance(inspect(source).log, Broken)
+    assert isinstance(inspect_path(source).log, Broken)
     assert start_on(version, source) is None
 
 
@@ -188,7 +188,7 @@ def test_a_damaged_record_length_makes_etcd_fail_or_drop_entries(version: str, t
     offsets = entry_offsets(bytes(data))
     data[offsets[int(len(offsets) * 0.8)] + 4] ^= 0x21
     segment.write_bytes(data)
-    assert isinstance(inspect(source).log, Broken)
+    assert isinstance(inspect_path(source).log, Broken)
     (source / "member/snap/db").unlink()  # else etcd 3.5 may notice that it is ahead of the log
     for snap in (source / "member/snap").glob("*.snap"):
         snap.unlink()
@@ -240,12 +240,12 @@ def test_a_live_database_is_read_correctly_or_marked_unstable(version: str, tmp_
         for number in range(300):
             cluster.ctl("put", f"key-{number % 20}", "x" * 500) if number % 10 == 0 else None
             with path.open("rb") as file, contextlib.suppress(FormatError):
-                facts = bbolt.read_facts(snapshot.reader(file), size=path.stat().st_size)
+                facts = bbolt.read_db_facts(snapshot.file_range_reader(file), size=path.stat().st_size)
                 assert facts.revision <= 31 or not facts.stable
         time.sleep(0.5)  # etcd commits every 100 ms
         (status,) = etcdctl.parse_endpoint_status(cluster.ctl("endpoint", "status", "-w", "json").stdout)
         with path.open("rb") as file:
-            facts = bbolt.read_facts(snapshot.reader(file), size=path.stat().st_size)
+            facts = bbolt.read_db_facts(snapshot.file_range_reader(file), size=path.stat().st_size)
         assert facts.stable
         assert facts.revision == status.header.revision == 31
         assert facts.consistent_index == status.raft_index
@@ -273,12 +273,12 @@ def test_the_status_of_a_large_snapshot_matches_etcds(version: str, tmp_path: Pa
     assert (facts.status.hash, facts.status.revision) == (said.hash, said.revision)
     assert facts.status.total_size == said.total_size
     assert said.total_key > 1000
-    if version_tuple(version) < (3, 6):
+    if parse_version_tuple(version) < (3, 6):
         assert facts.status.total_keys == said.total_key
 
 
 def test_a_downgrade_that_is_enabled_is_read(version: str, tmp_path: Path) -> None:
-    if version_tuple(version) < (3, 6):
+    if parse_version_tuple(version) < (3, 6):
         pytest.skip("its etcdctl has no downgrade")
     target = {"3.6": "3.5.0", "3.7": "3.6.0"}[version[:3]]
     with Cluster(version, tmp_path) as cluster:
@@ -289,7 +289,7 @@ def test_a_downgrade_that_is_enabled_is_read(version: str, tmp_path: Path) -> No
                 time.sleep(0.2)
             cluster.ctl("put", "x", "y")
             time.sleep(0.5)  # etcd commits every 100 ms
-            db = inspect(cluster.nodes[0].data).db
+            db = inspect_path(cluster.nodes[0].data).db
             assert isinstance(db, bbolt.DbFacts)
             assert db.downgrade == expected
 
@@ -299,7 +299,7 @@ def test_a_manual_reset_of_a_wiped_member_in_term_1_is_detected(version: str, tm
     with Cluster(version, tmp_path / "cluster", size=3, flags=("--election-timeout=50000",)) as cluster:
         emptied = cluster.nodes[0]
         cluster.start(emptied)
-        while not any(emptied.data.glob("member/wal/*.wal")) or not getattr(inspect(emptied.data).log, "commit", 0):
+        while not any(emptied.data.glob("member/wal/*.wal")) or not getattr(inspect_path(emptied.data).log, "commit", 0):
             time.sleep(0.05)
         cluster.kill_all()
     with reset(version, emptied.data, tmp_path / "forced", None) as (cluster, node):

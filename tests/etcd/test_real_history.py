@@ -13,10 +13,10 @@ import pytest
 
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.etcd.replay import replay
-from fleetrecover.etcd.rewind import write_snapshot
-from fleetrecover.etcd.salvage import LogFiles, unbroken_log
-from fleetrecover.util.text import version_numbers
+from fleetrecover.etcd.replay import replay_wal
+from fleetrecover.etcd.rewind import write_snapshot_at_revision
+from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
+from fleetrecover.util.text import parse_version_numbers
 from tests.etcd import binaries
 from tests.etcd.cluster import Cluster
 from tests.etcd.workload import EVERYTHING, PREFIX, Workload, state_in, text
@@ -51,17 +51,17 @@ def replayed(cluster, path):
     cluster.stop(node)
     directory = node.data / "member" / "wal"
     sizes = {each.name: each.stat().st_size for each in directory.glob("*.wal")}
-    wal = unbroken_log(LogFiles(sizes, {}, lambda name: (directory / name).read_bytes(), None))
-    history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(io.BytesIO(path.read_bytes())), "")
-    replay(history, wal, wal.log.commit, lambda index: None, version=version_numbers(cluster.version))
-    read = snapshot.reader(io.BytesIO((node.data / "member" / "snap" / "db").read_bytes()))
-    keys = sorted(each for each in dict(bbolt.key_revisions(read)).items() if each[1])
-    same = history.has_keys(keys, history.last) and history.has_rows_of(read)
-    return history, same and history.last == bbolt.read_facts(read).revision
+    wal = read_unbroken_log(LogFiles(sizes, {}, lambda name: (directory / name).read_bytes(), None))
+    history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.file_range_reader(io.BytesIO(path.read_bytes())), "")
+    replay_wal(history, wal, wal.log.commit, lambda index: None, version=parse_version_numbers(cluster.version))
+    read = snapshot.file_range_reader(io.BytesIO((node.data / "member" / "snap" / "db").read_bytes()))
+    keys = sorted(each for each in dict(bbolt.iter_key_revisions(read)).items() if each[1])
+    same = history.has_exactly_keys(keys, history.last) and history.matches_database(read)
+    return history, same and history.last == bbolt.read_db_facts(read).revision
 
 
 def state_at(history, revision):
-    writes = history.under(PREFIX, revision)
+    writes = history.keys_with_prefix(PREFIX, revision)
     return {w.key: (history.value(w), w.created, w.revision, w.version, w.lease) for w in writes}
 
 
@@ -70,7 +70,7 @@ def booted(version, history, revision, directory):
     with Cluster(version, directory) as cluster:
         [node], path = cluster.nodes, directory.with_suffix(".db")
         with path.open("w+b") as file:
-            write_snapshot(history, revision, file)
+            write_snapshot_at_revision(history, revision, file)
         tool = binaries.find(version, "etcdctl" if version < "3.6" else "etcdutl")
         flags = [f"--data-dir={node.data}", f"--name={node.name}", f"--initial-cluster={node.name}={node.peer}"]
         argv = [tool, "snapshot", "restore", path, *flags, f"--initial-advertise-peer-urls={node.peer}"]

@@ -53,7 +53,7 @@ def test_reseeded_members_have_every_write_and_dead_members_are_removed(
         shutil.copytree(best.data, source)
         term = log.hard_state.term + 10**9
         for node in alive:
-            seed_from(source, node.data, Seed.of(log, ids[node.name], term, [ids[each.name] for each in dead]))
+            seed_from(source, node.data, Seed.from_log(log, ids[node.name], term, [ids[each.name] for each in dead]))
             made = read(node.data)
             assert (made.node_id, made.commit) == (ids[node.name], log.last.index + 2)
         for node in alive:

@@ -11,8 +11,8 @@ import pytest
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, etcdctl, snapshot
 from fleetrecover.etcd.log import Position, compare_logs
-from fleetrecover.etcd.wal import raise_commit, read_log
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.etcd.wal import build_commit_advance_record, read_log
+from fleetrecover.lab.rke import parse_version_tuple
 from tests.etcd import cases
 
 pytestmark = pytest.mark.parametrize("version", cases.VERSIONS)
@@ -27,9 +27,9 @@ def test_a_single_members_wal_agrees_with_endpoint_status(version: str) -> None:
     assert log.hard_state.term == status.raft_term == log.last.term
     # Recorded first; since then: one put, and on 3.5 `alarm list`, which is proposed too.
     assert log.last.index > status.raft_index
-    if version_tuple(version) < (3, 7):
+    if parse_version_tuple(version) < (3, 7):
         assert log.commit == log.last.index  # one member: the commit is written with the entry
-        assert raise_commit(log) is None
+        assert build_commit_advance_record(log) is None
     else:
         assert (
             log.commit == log.last.index - 1
@@ -83,7 +83,7 @@ def test_the_membership_in_three_wals_agrees_with_member_list(version: str) -> N
         }
         assert log.configuration.learners == {m.id for m in listed if m.learner}
         assert log.configuration.voters == {m.id for m in listed if not m.learner}
-        member = log.configuration.member(log.node_id)
+        member = log.configuration.member_by_id(log.node_id)
         assert member is not None
         assert member.name == name
 
@@ -110,7 +110,7 @@ def test_the_commit_index_lags_after_a_kill_under_load(version: str) -> None:
     best = max(logs, key=lambda log: log.last)
     assert best.commit < best.last.index
     assert best.above_commit == {"put": best.last.index - best.commit}
-    append = raise_commit(best)
+    append = build_commit_advance_record(best)
     assert append is not None
     assert append.hard_state.commit == best.last.index
     assert append.hard_state.vote == best.hard_state.vote
@@ -132,7 +132,7 @@ def test_every_acknowledged_write_is_in_the_latest_of_three_wals(version: str) -
 def test_an_advanced_commit_index_is_read_back(version: str) -> None:
     for directory in cases.directories(version, "three").values():
         log = directory.log()
-        append = raise_commit(log)
+        append = build_commit_advance_record(log)
         if append is None:
             continue
         content = directory.wal[append.segment]
@@ -144,7 +144,7 @@ def test_an_advanced_commit_index_is_read_back(version: str) -> None:
         assert raised.above_commit == {}
         assert raised.configuration == log.configuration_at_end
         assert raised.tail.offset == end
-        assert raise_commit(raised) is None
+        assert build_commit_advance_record(raised) is None
 
 
 def test_a_wal_truncated_anywhere_reads_as_torn_or_intact(version: str) -> None:
@@ -164,14 +164,14 @@ def test_a_wal_truncated_anywhere_reads_as_torn_or_intact(version: str) -> None:
 def test_db_agrees_with_etcd(version: str) -> None:
     directory = cases.directories(version, "three")["n1"]
     log = directory.log()
-    facts = bbolt.read_facts(snapshot.reader(directory.db), count_keys=True)
+    facts = bbolt.read_db_facts(snapshot.file_range_reader(directory.db), count_keys=True)
     assert log.snapshot.index <= facts.consistent_index <= log.last.index
     assert facts.revision == (facts.keys or 0) + 1  # nothing was deleted there
     assert facts.cluster_version == version[:3] + ".0"
     assert facts.stable
     assert {member.id for member in facts.members} == {member.id for member in log.configuration.members}
     assert facts.removed == log.configuration.removed
-    if version_tuple(version) >= (3, 5):
+    if parse_version_tuple(version) >= (3, 5):
         assert facts.term == log.last.term
         assert facts.conf_state is not None
         assert set(facts.conf_state.voters) == log.configuration.voters
@@ -189,7 +189,7 @@ def test_snapshot_agrees_with_snapshot_status(version: str) -> None:
     assert facts.status is not None
     assert facts.status.hash == said.hash
     assert facts.status.revision == said.revision == facts.db.revision
-    if version_tuple(version) < (3, 6):
+    if parse_version_tuple(version) < (3, 6):
         assert facts.status.total_keys == said.total_key
     else:
         assert facts.status.total_keys > said.total_key == 9  # names that live
@@ -202,7 +202,7 @@ def test_snapshot_agrees_with_snapshot_status(version: str) -> None:
 def test_flipped_byte_of_a_snapshot_is_seen(version: str) -> None:
     content = bytearray(cases.file(version, "single", "snapshot.db"))
     content[-100] ^= 1
-    assert not snapshot.verify(io.BytesIO(bytes(content))).sound
+    assert not snapshot.verify_snapshot_checksum(io.BytesIO(bytes(content))).sound
 
 
 @pytest.mark.slow

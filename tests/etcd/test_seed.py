@@ -10,18 +10,18 @@ from hypothesis import given, settings, strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import seed
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, STATE, frame_record
+from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, STATE, encode_wal_frame
 from fleetrecover.etcd.log import HardState, Log, Position, compare_logs
 from fleetrecover.etcd.seed import (
     HEAD,
     Seed,
-    appended,
-    hard_state,
-    metadata,
-    reaching,
-    removal,
-    removal_entry,
-    segments,
+    encode_appended_records,
+    encode_hard_state,
+    encode_wal_metadata,
+    forge_crc_bytes,
+    encode_remove_conf_change,
+    encode_removal_entry,
+    plan_seeded_segments,
 )
 from fleetrecover.etcd.wal import read_log
 from tests.etcd import cases
@@ -34,21 +34,21 @@ GONE = 0x8E9E05C52164694D
 
 def test_encoded_records_match_bytes_that_real_etcd_accepted() -> None:
     """Tried on 3.3.25, 3.4.23, 3.5.16 and 3.5.30."""
-    assert removal(GONE).hex() == "0800100118cdd2918bd2b881cf8e01"
-    assert removal_entry(TERM, 1318, GONE).hex() == "0801108394ebdc0318a60a220f0800100118cdd2918bd2b881cf8e01"
-    assert hard_state(TERM, 1318).hex() == "088394ebdc03100018a60a"
-    framed = appended(Seed(1, 2, TERM, 1317, (GONE,)), 0x12345678).hex()
-    entry = "2600000000000082" + "080210a0f099b8021a1c" + removal_entry(TERM, 1318, GONE).hex() + "0000"
+    assert encode_remove_conf_change(GONE).hex() == "0800100118cdd2918bd2b881cf8e01"
+    assert encode_removal_entry(TERM, 1318, GONE).hex() == "0801108394ebdc0318a60a220f0800100118cdd2918bd2b881cf8e01"
+    assert encode_hard_state(TERM, 1318).hex() == "088394ebdc03100018a60a"
+    framed = encode_appended_records(Seed(1, 2, TERM, 1317, (GONE,)), 0x12345678).hex()
+    entry = "2600000000000082" + "080210a0f099b8021a1c" + encode_removal_entry(TERM, 1318, GONE).hex() + "0000"
     state = "1500000000000083" + "080310bcfecacd081a0b" + "088394ebdc03100018a60a" + "000000"
     assert framed == entry + state
-    assert metadata(5, 300).hex() == "080510ac02"
+    assert encode_wal_metadata(5, 300).hex() == "080510ac02"
 
 
 def test_a_seeded_wal_has_the_new_member_id_and_removes_dead_members() -> None:
     writer = cluster(5).entries(4, 6, 40)
     writer.state(4, 3, 38)
     before = read_log(writer.done())
-    after = read_log(seeded(writer.done(), Seed.of(before, 2, TERM, (4, 5)), before))
+    after = read_log(seeded(writer.done(), Seed.from_log(before, 2, TERM, (4, 5)), before))
     assert (after.node_id, after.cluster_id) == (2, before.cluster_id)
     assert after.last == Position(TERM, 42)
     assert after.hard_state == HardState(TERM, 0, 42)
@@ -62,7 +62,7 @@ def test_without_dead_members_seeding_only_sets_a_new_term_and_commits_all() -> 
     """Only a new term, in which nobody has voted, and all of the log decided."""
     writer = cluster(3).entries(4, 4, 9)
     before = read_log(writer.done())
-    after = read_log(seeded(writer.done(), Seed.of(before, 3, TERM), before))
+    after = read_log(seeded(writer.done(), Seed.from_log(before, 3, TERM), before))
     assert after.last == before.last
     assert after.hard_state == HardState(TERM, 0, 9)
 
@@ -72,7 +72,7 @@ def test_seeding_commits_a_membership_change_at_the_tail() -> None:
     writer.change(4, 10, add(7, "n7"))
     before = read_log(writer.done())
     assert before.configuration.voters == {1, 2, 3}
-    after = read_log(seeded(writer.done(), Seed.of(before, 2, TERM, (3,)), before))
+    after = read_log(seeded(writer.done(), Seed.from_log(before, 2, TERM, (3,)), before))
     assert after.configuration.voters == {1, 2, 7}
 
 
@@ -84,7 +84,7 @@ def test_seeding_drops_a_torn_tail() -> None:
     torn = [(name, data[:cut])]
     before = read_log(torn)
     assert before.torn is not None
-    after = read_log(seeded(torn, Seed.of(before, 2, TERM, (3,)), before))
+    after = read_log(seeded(torn, Seed.from_log(before, 2, TERM, (3,)), before))
     assert after.last == Position(TERM, before.last.index + 1)
     assert after.torn is None
 
@@ -96,7 +96,7 @@ def test_seeding_does_not_hide_wal_damage() -> None:
     at = writer.offsets[9] + 20
     flipped = data[:at] + bytes([data[at] ^ 1]) + data[at + 1 :]
     with pytest.raises(FormatError, match="damaged"):
-        read_log(seeded([(name, flipped)], Seed.of(log, 2, TERM), log))
+        read_log(seeded([(name, flipped)], Seed.from_log(log, 2, TERM), log))
 
 
 @pytest.mark.parametrize("spoiled", [b"", bytes(HEAD), b"\xff" * HEAD, None, 20], ids=repr)
@@ -106,28 +106,28 @@ def test_a_segment_without_checksum_and_metadata_records_is_refused(spoiled: byt
     name, data = cluster(3).entries(4, 4, 20).done()[0]
     begin = data[16:HEAD] if spoiled is None else data[:spoiled] if isinstance(spoiled, int) else spoiled
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
-        segments(log, {name: begin}, {name: len(data)}, Seed.of(log, 2, TERM))
+        plan_seeded_segments(log, {name: begin}, {name: len(data)}, Seed.from_log(log, 2, TERM))
 
 
 def test_a_seeded_segment_keeps_its_first_checksum_and_gets_new_metadata() -> None:
     """Its checksum stays; then the other member's id, and a state that says nothing, after which all is as it was."""
     name, data = cluster(3, node_id=1).entries(4, 4, 5).done()[0]
     log = read_log([(name, data)])
-    [made] = segments(log, {name: data[:HEAD]}, {name: len(data)}, Seed.of(log, 300, TERM))
+    [made] = plan_seeded_segments(log, {name: data[:HEAD]}, {name: len(data)}, Seed.from_log(log, 300, TERM))
     crc = made.head[:16]
     assert crc == data[:16]
-    assert (metadata(300, log.cluster_id) in made.head) and (metadata(1, log.cluster_id) not in made.head)
-    state = made.head.index(hard_state(0, 0) + b"\x7d")
-    assert made.head[state - 1] == len(hard_state(0, 0)) + 5, "the length of its data"
+    assert (encode_wal_metadata(300, log.cluster_id) in made.head) and (encode_wal_metadata(1, log.cluster_id) not in made.head)
+    state = made.head.index(encode_hard_state(0, 0) + b"\x7d")
+    assert made.head[state - 1] == len(encode_hard_state(0, 0)) + 5, "the length of its data"
     assert (made.begin, made.begin + made.size) == (40, log.tail.offset)
 
 
 def test_a_full_segment_grows_only_as_much_as_needed() -> None:
     name, data = cluster(3, node_id=1).entries(4, 4, 20).done()[0]
     log = read_log([(name, data)])
-    seed, used = Seed.of(log, (1 << 64) - 1, TERM, (2, 3)), log.tail.offset
+    seed, used = Seed.from_log(log, (1 << 64) - 1, TERM, (2, 3)), log.tail.offset
     for length in (used, used + 10_000):
-        [made] = segments(log, {name: data[:HEAD]}, {name: length}, seed)
+        [made] = plan_seeded_segments(log, {name: data[:HEAD]}, {name: length}, seed)
         content = len(made.head) + made.size + len(made.behind)
         assert used < content < used + 10_000
         assert made.length == max(length, content)
@@ -135,7 +135,7 @@ def test_a_full_segment_grows_only_as_much_as_needed() -> None:
 
 @given(crc=st.integers(0, (1 << 32) - 1), wanted=st.integers(0, (1 << 32) - 1))
 def test_four_bytes_reach_any_checksum(crc: int, wanted: int) -> None:
-    assert crc32c(reaching(crc, wanted), crc) == wanted
+    assert crc32c(forge_crc_bytes(crc, wanted), crc) == wanted
 
 
 @pytest.mark.long
@@ -157,7 +157,7 @@ def test_seeding_changes_only_the_metadata_and_the_tail_of_any_wal(
             writer.open(6 + number).state(3, 1, 5)
         writer.entry(3, 6 + number, put("k", value.hex()))
     before = read_log(writer.done())
-    again = list(seeded(writer.done(), Seed.of(before, node, TERM, sorted(removed)), before))
+    again = list(seeded(writer.done(), Seed.from_log(before, node, TERM, sorted(removed)), before))
     after = read_log(again)
     assert after.node_id == node
     assert (after.last.index, after.commit) == (before.last.index + len(removed),) * 2
@@ -184,14 +184,14 @@ def test_seeding_a_real_wal_for_its_own_member_keeps_every_byte() -> None:
     for _, parts, log, _ in recorded():
         if log.torn is not None:
             continue
-        seed = Seed.of(log, log.node_id, log.hard_state.term + 1)
+        seed = Seed.from_log(log, log.node_id, log.hard_state.term + 1)
         written = seeded(parts, seed, log)
         for (name, was), (again, now) in zip(parts, written, strict=True):
             assert name == again
             end = log.tail.offset if name == log.tail.segment else len(now)
             assert now[:end] == was[:end]
         tail = written[-1][1][log.tail.offset :]
-        assert tail.rstrip(b"\0") == appended(seed, log.tail.crc).rstrip(b"\0")
+        assert tail.rstrip(b"\0") == encode_appended_records(seed, log.tail.crc).rstrip(b"\0")
         seen += 1
     assert seen >= 8
 
@@ -199,14 +199,14 @@ def test_seeding_a_real_wal_for_its_own_member_keeps_every_byte() -> None:
 @pytest.mark.long
 def test_a_real_log_of_another_member_reads_back() -> None:
     for _, parts, log, snaps in recorded():
-        seed = Seed.of(log, 0xABCDEF, log.hard_state.term + 1000, ())
+        seed = Seed.from_log(log, 0xABCDEF, log.hard_state.term + 1000, ())
         after = read_log(seeded(parts, seed, log), [(log.snap_name, snaps[log.snap_name])] if log.snap_name else [])
         assert (after.node_id, after.last, after.commit) == (0xABCDEF, log.last, log.last.index)
         assert after.configuration_at_end.voters == log.configuration_at_end.voters
 
 
 def test_a_segment_may_end_right_after_its_metadata() -> None:
-    whole = frame_record(CRC, None, 5) + frame_record(METADATA, b"me", 7)
+    whole = encode_wal_frame(CRC, None, 5) + encode_wal_frame(METADATA, b"me", 7)
     assert seed._parse_expected_record("0.wal", whole, 16, METADATA) == ((b"me", 7), len(whole))
     with pytest.raises(FormatError, match="does not begin with its checksum and its member"):
         seed._parse_expected_record("0.wal", whole[:-1], 16, METADATA)
@@ -215,7 +215,7 @@ def test_a_segment_may_end_right_after_its_metadata() -> None:
 def written(*payloads: bytes) -> bytes:
     """Frames as a booted copy adds them: each entry, and a state."""
     entries = (b"\x08\x00\x10\x02\x18\x05" + (bytes([0x22, len(each)]) + each if each else b"") for each in payloads)
-    return b"".join(frame_record(STATE, seed.hard_state(2, 5), 1) + frame_record(ENTRY, entry, 1) for entry in entries)
+    return b"".join(encode_wal_frame(STATE, seed.encode_hard_state(2, 5), 1) + encode_wal_frame(ENTRY, entry, 1) for entry in entries)
 
 
 REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"
@@ -232,17 +232,17 @@ REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"
     ],
 )
 def test_lease_revocations_in_a_booted_copy_are_counted(payloads: tuple[bytes, ...], entries: int, ended: int) -> None:
-    assert seed.leases_ended(written(*payloads) + bytes(64), entries) == ended
-    assert seed.leases_ended(written(*payloads).rstrip(b"\0"), entries) >= ended
+    assert seed.count_expired_leases(written(*payloads) + bytes(64), entries) == ended
+    assert seed.count_expired_leases(written(*payloads).rstrip(b"\0"), entries) >= ended
 
 
 def test_a_truncated_or_invalid_record_counts_as_a_possible_lease_revocation() -> None:
     whole = written(b"", REVOKE, b"").rstrip(b"\0")
-    assert seed.leases_ended(whole, 3) == 1
-    assert all(seed.leases_ended(whole[:length], 3) >= 2 for length in range(len(whole)))
-    for odd in (frame_record(ENTRY, b"\xff", 1), b"\x08" + bytes(7) + b"\xff" * 8):
-        assert seed.leases_ended(written(b"") + odd, 2) == 1
+    assert seed.count_expired_leases(whole, 3) == 1
+    assert all(seed.count_expired_leases(whole[:length], 3) >= 2 for length in range(len(whole)))
+    for odd in (encode_wal_frame(ENTRY, b"\xff", 1), b"\x08" + bytes(7) + b"\xff" * 8):
+        assert seed.count_expired_leases(written(b"") + odd, 2) == 1
 
 
 def test_the_filled_size_of_a_segment_includes_the_appended_records() -> None:
-    assert seed.Piece("0.wal", 7, 100, 1000, b"head", b"behind").filled == 110
+    assert seed.Piece("0.wal", 7, 100, 1000, b"head", b"behind").size_without_padding == 110

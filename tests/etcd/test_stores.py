@@ -15,10 +15,10 @@ import pytest
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot, stores
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
-from fleetrecover.etcd.stores import Differences, differences, named
+from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members, complete_members_from_db
 from fleetrecover.etcd.wal import load_log
 from tests.etcd import binaries, cases
 from tests.etcd.cluster import Cluster, Node
@@ -40,70 +40,70 @@ WHOLE = (member(1), member(2), member(3))
 
 class TestDifferences:
     def test_a_wal_and_database_with_the_same_members_have_no_differences(self) -> None:
-        assert differences(log(1, [(2, 20)]), db(*WHOLE)) == Differences()
+        assert diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE)) == Differences()
 
     def test_a_removed_member_still_in_the_database_is_a_ghost(self) -> None:
         found = log(1, [(2, 20)], voters=(1,), removed=(2, 3), removed_at={2: 18, 3: 19})
-        assert [m.id for m in differences(found, db(*WHOLE)).ghosts] == [2, 3]
+        assert [m.id for m in diff_wal_and_db_members(found, db(*WHOLE)).ghosts] == [2, 3]
 
     def test_a_partial_wal_reports_only_known_removals_as_ghosts(self) -> None:
         """Of others nothing is said then: it has not heard of all."""
         found = replace(log(1, [(2, 20)], voters=(1, 3), removed=(2,), removed_at={2: 18}), complete=False)
-        assert [m.id for m in differences(found, db(*WHOLE, member(9))).ghosts] == [2]
+        assert [m.id for m in diff_wal_and_db_members(found, db(*WHOLE, member(9))).ghosts] == [2]
 
     def test_an_unapplied_change_does_not_hide_an_earlier_ghost(self) -> None:
         above = [ConfChange(20, 2, "remove", 3)]
         found = log(1, [(2, 20)], commit=19, above=above, voters_at_end=(1, 2))
-        assert [m.id for m in differences(found, db(*WHOLE, member(9), applied=19)).ghosts] == [9]
+        assert [m.id for m in diff_wal_and_db_members(found, db(*WHOLE, member(9), applied=19)).ghosts] == [9]
 
     def test_a_member_is_no_ghost_until_its_removal_is_applied(self) -> None:
         found = log(1, [(2, 20)], voters=(1,), removed=(2, 3), removed_at={2: 18, 3: 19})
-        assert differences(found, db(*WHOLE, applied=17)) == Differences()
+        assert diff_wal_and_db_members(found, db(*WHOLE, applied=17)) == Differences()
 
     def test_a_member_unknown_to_the_wal_is_a_ghost_unless_the_database_is_ahead(self) -> None:
         stranger = (*WHOLE, member(9))
-        assert [m.id for m in differences(log(1, [(2, 20)]), db(*stranger)).ghosts] == [9]
-        assert not differences(log(1, [(2, 20)]), db(*stranger, applied=21)).ghosts
+        assert [m.id for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*stranger)).ghosts] == [9]
+        assert not diff_wal_and_db_members(log(1, [(2, 20)]), db(*stranger, applied=21)).ghosts
 
     def test_a_voter_stored_as_a_learner_is_a_stale_learner(self) -> None:
         stored = db(member(1), member(2, learner=True), member(3))
         promoted = log(1, [(2, 20)], changes=[VoterChange(15, 2, joined=True)])
-        assert [m.id for m in differences(promoted, stored).stale_learners] == [2]
+        assert [m.id for m in diff_wal_and_db_members(promoted, stored).stale_learners] == [2]
         learner = log(1, [(2, 20)], voters=(1, 3), learners=(2,))
-        assert differences(learner, stored) == Differences()
+        assert diff_wal_and_db_members(learner, stored) == Differences()
 
     def test_an_unapplied_promotion_is_stale_only_on_versions_that_never_store_it(self) -> None:
         stored = db(member(1), member(2, learner=True), member(3), applied=14)
         promoted = log(1, [(2, 20)], changes=[VoterChange(15, 2, joined=True)])
-        assert not differences(promoted, stored).stale_learners
-        assert [m.id for m in differences(promoted, stored, forgets=True).stale_learners] == [2]
+        assert not diff_wal_and_db_members(promoted, stored).stale_learners
+        assert [m.id for m in diff_wal_and_db_members(promoted, stored, promotions_unsaved=True).stale_learners] == [2]
 
     def test_a_promotion_above_commit_counts_once_it_is_applied(self) -> None:
         above = ConfChange(20, 2, "promote", 2, member(2))
         found = log(1, [(2, 20)], commit=19, voters=(1, 3), learners=(2,), above=[above], voters_at_end=(1, 2, 3))
         found = replace(found, configuration_at_end=log(1, [(2, 20)]).configuration)
         stored = db(member(1), member(2, learner=True), member(3))
-        assert [m.id for m in differences(found, stored).stale_learners] == [2]
-        assert not differences(found, replace(stored, consistent_index=19)).stale_learners
+        assert [m.id for m in diff_wal_and_db_members(found, stored).stale_learners] == [2]
+        assert not diff_wal_and_db_members(found, replace(stored, consistent_index=19)).stale_learners
 
     def test_a_member_absent_from_the_database_is_missing_unless_removed(self) -> None:
-        assert [m.id for m in differences(log(1, [(2, 20)]), db(member(1), member(2))).missing] == [3]
-        assert not differences(log(1, [(2, 20)]), db(member(1), member(2), removed=frozenset({3}))).missing
+        assert [m.id for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(member(1), member(2))).missing] == [3]
+        assert not diff_wal_and_db_members(log(1, [(2, 20)]), db(member(1), member(2), removed=frozenset({3}))).missing
 
     def test_an_outdated_peer_url_in_the_database_is_reported(self) -> None:
         old = replace(member(3), peer_urls=("https://10.9.9.9:2380",))
-        assert [m.peer_urls for m in differences(log(1, [(2, 20)]), db(*WHOLE[:2], old)).moved] == [member(3).peer_urls]
-        assert not differences(log(1, [(2, 20)]), db(*WHOLE[:2], old, applied=25)).moved  # it may have moved since
+        assert [m.peer_urls for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], old)).moved] == [member(3).peer_urls]
+        assert not diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], old, applied=25)).moved  # it may have moved since
         changed = replace(log(1, [(2, 20)]), updated_at=12)
-        assert differences(changed, db(*WHOLE[:2], old, applied=12)).moved, "though more is decided than it has applied"
-        assert not differences(changed, db(*WHOLE[:2], old, applied=11)).moved, "it has not come there yet"
+        assert diff_wal_and_db_members(changed, db(*WHOLE[:2], old, applied=12)).moved, "though more is decided than it has applied"
+        assert not diff_wal_and_db_members(changed, db(*WHOLE[:2], old, applied=11)).moved, "it has not come there yet"
 
     def test_a_stale_learner_gets_its_name_from_the_wal(self) -> None:
         nameless = replace(member(3, learner=True), name="")
-        assert [m.name for m in differences(log(1, [(2, 20)]), db(*WHOLE[:2], nameless)).stale_learners] == ["etcd3"]
+        assert [m.name for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], nameless)).stale_learners] == ["etcd3"]
 
     def test_a_log_without_members_knows_no_ghost(self) -> None:
-        assert differences(log(1, [(2, 20)], voters=()), db(*WHOLE)).ghosts == ()
+        assert diff_wal_and_db_members(log(1, [(2, 20)], voters=()), db(*WHOLE)).ghosts == ()
 
     @pytest.mark.parametrize(
         ("applied", "voters"),
@@ -129,15 +129,15 @@ class TestDifferences:
         assert stores._membership_at_applied_index(log(1, []), db(applied=0)) is not None
 
     def test_a_database_without_members_has_no_differences(self) -> None:
-        assert differences(log(1, [(2, 20)]), db()) == Differences()
+        assert diff_wal_and_db_members(log(1, [(2, 20)]), db()) == Differences()
 
 
 @pytest.mark.parametrize("version", [each for each in cases.VERSIONS if each >= "3.5"])
 def test_recorded_wals_and_databases_have_no_membership_differences(version: str) -> None:
     """Snapshots, a removal, a learner, a snapshot that was received: nothing is wrong with them."""
     for directory in cases.directories(version, "three").values():
-        facts = bbolt.read_facts(snapshot.reader(directory.db))
-        assert differences(directory.log(), facts) == Differences()
+        facts = bbolt.read_db_facts(snapshot.file_range_reader(directory.db))
+        assert diff_wal_and_db_members(directory.log(), facts) == Differences()
 
 
 # --- a log without its .snap file ---
@@ -160,7 +160,7 @@ def test_the_newest_snapshot_record_is_a_base_and_the_database_has_the_names() -
     assert found.configuration.learners == {4}
     assert found.configuration.removed == {2}
     stored = db(member(1), member(3), member(4, learner=True), removed=frozenset({2, 7}))
-    filled = named(found, replace(stored, storage_version="3.7.0"))
+    filled = complete_members_from_db(found, replace(stored, storage_version="3.7.0"))
     assert [(m.id, m.name, m.learner) for m in filled.configuration.members] == [
         (1, "etcd1", False),
         (3, "etcd3", False),
@@ -173,9 +173,9 @@ def test_the_newest_snapshot_record_is_a_base_and_the_database_has_the_names() -
 @pytest.mark.parametrize("version", ["", "3.6.0"])
 def test_a_wal_without_its_snap_file_is_refused_before_etcd_3_7(version: str) -> None:
     with pytest.raises(FormatError, match=r"before 3\.7"):
-        named(without_snap(), replace(db(*WHOLE), storage_version=version))
+        complete_members_from_db(without_snap(), replace(db(*WHOLE), storage_version=version))
     with pytest.raises(FormatError, match=r"before 3\.7"):
-        named(without_snap(), None)
+        complete_members_from_db(without_snap(), None)
 
 
 def test_a_snapshot_record_is_a_base_only_if_no_later_entry_is_missing() -> None:
@@ -193,7 +193,7 @@ def test_a_record_above_commit_is_no_base() -> None:
 
 
 def read(node: Node) -> tuple[Log, DbFacts]:
-    found = inspect(node.data)
+    found = inspect_path(node.data)
     assert isinstance(found.log, Log)
     assert isinstance(found.db, DbFacts)
     return found.log, found.db
@@ -203,7 +203,7 @@ def settled(cluster: Cluster) -> list[Differences]:
     """What is wrong on each, once all that was written is on the disk; etcd commits every 100 ms."""
     cluster.ctl("put", "later", "x")
     time.sleep(0.5)
-    return [differences(*read(node)) for node in cluster.nodes]
+    return [diff_wal_and_db_members(*read(node)) for node in cluster.nodes]
 
 
 def become(cluster: Cluster, version: str) -> None:
@@ -288,14 +288,14 @@ def test_v2_requests_from_3_5_stop_3_7_until_3_6_has_taken_a_snapshot(tmp_path: 
         cluster.start_all()
         become(cluster, old)
         [node] = cluster.nodes
-        assert read(node)[0].stops((3, 7))
+        assert read(node)[0].v2_data_blocks_start((3, 7))
         assert "unmarshal should never fail" in dies(cluster, node, new)
         cluster.version = old
         cluster.start(node, "--snapshot-count=10")
         cluster.wait()
         write(cluster, 12)
         cluster.stop(node)
-        assert not read(node)[0].stops((3, 7))
+        assert not read(node)[0].v2_data_blocks_start((3, 7))
         cluster.start(node)
         cluster.wait()
         become(cluster, new)
@@ -322,7 +322,7 @@ def test_v2_keys_stop_3_6_and_are_found_before_and_cured_by_their_deletion(
         cluster.wait()
         ask_v2(node, "PUT")
         write(cluster, 12)
-        assert read(node)[0].stops((3, 6))
+        assert read(node)[0].v2_data_blocks_start((3, 6))
         assert read(node)[0].v2.kept is (snapshots == "10")
         assert read(node)[0].has_v2_keys
         assert says in dies(cluster, node, binaries.BUILT[0])
@@ -332,7 +332,7 @@ def test_v2_keys_stop_3_6_and_are_found_before_and_cured_by_their_deletion(
         ask_v2(node, "DELETE")
         write(cluster, 12)
         cluster.stop(node)
-        assert not read(node)[0].stops((3, 6))
+        assert not read(node)[0].v2_data_blocks_start((3, 6))
         cluster.start(node)
         cluster.wait()
         become(cluster, binaries.BUILT[0])
@@ -443,7 +443,7 @@ def test_a_second_learner_is_a_member_only_if_etcd_accepted_it(tmp_path: Path, v
     def agrees() -> bool:
         listed = {each["ID"] for each in cluster.json("member", "list")["members"]}
         cluster.stop(cluster.nodes[0])
-        found = inspect(cluster.nodes[0].data)
+        found = inspect_path(cluster.nodes[0].data)
         cluster.start_all()
         return {each.id for each in found.log.configuration_at_end.members} == listed
 

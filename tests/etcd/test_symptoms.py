@@ -8,9 +8,9 @@ import pytest
 
 from fleetrecover.commands.paths import LAST_CLEANED_RUN
 from fleetrecover.commands.shell import quote
-from fleetrecover.commands.symptoms import notable_lines, with_last_cleaned_run
+from fleetrecover.commands.symptoms import read_notable_log_lines, read_log_and_last_clean_time
 from fleetrecover.etcd.output import NEXT_LOG
-from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, read_flush_times, read_symptoms
+from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, parse_wal_fsync_metrics, parse_log_symptoms
 from fleetrecover.model import Command
 
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp()
@@ -27,9 +27,9 @@ def json_line(age, fields):
 
 
 def read(*lines, **options):
-    script = notable_lines(Command("log", f"printf '%s\\n' {quote(chr(10).join(lines))}")).command.script
+    script = read_notable_log_lines(Command("log", f"printf '%s\\n' {quote(chr(10).join(lines))}")).command.script
     sent = subprocess.run(["sh"], input=script, capture_output=True, text=True, check=True).stdout
-    return read_symptoms(sent, NOW, **options)
+    return parse_log_symptoms(sent, NOW, **options)
 
 
 def test_only_recent_slow_flushes_count_in_either_format():
@@ -101,7 +101,7 @@ def test_only_the_stops_after_a_cleaned_run_count():
 
 
 def test_the_boot_takes_the_place_of_a_cleaned_runs_record():
-    script = with_last_cleaned_run(Command("log", "true")).command.script.replace(LAST_CLEANED_RUN, "/no/such/file")
+    script = read_log_and_last_clean_time(Command("log", "true")).command.script.replace(LAST_CLEANED_RUN, "/no/such/file")
     printed = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
     at, text = printed.splitlines()[-1].removeprefix("@").split(" ", 1)
     assert text == RUN_ENDED and 0 < int(at) <= time.time()
@@ -130,15 +130,15 @@ def test_warnings_are_distinct_and_name_no_key_and_do_not_push_out_events():
 
 
 def test_a_log_that_cannot_be_read_is_a_failure_and_not_an_empty_log():
-    script = notable_lines(Command("log", "echo 'driver does not support reading'; exit 1")).command.script
+    script = read_notable_log_lines(Command("log", "echo 'driver does not support reading'; exit 1")).command.script
     assert subprocess.run(["sh"], input=script, capture_output=True, text=True, check=False).returncode == 1
 
 
 def test_flush_times_come_from_the_histogram():
     rows = ['bucket{le="0.001"} 10', 'bucket{le="0.512"} 99', 'bucket{le="+Inf"} 100', "sum 4.5e+01", "count 100"]
     metrics = "".join(f"etcd_disk_wal_fsync_duration_seconds_{row}\n" for row in rows)
-    assert read_flush_times(metrics) == FlushTimes(100, 0.45, 0.512)
-    assert read_flush_times("") is None
+    assert parse_wal_fsync_metrics(metrics) == FlushTimes(100, 0.45, 0.512)
+    assert parse_wal_fsync_metrics("") is None
 
 
 @pytest.mark.parametrize(

@@ -10,7 +10,7 @@ from itertools import chain
 import pytest
 
 from fleetrecover.etcd import bbolt, integrity, local, protobuf, snapshot, wal
-from fleetrecover.etcd.salvage import LogFiles, database_damage
+from fleetrecover.etcd.salvage import LogFiles, find_database_damage
 from fleetrecover.lab.system import wait_until
 from tests.etcd import damage
 from tests.etcd.cluster import Cluster
@@ -22,7 +22,7 @@ FLAGS = ("--heartbeat-interval=10", "--election-timeout=100", "--backend-batch-i
 
 
 def pages(content):
-    return snapshot.reader(io.BytesIO(content))
+    return snapshot.file_range_reader(io.BytesIO(content))
 
 
 @dataclass
@@ -89,7 +89,7 @@ def between(before, after):
             content[offset : offset + size] = after[offset : offset + size]
         return pages(content)(ranges)
 
-    integrity.walk(copying, bbolt.read_facts(copying))
+    integrity.verify_page_tree(copying, bbolt.read_db_facts(copying))
     return bytes(content)
 
 
@@ -114,11 +114,11 @@ def consecutive_commits(version, directory, count):
 
 def state_of(content):
     """Return the applied index, the revision and the keys, and apart from them the leases."""
-    db, keys, buckets = bbolt.read_facts(pages(content)), {}, {}
+    db, keys, buckets = bbolt.read_db_facts(pages(content)), {}, {}
     for name, rows in bbolt.walk_buckets(pages(content)):
         buckets[name] = dict(rows)
     for revision, value in buckets[b"key"].items():
-        keys[next(protobuf.fields(value)).data] = value if len(revision) == 17 else None
+        keys[next(protobuf.iter_fields(value)).data] = value if len(revision) == 17 else None
     live = frozenset(value for value in keys.values() if value)
     return (db.consistent_index, db.revision, live), buckets[b"lease"].keys()
 
@@ -134,7 +134,7 @@ def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_conte
     log_upto = cache(lambda end: wal.read_log([(SEGMENT, logged[:end])]))
 
     def verdict(content, end):
-        return database_damage(pages(content), len(content), log_upto(end), files)
+        return find_database_damage(pages(content), len(content), log_upto(end), files)
 
     def is_true(content):
         state, leases = state_of(content)
@@ -149,7 +149,7 @@ def test_no_database_that_lost_a_page_of_its_last_commit_passes_with_wrong_conte
         written = [at for at in range(2 * PAGE, len(new), PAGE) if old[at : at + PAGE] != new[at : at + PAGE]]
         assert (
             verdict(new, commit.logged)
-            == database_damage(pages(new), len(new), log_upto(commit.logged), files, thorough=True)
+            == find_database_damage(pages(new), len(new), log_upto(commit.logged), files, thorough=True)
             == ""
         )
         # A crash before the meta page is written is no damage, whichever other pages arrived.
@@ -216,6 +216,6 @@ def test_the_wal_alone_shows_a_lost_last_write_and_no_rejected_one(version, befo
         cluster.stop(cluster.nodes[0])
     newest = bbolt.read_meta(pages((member / "snap/db").read_bytes())).txid
     damage.overwrite(member / "snap/db", (newest - 1) % 2 * PAGE, bytes(PAGE))
-    assert local.inspect(member).damage == ""
+    assert local.inspect_path(member).damage == ""
     damage.last_leaf_short(member, None)
-    assert "lacks the write" in local.inspect(member).damage
+    assert "lacks the write" in local.inspect_path(member).damage

@@ -14,8 +14,8 @@ def request(method, path, *, directory=False):
 
 def test_a_snap_file_names_the_clients_keys_but_no_directory_or_member():
     name, data = snap(3, 20)
-    parts = protobuf.message(
-        protobuf.message(data, {2: protobuf.BYTES})[2].data, {1: protobuf.BYTES, 2: protobuf.BYTES}
+    parts = protobuf.parse_message(
+        protobuf.parse_message(data, {2: protobuf.BYTES})[2].data, {1: protobuf.BYTES, 2: protobuf.BYTES}
     )
     store = json.loads(parts[1].data)
     service = {"Children": {"leader": {"Value": "a", "Children": None}, "members": {"Children": {}}}}

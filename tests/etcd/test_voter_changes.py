@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.membership import Change, ConfChange, Member, Roster, VoterChange, changes_behind
+from fleetrecover.etcd.membership import Change, ConfChange, Member, Roster, VoterChange, voter_changes_in_snapshot
 from fleetrecover.etcd.wal import read_log
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 
@@ -59,7 +59,7 @@ def test_a_snapshot_at_any_index_hides_no_voter_change_in_the_wal(index: int) ->
     found = read_log(busy().state(2, 1, 20).snapshot(2, index).done(), [snap(2, index, members, removed)])
     assert roster.voter_changes == []
     assert found.snapshot.index == index
-    assert found.changes_known_from == 1
+    assert found.first_index_of_voter_history == 1
     assert [found.voters_at(at) for at in range(3, 21)] == [whole.voters_at(at) for at in range(3, 21)]
     assert found.voter_changes == EXPECTED
     assert found.removed_at == {3: 7, 5: 9, 2: 10 if index < 10 else min(index, 11)}
@@ -68,7 +68,7 @@ def test_a_snapshot_at_any_index_hides_no_voter_change_in_the_wal(index: int) ->
 def test_voter_changes_before_a_leaders_snapshot_are_unknown() -> None:
     writer = cluster(3).entries(2, 4, 9).state(2, 1, 9).snapshot(3, 100).state(3, 0, 100)
     found = read_log(writer.done(), [snap(3, 100)])
-    assert (found.changes_known_from, found.voter_changes, found.voters_before) == (101, (), None)
+    assert (found.first_index_of_voter_history, found.voter_changes, found.voters_before) == (101, (), None)
 
 
 # --- behind a snapshot ---
@@ -114,14 +114,14 @@ def test_voter_changes_before_a_leaders_snapshot_are_unknown() -> None:
 def test_earlier_voter_changes_are_derived_from_the_snapshots_voters(
     changes: list[Change], voters: set[int], expected: list[VoterChange]
 ) -> None:
-    assert changes_behind(voters, changes) == tuple(expected)
+    assert voter_changes_in_snapshot(voters, changes) == tuple(expected)
 
 
 def test_voters_are_computed_before_and_after_the_commit_index() -> None:
     writer = cluster(3).change(2, 4, add(4)).change(2, 5, conf_change(1, 3)).change(2, 6, conf_change(1, 2))
     found: Log = read_log(writer.state(2, 1, 5).done())
     assert [sorted(found.voters_at(at)) for at in (3, 4, 5, 6)] == [[1, 2, 3], [1, 2, 3, 4], [1, 2, 4], [1, 4]]
-    assert [each.index for each in found.changes_between(4, 6)] == [5, 6]
+    assert [each.index for each in found.voter_changes_between(4, 6)] == [5, 6]
 
 
 def test_a_peer_url_is_free_again_once_its_member_has_another_or_is_gone() -> None:
@@ -156,7 +156,7 @@ def test_many_changes_take_no_quadratic_time() -> None:
         sys.settrace(trace)
         try:
             for number in range(1, count + 1):
-                assert not roster.apply(change(number, "add", number)).rejected  # type: ignore[union-attr]
+                assert not roster.apply_change(change(number, "add", number)).rejected  # type: ignore[union-attr]
         finally:
             sys.settrace(before)
         return counted
@@ -166,19 +166,19 @@ def test_many_changes_take_no_quadratic_time() -> None:
 
 def test_a_peer_url_update_shows_that_the_member_had_joined() -> None:
     told = [change(5, "add", 4), change(6, "update", 4), change(7, "remove", 4)]
-    assert changes_behind({1, 2, 3}, told) == (VoterChange(5, 4, joined=True), VoterChange(7, 4, joined=False))
+    assert voter_changes_in_snapshot({1, 2, 3}, told) == (VoterChange(5, 4, joined=True), VoterChange(7, 4, joined=False))
 
 
 def test_adding_a_peer_url_already_in_the_snapshot_is_rejected() -> None:
     known = Member(1, "n1", ("http://1:2380",))
     roster = Roster(members={1: known}, voters={1})
     asked = ConfChange(5, 2, "add", 9, Member(9, "", ("http://1:2380",)))
-    told = roster.apply(asked)
+    told = roster.apply_change(asked)
     assert isinstance(told, ConfChange) and told.rejected == "a peer URL is taken"
 
 
 def test_a_voter_added_with_the_learner_flag_votes_and_is_listed_as_a_learner() -> None:
     """As etcd keeps it: raft goes by the kind of the change, and the list of members by what stands in it."""
     roster = Roster()
-    roster.apply(ConfChange(5, 2, "add", 9, Member(9, "", ("http://9:2380",), learner=True)))
+    roster.apply_change(ConfChange(5, 2, "add", 9, Member(9, "", ("http://9:2380",), learner=True)))
     assert (roster.voters, roster.members[9].learner) == ({9}, True)

@@ -10,11 +10,11 @@ from hypothesis import given, strategies as st
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import entries, frames, wal
-from fleetrecover.etcd.frames import SECTOR, _declared_record_length, frame_record
+from fleetrecover.etcd.frames import SECTOR, _declared_record_length, encode_wal_frame
 from fleetrecover.etcd.log import Broken, HardState, Position, V2Left, compare_logs
-from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removals_behind
-from fleetrecover.etcd.protobuf import write_varint
-from fleetrecover.etcd.wal import SnapshotUnusable, load_log, needed_files, raise_commit
+from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removal_indexes_in_snapshot
+from fleetrecover.etcd.protobuf import encode_varint
+from fleetrecover.etcd.wal import SnapshotUnusable, load_log, choose_files_to_read, build_commit_advance_record
 from tests.etcd.both_ways import read_log, try_read_log
 from tests.etcd.writers import WalWriter, add, bytes_field, cluster, conf_change, put, snap, varint_field
 
@@ -325,7 +325,7 @@ def test_snapshot_counts_as_the_end_of_the_log() -> None:
     assert log.last == Position(4, 50)
     assert log.entries.first == 51
     assert len(log.entries) == 0
-    assert raise_commit(log) is None
+    assert build_commit_advance_record(log) is None
 
 
 def test_snapshot_from_a_leader_replaces_stale_entries() -> None:
@@ -359,7 +359,7 @@ def test_of_two_snapshots_the_newer_counts_whatever_their_contents() -> None:
 
 
 def test_a_record_length_is_read_if_its_header_ends_at_a_sector_boundary() -> None:
-    framed = frame_record(2, bytes(99), 2**31)
+    framed = encode_wal_frame(2, bytes(99), 2**31)
     length, start = framed[0], SECTOR - 24
     written = bytes(start) + framed[8:32] + bytes(SECTOR)
     assert _declared_record_length(written, start, start + length) == length
@@ -432,7 +432,7 @@ def test_snapshot_fallback_ends_if_the_wrong_files_keep_arriving(names: tuple[st
 
 
 def test_without_a_snapshot_every_segment_is_needed() -> None:
-    needed = needed_files({SECOND: 10, FIRST: 5, "0.tmp": 64, "x.wal.broken": 1}, {"db": 99})
+    needed = choose_files_to_read({SECOND: 10, FIRST: 5, "0.tmp": 64, "x.wal.broken": 1}, {"db": 99})
     assert (needed.segments, needed.snap, needed.size) == ((FIRST, SECOND), None, 15)
 
 
@@ -440,11 +440,11 @@ def test_with_a_snapshot_earlier_segments_are_not_needed() -> None:
     newest, older = "0000000000000003-000000000000000c.snap", "0000000000000002-0000000000000009.snap"
     wal_sizes = {FIRST: 5, SECOND: 10}
     snaps = {older: 1, newest: 2, "0000000000000010.snap.db": 7, newest + ".broken": 9}
-    assert needed_files(wal_sizes, snaps).segments == (SECOND,)
-    assert needed_files(wal_sizes, snaps).size == 12
-    assert needed_files(wal_sizes, snaps).snap == newest
-    assert needed_files(wal_sizes, snaps, [newest]).segments == (FIRST, SECOND)
-    assert needed_files(wal_sizes, snaps, [newest]).snap == older
+    assert choose_files_to_read(wal_sizes, snaps).segments == (SECOND,)
+    assert choose_files_to_read(wal_sizes, snaps).size == 12
+    assert choose_files_to_read(wal_sizes, snaps).snap == newest
+    assert choose_files_to_read(wal_sizes, snaps, [newest]).segments == (FIRST, SECOND)
+    assert choose_files_to_read(wal_sizes, snaps, [newest]).snap == older
 
 
 @pytest.mark.parametrize(
@@ -458,7 +458,7 @@ def test_with_a_snapshot_earlier_segments_are_not_needed() -> None:
 )
 def test_an_invalid_set_of_segments_is_refused(names: list[str], message: str) -> None:
     with pytest.raises(FormatError, match=message):
-        needed_files(dict.fromkeys(names, 1), {})
+        choose_files_to_read(dict.fromkeys(names, 1), {})
 
 
 # -- torn tails and damage
@@ -479,7 +479,7 @@ def test_cut_frame_is_torn() -> None:
         assert log.torn is not None
         assert log.torn.offset == last_entry == log.tail.offset
         assert log.last == Position(2, 22)
-        append = raise_commit(log)
+        append = build_commit_advance_record(log)
         assert append is not None
         assert append.cut
         assert append.offset == last_entry
@@ -501,7 +501,7 @@ def test_advancing_the_commit_index_of_a_torn_wal_leaves_it_intact() -> None:
     data = writer.done()[0][1]
     start = (writer.offsets[-1] // SECTOR + 2) * SECTOR
     data = zero(data, start, start + SECTOR)
-    append = raise_commit(read_log([(FIRST, data)]))
+    append = build_commit_advance_record(read_log([(FIRST, data)]))
     assert append is not None
     log = read_log([(FIRST, data[: append.offset] + append.data)])
     assert log.torn is None
@@ -702,20 +702,20 @@ def test_a_wal_without_segments_is_a_format_error() -> None:
 
 def test_newer_term_than_the_hard_state_takes_the_vote_away() -> None:
     """A torn write left the entries of a new term without the hard state that belongs to them."""
-    append = raise_commit(read_log(cluster().state(2, 3, 3).entries(5, 4, 6).done()))
+    append = build_commit_advance_record(read_log(cluster().state(2, 3, 3).entries(5, 4, 6).done()))
     assert append is not None
     assert append.hard_state == HardState(5, 0, 6)
 
 
 def test_the_commit_index_is_advanced_in_a_wal_without_a_hard_state() -> None:
-    append = raise_commit(read_log(WalWriter().open().change(1, 1, add(1, "n1")).done()))
+    append = build_commit_advance_record(read_log(WalWriter().open().change(1, 1, add(1, "n1")).done()))
     assert append is not None
     assert append.hard_state == HardState(1, 0, 1)
 
 
 def test_record_is_aligned_and_continues_the_checksum() -> None:
     segments = cluster().entries(2, 4, 300).state(2, 1 << 60, 298).done()
-    append = raise_commit(read_log(segments))
+    append = build_commit_advance_record(read_log(segments))
     assert append is not None
     assert len(append.data) % 8 == 0
     data = segments[0][1]
@@ -815,7 +815,7 @@ def test_search_for_later_flushes_is_bounded(monkeypatch) -> None:
     start += bytes(-len(start) % 8)
     size = 6 << 20
     claim = (size - 64) // 8 * 8
-    head = claim.to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a" + write_varint(claim - 13)
+    head = claim.to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a" + encode_varint(claim - 13)
     small = (16).to_bytes(8, "little") + b"\x08\x02\x10\xff\xff\xff\xff\x0f\x1a\x06......"
     block = small.ljust(24, b".") + head.ljust(24, b".")
     hashed, checksum = [], frames.crc32c
@@ -840,9 +840,9 @@ def test_an_entry_without_a_type_field_is_parsed_on_the_fast_path(
 ) -> None:
     """Up to 3.6 every number is written; 3.7 leaves a type of 0 out. Whatever is before and after is none of it."""
     numbers = [(0x08, kind)] if kind or not absent else []
-    body = b"".join(bytes([tag]) + write_varint(value) for tag, value in (*numbers, (0x10, term), (0x18, index)))
+    body = b"".join(bytes([tag]) + encode_varint(value) for tag, value in (*numbers, (0x10, term), (0x18, index)))
     if payload is not None:
-        body += b"\x22" + write_varint(len(payload)) + payload
+        body += b"\x22" + encode_varint(len(payload)) + payload
     data = b"\x08\x10" + body + b"\x22\x01z"
     found = entries.parse_entry("x", data, 2, 2 + len(body))
     assert found[:3] == (kind, term, index)
@@ -938,12 +938,12 @@ HEAD = bytes_field(100, varint_field(1, 7))
 def test_published_attributes_are_distinguished_from_client_writes(
     data: bytes, found: Attributes | ClusterVersion | None
 ) -> None:
-    assert entries.publication(data, 9, 2, source="x", base=0) == found
+    assert entries.parse_name_or_version_entry(data, 9, 2, source="x", base=0) == found
 
 
 def test_attributes_that_etcd_never_publishes_are_refused() -> None:
     with pytest.raises(FormatError, match="a member's attributes are not an object"):
-        entries.publication(asked_v2(b"/0/members/2/attributes", b"[]"), 9, 2, source="x", base=0)
+        entries.parse_name_or_version_entry(asked_v2(b"/0/members/2/attributes", b"[]"), 9, 2, source="x", base=0)
 
 
 def test_numeric_fields_in_published_attributes_are_ignored() -> None:
@@ -957,7 +957,7 @@ def test_numeric_fields_in_published_attributes_are_ignored() -> None:
     )
     request = bytes_field(1301, varint_field(1, 7) + bytes_field(2, names))
     data = bytes_field(100, varint_field(1, 7)) + request
-    found = entries.publication(data, 9, 2, source="x", base=0)
+    found = entries.parse_name_or_version_entry(data, 9, 2, source="x", base=0)
     assert found == Attributes(9, 2, 7, "n1", ("http://a",))
 
 
@@ -972,7 +972,7 @@ def test_a_rejected_re_add_does_not_change_a_members_removal_index() -> None:
     ]
     roster = Roster(removed={4, 5})
     roster.removed_at[4] = 2
-    assert removals_behind(roster, changes) == {4: 2, 5: 10}
+    assert removal_indexes_in_snapshot(roster, changes) == {4: 2, 5: 10}
 
 
 def test_a_snapshot_of_a_later_term_supersedes_older_entries_after_it() -> None:
@@ -1081,7 +1081,7 @@ def test_a_log_is_not_fetched_again_where_the_same_files_would_be_asked_for(give
 def test_a_raised_term_is_written_without_a_vote_even_if_everything_is_committed():
     [(name, data)] = cluster().state(2, 3, 3).done()
     log = read_log([(name, data)])
-    assert raise_commit(log, 2) is None
-    append = raise_commit(log, 10**9)
+    assert build_commit_advance_record(log, 2) is None
+    append = build_commit_advance_record(log, 10**9)
     raised = read_log([(name, data[: append.offset] + append.data)])
     assert (raised.hard_state, raised.last) == (HardState(10**9, 0, 3), log.last)

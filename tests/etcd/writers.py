@@ -10,18 +10,18 @@ from typing import Any
 
 from fleetrecover.etcd.bbolt import fnv64a
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, SNAPSHOT, STATE, frame_record
-from fleetrecover.etcd.protobuf import write_varint
+from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, SNAPSHOT, STATE, encode_wal_frame
+from fleetrecover.etcd.protobuf import encode_varint
 
 SEGMENT = 1 << 16
 
 
 def varint_field(number: int, value: int) -> bytes:
-    return write_varint(number << 3) + write_varint(value)
+    return encode_varint(number << 3) + encode_varint(value)
 
 
 def bytes_field(number: int, value: bytes) -> bytes:
-    return write_varint(number << 3 | 2) + write_varint(len(value)) + value
+    return encode_varint(number << 3 | 2) + encode_varint(len(value)) + value
 
 
 def put(key: str, value: str = "v") -> bytes:
@@ -71,7 +71,7 @@ class WalWriter:
             self.crc = crc32c(data, self.crc)
         content = self.segments[-1][1]
         self.offsets.append(len(content))
-        content += frame_record(kind, data, self.crc)
+        content += encode_wal_frame(kind, data, self.crc)
         return self
 
     def entry(self, term: int, index: int, data: bytes = b"", kind: int = 0) -> WalWriter:

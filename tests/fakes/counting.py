@@ -146,6 +146,6 @@ def in_series(patch: pytest.MonkeyPatch) -> Iterator[Row]:
         patched.setattr(fanout, "_run_worker", _serve)
         patched.setattr(fanout, "_order_outcomes_or_raise", _merge)
         patched.setattr(waiting, "wait_until", _polling(waiting.wait_until))
-        patched.setattr(RecoveryRun, "verify_with_retries", _polling(RecoveryRun.verify))
+        patched.setattr(RecoveryRun, "verify_with_retries", _polling(RecoveryRun.verify_with_retries))
         _mine.row = Row()
         yield _mine.row

@@ -7,22 +7,22 @@ from rich.console import Console
 
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd import snapshot
-from fleetrecover.etcd.clock import LEASES, RevisionClock, renew_time
+from fleetrecover.etcd.clock import LEASES, RevisionClock, parse_lease_renew_time
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.etcd.protobuf import bytes_field, number_field
+from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from fleetrecover.etcd.rewind import write_database
 
 
 def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", labels=(), finalizer=""):
-    meta = bytes_field(5, uid.encode()) + (bytes_field(9, number_field(1, 1)) if terminating else b"")
+    meta = encode_bytes_field(5, uid.encode()) + (encode_bytes_field(9, encode_number_field(1, 1)) if terminating else b"")
     for name, value in dict(labels).items():
-        meta += bytes_field(11, bytes_field(1, name.encode()) + bytes_field(2, value.encode()))
+        meta += encode_bytes_field(11, encode_bytes_field(1, name.encode()) + encode_bytes_field(2, value.encode()))
     if controller:
-        name = bytes_field(3, controller.rpartition("/")[2].encode())
-        meta += bytes_field(13, name + bytes_field(4, controller.encode()) + number_field(6, 1))
+        name = encode_bytes_field(3, controller.rpartition("/")[2].encode())
+        meta += encode_bytes_field(13, name + encode_bytes_field(4, controller.encode()) + encode_number_field(6, 1))
     if finalizer:
-        meta += bytes_field(14, finalizer.encode())
-    return b"k8s\0" + bytes_field(2, bytes_field(1, meta) + bytes_field(2, spec) + bytes_field(3, status))
+        meta += encode_bytes_field(14, finalizer.encode())
+    return b"k8s\0" + encode_bytes_field(2, encode_bytes_field(1, meta) + encode_bytes_field(2, spec) + encode_bytes_field(3, status))
 
 
 def nested(*path):
@@ -30,7 +30,7 @@ def nested(*path):
     *numbers, content = path
     data = content.encode() if isinstance(content, str) else content
     for number in reversed(numbers):
-        data = bytes_field(number, data)
+        data = encode_bytes_field(number, data)
     return data
 
 
@@ -39,9 +39,9 @@ def printed(screen, *arguments, **options):
     return out.getvalue()
 
 
-COMPLETE = bytes_field(1, bytes_field(1, b"Complete"))
+COMPLETE = encode_bytes_field(1, encode_bytes_field(1, b"Complete"))
 """The status of a finished Job."""
-TTL = number_field(8, 0)
+TTL = encode_number_field(8, 0)
 WIDGETS = "apiextensions.k8s.io/customresourcedefinitions/widgets.lab.test"
 
 
@@ -54,7 +54,7 @@ class Story:
 
     def __init__(self):
         write_database(empty := io.BytesIO(), {b"key": (), b"meta": ()})
-        self.history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.reader(empty), "")
+        self.history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.file_range_reader(empty), "")
 
     def put(self, name, value=None, lease=0, uid=None, **meta):
         self.history.put(key_of(name), stored(uid or name, **meta) if value is None else value, lease)
@@ -68,7 +68,7 @@ class Story:
         return self.history.last
 
     def tick(self, seconds):
-        return self.put("leases/kube-system/scheduler", spec=bytes_field(4, number_field(1, seconds)))
+        return self.put("leases/kube-system/scheduler", spec=encode_bytes_field(4, encode_number_field(1, seconds)))
 
     def delete_namespace(self, name, *contents):
         began = self.put(f"namespaces/{name}", terminating=True)
@@ -78,19 +78,19 @@ class Story:
 
     @property
     def clock(self):
-        writes = self.history.writes(LEASES)
-        return RevisionClock(((each.revision, renew_time(each.key, self.history.value(each))) for each in writes), 1e9)
+        writes = self.history.iter_writes(LEASES)
+        return RevisionClock(((each.revision, parse_lease_renew_time(each.key, self.history.read_value(each))) for each in writes), 1e9)
 
     def existing(self, keys):
         return set(self.values(keys))
 
     def values(self, keys):
-        return {key: self.history.value(found) for key in keys if (found := self.history.get(key))}
+        return {key: self.history.read_value(found) for key in keys if (found := self.history.get(key))}
 
     def read_keys(self, keys):
         for key in keys:
             if found := self.history.get(key):
-                yield key, StoredKey(self.history.value(found), found.version, found.revision)
+                yield key, StoredKey(self.history.read_value(found), found.version, found.revision)
 
     def keys_under(self, prefix):
-        return [each.key for each in self.history.under(prefix)]
+        return [each.key for each in self.history.keys_with_prefix(prefix)]

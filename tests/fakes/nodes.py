@@ -14,8 +14,8 @@ from typing import Any, Self, TypeVar
 
 from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.docker.argv import from_argv
-from fleetrecover.docker.spec import ContainerSpec, container_spec
+from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import HardState, Log, Position
@@ -38,7 +38,7 @@ from fleetrecover.facts import (
     Supervisor,
     SupervisorKind,
     Survey,
-    settle,
+    mark_permanent_containers,
 )
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.units import TOUCHING
@@ -85,7 +85,7 @@ def make_container(number: int, nodes: int, *, version: str = "3.4.23", wal: boo
     apart = ["--wal-dir=/wal/etcd"] if wal else []
     mine = f"https://{address(number)}"
     cluster = ",".join(f"etcd-n{each}=https://{address(each)}:2380" for each in range(1, nodes + 1))
-    spec = from_argv(
+    spec = parse_docker_run_argv(
         [
             *("docker", "run", "-d", "--name=etcd", "--network=host", "--restart=always"),
             *("--volume=/var/lib/etcd:/var/lib/rancher/etcd/:z", "--volume=/etc/kubernetes:/etc/kubernetes:z"),
@@ -107,7 +107,7 @@ def make_container(number: int, nodes: int, *, version: str = "3.4.23", wal: boo
         labels={},
         exit_code=0,
         created="2026-01-01T00:00:00Z",
-        config=EtcdConfig.of(spec),
+        config=EtcdConfig.from_spec(spec),
         data_path=DATA,
         endpoint="https://127.0.0.1:2379",
         spec=spec,
@@ -170,7 +170,7 @@ class Unit:
 
 def fleeting(container: Container) -> Container:
     """The same, if a quadlet made it: it runs as long as it is there, and its unit alone starts it."""
-    spec = replace(container_spec(container.spec), auto_remove=True, restart="")
+    spec = replace(require_container_spec(container.spec), auto_remove=True, restart="")
     return replace(container, state="running", restart_policy="no", spec=spec)
 
 
@@ -259,7 +259,7 @@ class FakeFleet:
         if healthy and node.data is not None:
             me = next(member for member in self.live if member.id == node.data.node_id)
             proofs = (keep.proof for each in self.nodes for keep in each.keeps.values() if keep.proof is not None)
-            revision = max((proof.served for proof in proofs), default=30)
+            revision = max((proof.served_revision for proof in proofs), default=30)
             status = EtcdStatus(self.version, me.id, CLUSTER, self.live[0].id, 3, 50, revision, 1, me.is_learner, True)
         log = node.data or node.kept
         return NodeFacts(
@@ -267,7 +267,7 @@ class FakeFleet:
             reachable=True,
             hostname=node.name,
             cli_version="20.10",
-            containers=settle(node.containers, node.keeps.values()),
+            containers=mark_permanent_containers(node.containers, node.keeps.values()),
             images=frozenset(text for c in node.containers for text in (c.image, c.image_id)),
             data=self._data_dir(node),
             keeps=tuple(self._as_seen(node, keep) for keep in node.keeps.values()),
@@ -423,15 +423,15 @@ class FakeFleet:
     def _vanish(self, node: Node) -> None:
         """It is destroyed, and its unit has ended with it; what stands for it is what there is then."""
         self._change_unit(node, active=False)
-        node.container = next((c for c in node.others if c.made_for is Role.TWIN), None)
+        node.container = next((c for c in node.others if c.created_for_role is Role.TWIN), None)
         node.others = [c for c in node.others if c is not node.container]
 
     def _preserve(self, node: Node, step: s.Preserve) -> None:
-        assert step.new or (node.container is not None and node.container.vanishes), "there is nothing to be like"
+        assert step.new or (node.container is not None and node.container.is_removed_on_stop), "there is nothing to be like"
         model = node.container or make_container(node.number, len(self.nodes), version=self.version)
         if all(c.name != step.keep_as for c in node.containers):
             labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.TWIN.value}
-            spec = replace(container_spec(step.spec), auto_remove=False)
+            spec = replace(require_container_spec(step.spec), auto_remove=False)
             twin = replace(model, id=f"twin{node.number}", name=step.keep_as, labels=labels, spec=spec)
             node.others.append(replace(twin, state="exited", restart_policy="no"))
 
@@ -439,9 +439,9 @@ class FakeFleet:
         """A container from the step's definition, unless an interrupted attempt has created it."""
         if all(c.id != f"new{node.number}" for c in node.others):
             assert all(c.name != step.name for c in node.containers), "the name is taken"
-            spec = container_spec(step.spec)
+            spec = require_container_spec(step.spec)
             made = replace(make_container(node.number, len(self.nodes), version=self.version), id=f"new{node.number}")
-            made = replace(made, name=step.name, labels=dict(spec.labels), spec=spec, config=EtcdConfig.of(spec))
+            made = replace(made, name=step.name, labels=dict(spec.labels), spec=spec, config=EtcdConfig.from_spec(spec))
             node.others.append(replace(made, state="created", restart_policy=step.restart_policy))
 
     def _unit_is_held(self, node: Node) -> None:
@@ -491,7 +491,7 @@ class FakeFleet:
 
     def _change(self, node: Node, container_id: str, **parts: object) -> None:
         if node.container is not None and node.container.id == container_id:
-            if node.container.vanishes and parts.get("state") == "exited":
+            if node.container.is_removed_on_stop and parts.get("state") == "exited":
                 self._vanish(node)
                 return
             node.container = replace(node.container, **parts)
@@ -550,7 +550,7 @@ class FakeFleet:
 
     def _quarantine(self, node: Node, step: s.Quarantine) -> Iterator[Effect]:
         assert node.container is not None
-        apart = f"{step.paths.at('booted')}/member/wal:/wal/etcd"
+        apart = f"{step.paths.path_of('booted')}/member/wal:/wal/etcd"
         binds = step.spec.binds if isinstance(step.spec, ContainerSpec) else ()  # a service sees the host's own files
         assert any(bind.startswith(apart) for bind in binds) == node.wal, "the reset would not run on the copy"
         container = _quarantine(node.container, step, forced=True)
@@ -591,9 +591,9 @@ class FakeFleet:
         assert log is not None, "it is read where it was moved aside"
         left = log.configuration_at_end.voters - set(seed.removed)
         now = replace(voters_only(log, *sorted(left)), voters=left & log.configuration_at_end.voters)
-        last = Position(seed.term, seed.end) if seed.end > log.last.index else log.last
-        state = HardState(seed.term, 0, seed.end)
-        beyond = dict.fromkeys(now.removed, seed.end)
+        last = Position(seed.term, seed.new_last_index) if seed.new_last_index > log.last.index else log.last
+        state = HardState(seed.term, 0, seed.new_last_index)
+        beyond = dict.fromkeys(now.removed, seed.new_last_index)
         return replace(
             log,
             node_id=seed.node_id,
@@ -680,7 +680,7 @@ class FakeFleet:
 
     def _remove_leftover(self, node: Node, step: s.RemoveLeftover) -> None:
         gone = [c for c in node.containers if c.name == step.name]
-        assert all(c.made_by == step.made_by for c in gone), "another one has the name"
+        assert all(c.created_by_run == step.made_by for c in gone), "another one has the name"
         node.others = [c for c in node.others if c not in gone]
         node.container = None if node.container in gone else node.container
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -21,19 +21,19 @@ RUN, NEXT = "r20260101T000000Z-abcd", "r20260102T000000Z-abcd"
 
 def planned(fleet: FakeFleet, wish: RecoverOptions) -> tuple[Diagnosis, Plan | None]:
     """The verdict and the plan that a look at the fleet gives now; no plan where nothing is to be done."""
-    survey = close_stale(fleet.survey(), wish)
+    survey = mark_stale_runs_finished(fleet.survey(), wish)
     diagnosis = diagnose(survey, wish)
     assert diagnosis.remedy is not Remedy.BLOCKED, diagnosis.why
     if diagnosis.remedy is Remedy.NONE:
         return diagnosis, None
-    over = {keep.run for node in survey.nodes for keep in node.keeps if keep.finished}
+    over = {keep.run for node in survey.nodes for keep in node.run_dirs if keep.finished}
     number, run = next((number, run) for number, run in enumerate((RUN, NEXT), 1) if run not in over)
     return diagnosis, make_plan(survey, diagnosis, wish, run=run, started=f"2026-01-0{number}T00:00:00Z")
 
 
 def all_steps(plan: Plan) -> Iterator[Step]:
     """The steps as `recover` does them: after the hold, and the fence, it looks again, so only that is done of such a plan."""
-    for first in (plan.stage(HOLD), plan.stage("fence")):
+    for first in (plan.find_stage(HOLD), plan.find_stage("fence")):
         if first is not None:
             yield from first.steps
             return
@@ -90,7 +90,7 @@ def assert_whole(fleet: FakeFleet, diagnosis: Diagnosis, wish: RecoverOptions) -
         if node.name in wanted:
             assert [c.name for c in node.containers] == ["etcd"]
             # what a unit makes anew needs none
-            assert node.containers[0].restart_policy == ("no" if node.containers[0].vanishes else "always")
+            assert node.containers[0].restart_policy == ("no" if node.containers[0].is_removed_on_stop else "always")
             assert not node.containers[0].forced
 
 

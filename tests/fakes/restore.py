@@ -96,7 +96,7 @@ class RestoreFleet(UndoFleet):
 
     def undo(self) -> list[s.Step]:
         """What `undo` would do now."""
-        plan = u.make_undo(self.survey(), RUN, self.states)
+        plan = u.make_undo_plan(self.survey(), RUN, self.states)
         return [step for part in plan.stages for step in part.steps]
 
 

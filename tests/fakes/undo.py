@@ -52,8 +52,8 @@ class UndoFleet(FakeFleet):
                 yield from super().effects(step)
 
     def _drop_twins(self, node: Node) -> None:
-        node.others = [c for c in node.others if c.made_for is not Role.TWIN]
-        if node.container is not None and node.container.made_for is Role.TWIN:
+        node.others = [c for c in node.others if c.created_for_role is not Role.TWIN]
+        if node.container is not None and node.container.created_for_role is Role.TWIN:
             node.container = None
 
     def _record(self, node: Node, step: s.OpenRun) -> None:
@@ -67,7 +67,7 @@ class UndoFleet(FakeFleet):
             containers=True,
             policies={c.id: c.restart_policy for c in theirs},
             names={c.id: c.name for c in theirs},
-            ran=frozenset(c.id for c in theirs if c.running),
+            ran=frozenset(c.id for c in theirs if c.is_running),
             no_data=node.data is None,
         )
 
@@ -97,10 +97,10 @@ def picture(fleet: FakeFleet) -> list[object]:
 
 
 def put_back(fleet: UndoFleet) -> None:
-    plan = u.make_undo(fleet.survey(), RUN)
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     for stage in plan.stages:
         fleet.do(stage.steps)
-    assert u.remains(fleet.survey(), RUN) == []
+    assert u.describe_undo_leftovers(fleet.survey(), RUN) == []
 
 
 def recovered(*, keep_revision: bool = False) -> UndoFleet:

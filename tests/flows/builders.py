@@ -14,7 +14,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
 from fleetrecover.flows import _leave_out, observe, recover_run, session, single_step
@@ -41,7 +41,7 @@ PRIVATE_NAMES = (
 
 def survey_with_private_names() -> Survey:
     """Return a cluster without quorum whose survey contains a password and each of PRIVATE_NAMES."""
-    spec = from_argv(
+    spec = parse_docker_run_argv(
         [
             *("docker", "run", "-d", "--name=etcd", "--env=DB_PASSWORD=hunter22", "--env=ETCD_NAME=berlin-7"),
             *("--network=host", "--volume=/var/lib/etcd:/var/lib/rancher/etcd/"),

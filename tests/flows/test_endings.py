@@ -14,8 +14,8 @@ from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown
 from fleetrecover.flows import recover as recover_flow, restore, restore_run, session
 from fleetrecover.flows.recover import recover
 from fleetrecover.flows.recover_run import RecoveryRun
-from fleetrecover.flows.undo import clean, undo
-from fleetrecover.steps.labels import kinds
+from fleetrecover.flows.undo import delete_run_backups, undo_run
+from fleetrecover.steps.labels import list_step_classes
 from tests.planning.builders import plan_restore, with_node
 from tests.worlds.builders import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture
 from tests.worlds.harness import Answer, Command, _means
@@ -51,7 +51,7 @@ def after_recovery(command):
 @cache
 def commands():
     """Return, by kind of step, a world and a command that runs such a step in it."""
-    found, do = {}, Hands.do
+    found, do = {}, Hands.call_step_handler
     for world, command in (
         recovery(stopped, size=1),
         recovery(wiped, "n3"),
@@ -60,8 +60,8 @@ def commands():
         recovery(reinstalled, "n2", "n3", method="reseed"),
         recovery(reinstalled, "n2", "n3", method="reset"),
         recovery(off, "n2", "n3", dead=("n2", "n3")),
-        after_recovery(undo),
-        after_recovery(clean),
+        after_recovery(undo_run),
+        after_recovery(delete_run_backups),
     ):
 
         def record(hands, step, case=(world, command)):
@@ -76,7 +76,7 @@ def commands():
 
 def fail_once(monkeypatch, kind, failure):
     """Make the first step of that kind raise `failure(step)`."""
-    do, pending = Hands.do, [kind]
+    do, pending = Hands.call_step_handler, [kind]
 
     def failing(hands, step):
         if type(step) in pending:
@@ -98,12 +98,12 @@ def in_a_restore(monkeypatch, kind):
     plan = plan_restore(world.survey())
     step = object.__new__(kind)
     vars(step).update(node="n1", paths=plan.steps[0].paths)
-    plan = replace(plan, stages=(s.stage("first", "First", [[step]], ["n1"]), *plan.stages))
+    plan = replace(plan, stages=(s.build_stage("first", "First", [[step]], ["n1"]), *plan.stages))
     planner = SimpleNamespace(survey_and_plan=lambda *_: (world.survey(), plan), file=None)
     monkeypatch.setattr(restore, "RestorePlanner", lambda *_: planner)
     monkeypatch.setattr(restore, "stages_document", lambda *_: {})
     monkeypatch.setattr(restore_run, "Driver", Hands)
-    return world, lambda world: restore.restore(SimpleNamespace(**vars(env(world)), progress=None), None)
+    return world, lambda world: restore.restore_snapshot(SimpleNamespace(**vars(env(world)), progress=None), None)
 
 
 def ending_of(world, command):
@@ -115,7 +115,7 @@ def ending_of(world, command):
 
 
 @pytest.mark.parametrize("hint", [CURE, None], ids=["with advice", "without"])
-@pytest.mark.parametrize("kind", list(dict.fromkeys(kinds())), ids=lambda kind: kind.__name__)
+@pytest.mark.parametrize("kind", list(dict.fromkeys(list_step_classes())), ids=lambda kind: kind.__name__)
 def test_a_step_that_fails_ends_with_the_writable_members_and_a_step_to_take_first(kind, hint, monkeypatch):
     world, command = commands().get(kind) or in_a_restore(monkeypatch, kind)
     world = world.copy()
@@ -168,7 +168,7 @@ def test_after_a_lost_connection_the_same_command_alone_is_advised_only_if_the_h
 
 
 def test_a_last_survey_that_fails_leaves_the_error_as_it_was(monkeypatch):
-    world, command = after_recovery(clean)
+    world, command = after_recovery(delete_run_backups)
     fail_once(monkeypatch, s.RemoveRun, blown)
 
     def fails(*_, **__):

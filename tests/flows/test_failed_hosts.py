@@ -10,14 +10,14 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
 from fleetrecover.facts import Sighting
 from fleetrecover.flows import undo
-from fleetrecover.flows.observe import look
+from fleetrecover.flows.observe import survey_and_plan
 from fleetrecover.flows.recover import recover
 from fleetrecover.planning._failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
-from fleetrecover.planning.ending import LastLook, ending
+from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
-from fleetrecover.report.confirmation import consequences
+from fleetrecover.report.confirmation import build_consequence_rows
 from fleetrecover.util.run_names import LAST
 from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import with_node
@@ -36,7 +36,7 @@ def cluster(version: str = "3.4.23", size: int = 3) -> World:
 
 def before_step(monkeypatch, kind, node, deed):
     """Do something to the world just before that host's first step of that kind."""
-    do, pending = Hands.do, [deed]
+    do, pending = Hands.call_step_handler, [deed]
 
     def doing(hands, step):
         if isinstance(step, kind) and step.node == node and pending:
@@ -102,7 +102,7 @@ def rebuilt(tmp_path, monkeypatch):
 
 def undo_with_prompts(world, wanted):
     prompts = []
-    report = undo.undo(replace(env(world), confirm=lambda _survey, plan: prompts.append(plan)), wanted)
+    report = undo.undo_run(replace(env(world), confirm=lambda _survey, plan: prompts.append(plan)), wanted)
     world.settle()
     return report, prompts
 
@@ -238,9 +238,9 @@ def test_a_saved_plan_never_deviates():
     wiped(world, "n2", "n3")
     world.host("n2").is_broken = True
     options = RecoverOptions(method="reset")
-    survey, diagnosis, plan = look(env(world), options)
-    assert "left out" in dict(consequences(survey, diagnosis, plan))["On failure"][0]
-    assert "stops" in dict(consequences(survey, diagnosis, replace(plan, exact=True)))["On failure"][0]
+    survey, diagnosis, plan = survey_and_plan(env(world), options)
+    assert "left out" in dict(build_consequence_rows(survey, diagnosis, plan))["On failure"][0]
+    assert "stops" in dict(build_consequence_rows(survey, diagnosis, replace(plan, exact=True)))["On failure"][0]
     with pytest.raises(StoppedPartWay, match="still to do: n2"):
         recover(env(world), options, agreed=SavedPlan(run=plan.run, fingerprint=fingerprint(survey, plan)))
     assert world.host("n2").kept[plan.run].finished is False
@@ -256,7 +256,7 @@ def test_a_member_is_replaced_if_only_the_failed_step_has_seen_its_panic(monkeyp
 def test_a_host_that_responds_again_is_not_left_out(monkeypatch):
     world = cluster()
     wiped(world, "n2", "n3")
-    before = Hands.do
+    before = Hands.call_step_handler
     failures = [Unreachable("n2", "no route to host")]
 
     def doing(hands, step):
@@ -270,7 +270,7 @@ def test_a_host_that_responds_again_is_not_left_out(monkeypatch):
 
 def test_a_member_that_only_answers_reads_is_not_said_to_take_writes():
     survey = with_node(serving(1).survey(), "n1", alarms=None)
-    message, __ = ending(StoppedPartWay("it failed"), LastLook(survey=survey), "r1")
+    message, __ = describe_stopped_run(StoppedPartWay("it failed"), FinalState(survey=survey), "r1")
     assert "No member is known to take writes" in message
 
 
@@ -284,5 +284,5 @@ def test_the_plan_says_that_writes_pause_only_if_a_second_voter_is_added(version
     assert say(world, "recover", *dead).code == 10
     wiped(world, dead[0])
     on(world, dead[0])
-    [said] = dict(consequences(*look(env(world), RecoverOptions(frozenset(dead[1:])))))["Downtime"]
+    [said] = dict(build_consequence_rows(*survey_and_plan(env(world), RecoverOptions(frozenset(dead[1:])))))["Downtime"]
     assert said.startswith("writes pause while n2" if pauses else "none")

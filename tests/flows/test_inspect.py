@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.etcd.describe import describe, to_json
+from fleetrecover.etcd.describe import describe_inspection, inspection_to_json
 from fleetrecover.etcd.log import Log
-from fleetrecover.flows.inspect import inspect
+from fleetrecover.flows.inspect import inspect_local_path
 from tests.etcd import cases
 from tests.snapshots.files import rke_zip, snapshot, zip_of
 
@@ -23,7 +23,7 @@ HALF = len(WHOLE) // 2
 
 def tell(path: Path) -> dict[str, Any]:
     """What `inspect --json` says."""
-    document: dict[str, Any] = json.loads(json.dumps(to_json(inspect(path))))
+    document: dict[str, Any] = json.loads(json.dumps(inspection_to_json(inspect_local_path(path))))
     return document
 
 
@@ -52,7 +52,7 @@ def test_a_snapshot_is_recognised_however_it_is_packed(
     assert told["db"]["revision"] == 11
     assert told["snapshot"]["checksum"]["sound"] is True
     if packed:
-        assert f"packed ({packed})" in describe(inspect(tmp_path / name)).splitlines()[0]
+        assert f"packed ({packed})" in describe_inspection(inspect_local_path(tmp_path / name)).splitlines()[0]
 
 
 def test_a_packed_file_without_a_checksum_is_a_database(tmp_path: Path) -> None:
@@ -64,10 +64,10 @@ def test_unpacked_temporary_files_are_removed(tmp_path: Path, monkeypatch: pytes
     (tmp_path / "tmp").mkdir()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path / "tmp"))
     (tmp_path / "x.zip").write_bytes(rke_zip("x", WHOLE))
-    inspect(tmp_path / "x.zip")
+    inspect_local_path(tmp_path / "x.zip")
     (tmp_path / "y.gz").write_bytes(gzip.compress(WHOLE)[:-5])
     with pytest.raises(FormatError):
-        inspect(tmp_path / "y.gz")
+        inspect_local_path(tmp_path / "y.gz")
     assert list((tmp_path / "tmp").iterdir()) == []
 
 
@@ -89,13 +89,13 @@ def test_unpacked_temporary_files_are_removed(tmp_path: Path, monkeypatch: pytes
 def test_an_unreadable_file_is_rejected_with_the_reason(tmp_path: Path, name: str, data: bytes, why: str) -> None:
     (tmp_path / name).write_bytes(data)
     with pytest.raises(FormatError, match=why) as caught:
-        inspect(tmp_path / name)
+        inspect_local_path(tmp_path / name)
     assert "bbolt" not in caught.value.message
 
 
 def test_a_missing_file_is_an_input_error(tmp_path: Path) -> None:
     with pytest.raises(InputError, match="No such file"):
-        inspect(tmp_path / "gone.zip")
+        inspect_local_path(tmp_path / "gone.zip")
 
 
 # --- what etcd sets aside ---
@@ -126,7 +126,7 @@ def test_a_wal_segment_is_recognised_under_any_name(member: Path, name: str) -> 
     source = one(member, "wal", ".wal")
     copy = member / "wal" / name
     copy.write_bytes(source.read_bytes())
-    found, right = inspect(copy), inspect(source)
+    found, right = inspect_local_path(copy), inspect_local_path(source)
     assert found.kind == "WAL segment"
     assert isinstance(found.log, Log)
     assert isinstance(right.log, Log)
@@ -138,7 +138,7 @@ def test_a_damaged_wal_segment_is_read_or_rejected_as_a_wal(member: Path, damage
     copy = member / "wal" / f"{SEGMENT}.broken"
     copy.write_bytes(damage(one(member, "wal", ".wal").read_bytes()))
     try:
-        assert inspect(copy).kind == "WAL segment"
+        assert inspect_local_path(copy).kind == "WAL segment"
     except FormatError as error:
         assert "wal" in error.message
         assert "bbolt" not in error.message
@@ -147,11 +147,11 @@ def test_a_damaged_wal_segment_is_read_or_rejected_as_a_wal(member: Path, damage
 def test_a_snap_file_renamed_to_broken_is_recognised(member: Path) -> None:
     source = one(member, "snap", ".snap")
     (member / "snap" / f"{source.name}.broken").write_bytes(source.read_bytes())
-    found = inspect(member / "snap" / f"{source.name}.broken")
+    found = inspect_local_path(member / "snap" / f"{source.name}.broken")
     assert (found.kind, found.snap is not None) == (".snap file", True)
     (member / "snap" / f"{source.name}.broken").write_bytes(b"")
     with pytest.raises(FormatError, match="snap"):
-        inspect(member / "snap" / f"{source.name}.broken")
+        inspect_local_path(member / "snap" / f"{source.name}.broken")
 
 
 def leave(member: Path, *names: str) -> None:
@@ -182,12 +182,12 @@ def leave(member: Path, *names: str) -> None:
     ],
 )
 def test_leftover_files_in_a_member_directory_are_ignored(member: Path, names: tuple[str, ...]) -> None:
-    before = inspect(member)
-    assert before.sound
+    before = inspect_local_path(member)
+    assert before.is_intact
     leave(member, *names)
     for place in (member, member.parent, member / "wal"):
-        found = inspect(place)
+        found = inspect_local_path(place)
         assert isinstance(found.log, Log)
         assert isinstance(before.log, Log)
         assert found.log == before.log
-        assert found.sound
+        assert found.is_intact

@@ -59,7 +59,7 @@ def survivor(directory, writes, unapplied=()):
     for name, body in [("snap/db", content), *((f"wal/{name}", body) for name, body in segments)]:
         (directory / name).parent.mkdir(exist_ok=True)
         (directory / name).write_bytes(body)
-    db = bbolt.read_facts(snapshot.reader(io.BytesIO(content)))
+    db = bbolt.read_db_facts(snapshot.file_range_reader(io.BytesIO(content)))
     return survey(node(1, wal.read_log(segments, []), db=db, log_path=str(directory)))
 
 

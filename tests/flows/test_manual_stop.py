@@ -7,7 +7,7 @@ import subprocess
 from dataclasses import replace
 from pathlib import Path
 
-from fleetrecover.diagnosis.advice import to_stop
+from fleetrecover.diagnosis.advice import format_stop_etcd_line
 from tests.fakes.restore import broken
 from tests.worlds.builders import (
     product,  # noqa: F401 - pytest finds the fixture by its name
@@ -19,7 +19,7 @@ from tests.worlds.builders import (
 def test_members_stopped_as_advised_and_recovered_start_after_a_reboot() -> None:
     """If their restart policy is still disabled, `verify` must fail."""
     made = serving(3)
-    line = to_stop(made.survey(), made.survey().nodes[0])
+    line = format_stop_etcd_line(made.survey(), made.survey().nodes[0])
     for host in made.hosts:
         for container in host.containers:
             if "--restart=no" in line:
@@ -37,7 +37,7 @@ def test_members_stopped_as_advised_and_recovered_start_after_a_reboot() -> None
 def test_a_static_pod_stopped_as_advised_keeps_its_manifest_where_the_survey_looks(tmp_path: Path) -> None:
     seen = broken(1, 0, 0, 0).survey()
     seen = replace(seen, fleet=replace(seen.fleet, etcd=replace(seen.fleet.etcd, runtime="static-pod")))
-    found = re.fullmatch(r'ssh \S+ "(.*)"', to_stop(seen, seen.nodes[0]))
+    found = re.fullmatch(r'ssh \S+ "(.*)"', format_stop_etcd_line(seen, seen.nodes[0]))
     assert found is not None
     manifests = tmp_path / "manifests"
     (tmp_path / "root").mkdir()

@@ -11,8 +11,8 @@ import pytest
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RunDir
-from fleetrecover.flows.new_hosts import DefinitionFinder, check_ready
-from fleetrecover.planning.new_hosts import data_places
+from fleetrecover.flows.new_hosts import DefinitionFinder, require_files_and_images
+from fleetrecover.planning.new_hosts import data_and_wal_dirs_by_host
 from fleetrecover.snapshots.archive import Attachments
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
@@ -47,13 +47,13 @@ def new_hosts(*runs, count=2):
 def find(seen, attached=None, record="", system="Debian", **options):
     notes, answers = Notes(), {"file": record, "operating-system": system}
     finder = DefinitionFinder(seen.fleet, FakeTransport({"etcd1": answers, "etcd2": answers}), notes, **options)
-    made = finder.definitions(seen, (), seen.nodes, lambda: attached or Attachments())
-    assert finder.definitions(seen, (), seen.nodes, Attachments) == made, "the second survey uses the same source"
+    made = finder.build_definitions(seen, (), seen.nodes, lambda: attached or Attachments())
+    assert finder.build_definitions(seen, (), seen.nodes, Attachments) == made, "the second survey uses the same source"
     return made, notes
 
 
 def config(made, host):
-    return EtcdConfig.of(made[host][0])
+    return EtcdConfig.from_spec(made[host][0])
 
 
 def test_stored_definitions_are_rewritten_for_the_new_addresses():
@@ -81,7 +81,7 @@ def test_rkes_state_file_gives_its_settings_and_none_of_its_secrets(in_zip, tmp_
     spec = made["etcd1"][0]
     assert spec.image == "etcd:v3.5.9"
     assert {"--election-timeout=2000", "--cert-file=/etc/kubernetes/ssl/kube-etcd-192-0-2-1.pem"} <= set(spec.argv)
-    assert data_places(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")
+    assert data_and_wal_dirs_by_host(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")
     assert "PRIVATE" not in repr(made)
 
 
@@ -153,7 +153,7 @@ def test_missing_certificates_and_images_are_named_for_each_host(tmp_path):
     (tmp_path / "docker").write_text('#!/bin/sh\necho "Error: No such image" >&2; exit 1\n')
     (tmp_path / "docker").chmod(0o755)
     with pytest.raises(Refused) as caught:
-        check_ready(seen, LocalTransport(path=f"{tmp_path}:/usr/bin:/bin"), made)
+        require_files_and_images(seen, LocalTransport(path=f"{tmp_path}:/usr/bin:/bin"), made)
     assert (
         f"etcd1 lacks the image etcd:v3.5.9; etcd2 lacks {ssl}/kube-etcd-192-0-2-2-key.pem, the image etcd:v3.5.9; nothing"
         in caught.value.message
@@ -164,4 +164,4 @@ def test_missing_certificates_and_images_are_named_for_each_host(tmp_path):
 def test_on_flatcar_the_data_is_where_rke_will_mount_it():
     seen = new_hosts()
     made, _ = find(seen, image="etcd:1", system='"Flatcar Container Linux by Kinvolk 3815.2.0 (Oklo)"')
-    assert data_places(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")
+    assert data_and_wal_dirs_by_host(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")

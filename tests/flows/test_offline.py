@@ -17,7 +17,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError
 from fleetrecover.facts import EtcdStatus, Launcher, Survey
 from fleetrecover.flows import offline
-from fleetrecover.flows.observe import effective
+from fleetrecover.flows.observe import merge_dead_hosts
 from fleetrecover.flows.offline import SavedSurvey
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records import redact
@@ -25,7 +25,7 @@ from fleetrecover.records.documents import diagnosis_document, plan_document, su
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.steps import AssemblePair
 from fleetrecover.util import codec
-from fleetrecover.util.codec import Malformed, decode, encode
+from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.surveys import members, node, survey
 from tests.flows.builders import PRIVATE_NAMES, survey_with_private_names
@@ -38,9 +38,9 @@ def all_told(held: SavedSurvey, wish: RecoverOptions) -> list[Any]:
     """Every document that a survey leads to, or the error that it ends with."""
     told: list[Any] = []
     try:
-        found, conclusion = offline.concluded(held, wish)
+        found, conclusion = offline.conclude_saved_survey(held, wish)
         told += [survey_document(found), diagnosis_document(found, conclusion.diagnosis), conclusion.next]
-        found, diagnosis, plan = offline.plan_of(held, wish, run=RUN, started=STARTED)
+        found, diagnosis, plan = offline.plan_from_saved_survey(held, wish, run=RUN, started=STARTED)
         told += [plan_document(found, diagnosis, plan) if plan else None]
     except FleetRecoverError as error:
         told += [type(error).__name__, error.message, error.hint]
@@ -48,7 +48,7 @@ def all_told(held: SavedSurvey, wish: RecoverOptions) -> list[Any]:
 
 
 def again(held: SavedSurvey) -> SavedSurvey:
-    return offline.parse(offline.text_of(held).encode(), "s.json")
+    return offline.parse_saved_survey(offline.serialize_saved_survey(held).encode(), "s.json")
 
 
 def steps_of_a_recovery(fleet: FakeFleet) -> Iterator[tuple[Survey, RecoverOptions]]:
@@ -107,7 +107,7 @@ def test_a_survey_is_unchanged_by_saving_and_reading() -> None:
     read = again(held)
     assert read.snapshots == held.snapshots
     for mine, theirs in zip(found.nodes, read.survey.nodes, strict=True):
-        assert mine.log == theirs.log and mine.keeps == theirs.keeps and mine.data == theirs.data
+        assert mine.log == theirs.log and mine.run_dirs == theirs.run_dirs and mine.data == theirs.data
         assert [c.config for c in mine.containers] == [c.config for c in theirs.containers]
 
 
@@ -116,9 +116,9 @@ def test_the_snapshot_listing_of_a_saved_survey_is_used_in_the_diagnosis() -> No
     row = SnapshotRow(
         (SnapshotCopy("etcd1", "/opt/s/x", "x", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=7),), newest=True
     )
-    told = offline.concluded(again(SavedSurvey(lost, None, Catalogue((row,), None))), RecoverOptions())[1]
+    told = offline.conclude_saved_survey(again(SavedSurvey(lost, None, Catalogue((row,), None))), RecoverOptions())[1]
     assert "snapshot-instead" in {each.code for each in told.diagnosis.findings}
-    unread = offline.concluded(again(SavedSurvey(lost, None, None, "no answer")), RecoverOptions())[1]
+    unread = offline.conclude_saved_survey(again(SavedSurvey(lost, None, None, "no answer")), RecoverOptions())[1]
     assert "snapshots-unread" in {each.code for each in unread.diagnosis.findings}
 
 
@@ -126,15 +126,15 @@ def test_the_snapshot_listing_of_a_saved_survey_is_used_in_the_diagnosis() -> No
 
 
 def good() -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(offline.text_of(SavedSurvey(FakeFleet.broken(3, wiped=2).survey())))
+    document: dict[str, Any] = json.loads(offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3, wiped=2).survey())))
     return document
 
 
 def refused(document: Any, *, seal: bool = True) -> str:
     if seal:
-        document["digest"] = offline.digest(document["saved"])
+        document["digest"] = offline.checksum_of_body(document["saved"])
     with pytest.raises(InputError) as caught:
-        offline.parse(json.dumps(document).encode(), "s.json")
+        offline.parse_saved_survey(json.dumps(document).encode(), "s.json")
     assert caught.value.hint
     return caught.value.message
 
@@ -180,22 +180,22 @@ def test_a_file_that_was_changed_or_cut_off_is_refused(tmp_path: Path) -> None:
     document = good()
     document["saved"]["survey"]["taken_at"] = "2030"
     assert "digest" in refused(document, seal=False)
-    text = offline.text_of(SavedSurvey(FakeFleet.broken(3).survey()))
+    text = offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3).survey()))
     for data in (text[: len(text) // 2].encode(), b"[]", b"\xff", b"", b"[" * 100_000, b'{"schema": NaN}'):
         with pytest.raises(InputError, match=r"s\.json"):
-            offline.parse(data, "s.json")
+            offline.parse_saved_survey(data, "s.json")
     with pytest.raises(InputError, match="No such file"):
-        offline.read(tmp_path / "nowhere")
+        offline.read_saved_survey(tmp_path / "nowhere")
 
 
 def test_a_file_over_the_size_or_value_limit_is_refused(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setattr(codec, "VALUES", 1000)
     with pytest.raises(Malformed, match=r"more than the limit of 1,000 values"):
-        decode([0] * 1001, tuple[int, ...], "x")
+        decode_json_value([0] * 1001, tuple[int, ...], "x")
     monkeypatch.setattr(offline, "MOST", 10)
-    (tmp_path / "s.json").write_text(offline.text_of(SavedSurvey(FakeFleet.broken(3).survey())))
+    (tmp_path / "s.json").write_text(offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3).survey())))
     with pytest.raises(InputError, match="larger than the limit of 10 bytes"):
-        offline.read(tmp_path / "s.json")
+        offline.read_saved_survey(tmp_path / "s.json")
 
 
 def test_the_codec_uses_no_pickle_eval_or_dynamic_import() -> None:
@@ -216,28 +216,28 @@ class Sample:
 
 def test_the_codec_round_trips_each_supported_type() -> None:
     value = Sample({3: frozenset({9, 1})}, array("I", [0, 2**32 - 1]), True, (("a", None), ("b", 4)), {"k": "v"})
-    document = json.loads(json.dumps(encode(value)))
+    document = json.loads(json.dumps(encode_json_value(value)))
     assert document["table"] == {"3": [1, 9]}
-    assert decode(document, Sample, "x") == value
-    assert "more" not in encode(Sample({}, array("I")))
+    assert decode_json_value(document, Sample, "x") == value
+    assert "more" not in encode_json_value(Sample({}, array("I")))
 
 
 # --- secrets, and what strangers may see ---
 
 
 def test_a_saved_survey_contains_no_secrets() -> None:
-    text = offline.text_of(SavedSurvey(survey_with_private_names()))
+    text = offline.serialize_saved_survey(SavedSurvey(survey_with_private_names()))
     assert "hunter22" not in text and "DB_PASSWORD=***" in text and "*** is no flag" in text
 
 
 def test_a_redacted_survey_has_no_private_names_and_gives_the_same_diagnosis() -> None:
     held = SavedSurvey(survey_with_private_names(), None, None, "10.20.30.2 gave no answer")
-    made, called = offline.redacted(held)
-    text = offline.text_of(made, redacted=True)
+    made, called = offline.redact_saved_survey(held)
+    text = offline.serialize_saved_survey(made, redacted=True)
     for name in (*PRIVATE_NAMES, "hunter22", "corp"):
         assert name not in text, name
     assert json.loads(text)["redacted"] is True
-    assert offline.outline(again(made))[:2] == offline.outline(held)[:2]
+    assert offline.outline_diagnosis_and_plan(again(made))[:2] == offline.outline_diagnosis_and_plan(held)[:2]
     assert list(called) == ["berlin-7", "muenchen-2", "n3"] and len(set(called.values())) == 3
     assert [host.name for host in made.survey.fleet.hosts] == list(called.values())
 
@@ -246,8 +246,8 @@ def test_a_redacted_survey_has_no_private_names_and_gives_the_same_diagnosis() -
 def test_redaction_does_not_change_the_diagnosis_of_generated_scenarios() -> None:
     for seed in range(15):
         held = SavedSurvey(draw(seed).world.survey(True))
-        made, _ = offline.redacted(held)
-        assert offline.outline(made) == redact.changed(offline.outline(held), redact.Redactor.of(held.survey)), seed
+        made, _ = offline.redact_saved_survey(held)
+        assert offline.outline_diagnosis_and_plan(made) == redact.map_strings(offline.outline_diagnosis_and_plan(held), redact.Redactor.from_survey(held.survey)), seed
         assert made.survey.fleet.cluster != held.survey.fleet.cluster or held.survey.fleet.cluster in redact.COMMON
 
 
@@ -265,16 +265,16 @@ def test_a_saved_healthy_survey_without_hashes_gives_the_same_result() -> None:
     one = node(1, make_log(1, 1, 5), status=healthy, members=members(1), alarms=())
     held = SavedSurvey(survey(one))
     assert all_told(again(held), RecoverOptions()) == all_told(held, RecoverOptions())
-    assert effective(RecoverOptions(), held.survey) == RecoverOptions()
+    assert merge_dead_hosts(RecoverOptions(), held.survey) == RecoverOptions()
 
 
 def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it() -> None:
     """Two of its hosts have no container: that release reset the cluster, and today's reseeds it."""
-    first = offline.read(Path(__file__).parents[1] / "compat/stored/8c61c399/survey.json")
-    current = offline.read(Path(__file__).parent / "saved/survey-format-2.json")
+    first = offline.read_saved_survey(Path(__file__).parents[1] / "compat/stored/8c61c399/survey.json")
+    current = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-2.json")
 
     def plan(saved: SavedSurvey, **options: Any) -> Any:
-        return offline.plan_of(saved, RecoverOptions(**options), run=RUN, started=STARTED)[2]
+        return offline.plan_from_saved_survey(saved, RecoverOptions(**options), run=RUN, started=STARTED)[2]
 
     assert (first.version, current.version) == (1, 2)
     assert plan(first).method.name == "reset" and offline.EARLIER_RELEASE in plan(first).notes
@@ -283,57 +283,57 @@ def test_a_survey_of_the_first_format_gets_the_plan_of_the_release_that_saved_it
 
 
 def test_a_survey_of_the_fifth_format_says_what_fails_to_start_etcd() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-5.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-5.json")
     first = saved.survey.nodes[0]
     assert (saved.version, first.launcher) == (5, Launcher("kubelet", "failing", "running with swap on"))
     assert (first.runs_with_old_ca, first.outdated_dependents) == (True, ("kube-apiserver",))
 
 
 def test_a_survey_of_the_sixth_format_has_missing_programs_symptoms_and_absent_disks() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-6.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-6.json")
     first, second, *_ = saved.survey.nodes
     assert (saved.version, first.missing_programs, first.symptoms.stalls) == (6, ("diff",), (6.1,))
     assert (second.data.absent.path, second.data.absent.source) == ("/var/lib/etcd", "/etc/fstab")
 
 
 def test_a_survey_of_the_seventh_format_has_unused_mounts_and_the_source_of_certificates() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-7.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-7.json")
     first, second, *_ = saved.survey.nodes
     assert (saved.version, first.wrapper_failed, first.data.unused_mount.at_boot) == (7, True, False)
     assert second.donor == first.name
 
 
 def test_a_survey_of_the_eighth_format_has_bypassed_disks_and_removed_members() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-8.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-8.json")
     first, second, *_ = saved.survey.nodes
     assert (saved.version, first.symptoms.removed, first.missing_user) == (8, True, "etcd")
     assert (second.data.absent.bypassed, second.lost_peer_addresses) == (True, ("198.18.0.9",))
 
 
 def test_a_survey_of_the_ninth_format_has_hiding_mounts_and_members_outside_the_inventory() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-9.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-9.json")
     first, [sighting] = saved.survey.nodes[0], saved.survey.sightings
     assert (saved.version, first.data.hiding_mount, first.is_control_plane) == (9, "/var/lib/etcd", True)
-    assert (sighting.address, sighting.etcd_answers) == ("198.18.0.9", True)
+    assert (sighting.address, sighting.has_open_etcd_port) == ("198.18.0.9", True)
 
 
 def test_a_survey_of_the_tenth_format_has_unidentified_instances_and_identified_listeners() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-10.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-10.json")
     first, [sighting] = saved.survey.nodes[0], saved.survey.sightings
     assert (saved.version, [each.name for each in first.unidentified], first.is_secondary) == (10, ["shop"], True)
     assert sighting.is_this_cluster
 
 
 def test_a_survey_of_the_fourth_format_says_why_etcd_exited() -> None:
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-4.json")
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-4.json")
     first = saved.survey.nodes[0]
     assert (saved.version, first.last_error, first.lost_addresses) == (4, "walpb: crc mismatch", ("10.0.0.9",))
 
 
 def test_a_survey_of_the_third_format_has_the_damage_and_the_pair() -> None:
     """Two members have a WAL and no usable database, and the third has only its database."""
-    saved = offline.read(Path(__file__).parent / "saved/survey-format-3.json")
-    _, diagnosis, plan = offline.plan_of(saved, RecoverOptions(), run=RUN, started=STARTED)
+    saved = offline.read_saved_survey(Path(__file__).parent / "saved/survey-format-3.json")
+    _, diagnosis, plan = offline.plan_from_saved_survey(saved, RecoverOptions(), run=RUN, started=STARTED)
     assert saved.version == 3 and plan is not None
     assert {each.node for each in diagnosis.findings if each.code == "data-damaged"} == {"node04", "node06"}
     assert [step.pair.base.host for step in plan.steps if isinstance(step, AssemblePair)] == ["node05"]

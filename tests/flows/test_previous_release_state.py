@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY
@@ -24,7 +24,7 @@ from fleetrecover.planning import undo as u
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import Adopt, CopyData, Quarantine
-from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from tests.etcd.writers import DbWriter, Tree, conf_change
@@ -70,7 +70,7 @@ def facts(data: Path) -> NodeFacts:
     """The survivor's node as a survey would see it, from the real scripts and parsers."""
     local = LocalShell()
     reader = NodeReader(Host("n1", "10.0.0.1"), local)  # type: ignore[arg-type]
-    listing = reader.read(probes.data_listing(str(data)))
+    listing = reader.read(probes.list_data_dir(str(data)))
     seen = NodeFacts(
         reader.host,
         reachable=True,
@@ -86,7 +86,7 @@ def facts(data: Path) -> NodeFacts:
 
 def in_place(data: Path) -> Log:
     reader = NodeReader(Host("n1", "10.0.0.1"), LocalShell())  # type: ignore[arg-type]
-    return read_remote_log(reader, reader.read(probes.member_files(str(data / "member"))))
+    return read_remote_log(reader, reader.read(probes.list_member_files(str(data / "member"))))
 
 
 def survey(data: Path) -> Survey:
@@ -96,7 +96,7 @@ def survey(data: Path) -> Survey:
 
 
 def keep_of(data: Path) -> RunDir:
-    found = facts(data).keep(RUN)
+    found = facts(data).run_dir(RUN)
     assert found is not None
     return found
 
@@ -104,12 +104,12 @@ def keep_of(data: Path) -> RunDir:
 def test_a_run_left_open_by_the_previous_release_is_resumed(data: Path) -> None:
     """The installed reset copy is reused, and the other members are added."""
     seen = survey(data)
-    assert adopted(seen.node("n1"), RUN)
+    assert is_reset_copy_installed(seen.node("n1"), RUN)
     run = find_open_run(seen)
     assert run is not None
-    assert (run.run, run.survivor, run.kind, run.pinned, run.cluster) == (RUN, "n1", "reset", True, "fake")
+    assert (run.run, run.survivor, run.kind, run.has_moved_data, run.cluster) == (RUN, "n1", "reset", True, "fake")
     found = diagnose(seen, RecoverOptions())
-    assert (found.remedy, found.refusal) == (Remedy.RESET, None)
+    assert (found.remedy, found.forbidding_finding) == (Remedy.RESET, None)
     plan = make_plan(seen, found, RecoverOptions(), run="r2", started="2026-01-02T00:00:00Z")
     assert (plan.run, plan.survivor, plan.joins) == (RUN, "n1", ("n2", "n3"))
     assert not any(isinstance(step, CopyData | Quarantine | Adopt) for step in plan.steps)
@@ -118,33 +118,33 @@ def test_a_run_left_open_by_the_previous_release_is_resumed(data: Path) -> None:
 @pytest.mark.long
 def test_a_run_of_0_7_0_has_the_end_of_the_survivors_log(data: Path) -> None:
     run = data.with_name("etcd.fleetrecover") / RUN
-    assert (keep_of(data).proof.last, keep_of(data).pin.missed) == (0, ())
+    assert (keep_of(data).proof.last, keep_of(data).manifest.missed) == (0, ())
     proof = json.loads((run / "proof.json").read_text()) | {"last": 14}
     pin = json.loads((run / "run.json").read_text()) | {"tool": "fleetrecover 0.7.0", "missed": [["r1", proof]]}
     (run / "proof.json").write_text(json.dumps(proof))
     (run / "run.json").write_text(json.dumps(pin))
     found = keep_of(data)
-    assert (found.proof.last, found.pin.missed) == (14, (("r1", found.proof),))
+    assert (found.proof.last, found.manifest.missed) == (14, (("r1", found.proof),))
 
 
 def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
-    seen = look_at_kept(survey(data), LocalShell(), RUN)  # type: ignore[arg-type]
-    [original] = seen.node("n1").keep(RUN).kept or ()  # type: ignore[union-attr]
+    seen = probe_run_backups(survey(data), LocalShell(), RUN)  # type: ignore[arg-type]
+    [original] = seen.node("n1").run_dir(RUN).kept or ()  # type: ignore[union-attr]
     assert (original.index, original.member_id, original.cluster_id, original.problem) == (13, 1, CLUSTER, None)
     assert original.voters == {1, 2, 3}
-    plan = u.make_undo(seen, RUN)
+    plan = u.make_undo_plan(seen, RUN)
     assert [type(step).__name__ for part in plan.stages for step in part.steps if step.node == "n1"][:3] == [
         "BeginUndo",
         "Fence",
         "PutDataBack",
     ]
     paths = RunPaths(f"{data}.fleetrecover", RUN)
-    for action in (actions.mark(paths, "undoing"), actions.put_data_back(Containers("true").quiet, paths, str(data))):
+    for action in (actions.mark_run_state(paths, "undoing"), actions.restore_original_data(Containers("true").quiet, paths, str(data))):
         assert LocalShell().run(action.command).ok
-    assert not adopted(facts(data), RUN)
+    assert not is_reset_copy_installed(facts(data), RUN)
     assert keep_of(data).undoing
     assert {member.id for member in in_place(data).configuration_at_end.members} == {1, 2, 3}
-    assert LocalShell().run(actions.mark(paths, "undone").command).ok
+    assert LocalShell().run(actions.mark_run_state(paths, "undone").command).ok
     assert (keep_of(data).undone, keep_of(data).undoing, keep_of(data).withdrawn) == (True, False, ("withdrawn",))
 
 
@@ -155,7 +155,7 @@ def test_a_backup_with_only_an_unwritten_database_counts_as_empty(data: Path, bu
     member = Path(f"{data}.fleetrecover") / RUN / "original" / "member"
 
     def kept() -> tuple[KeptData, ...] | None:
-        return look_at_kept(survey(data), LocalShell(), RUN).node("n1").keep(RUN).kept  # type: ignore[arg-type, union-attr]
+        return probe_run_backups(survey(data), LocalShell(), RUN).node("n1").run_dir(RUN).kept  # type: ignore[arg-type, union-attr]
 
     shutil.rmtree(member / "wal")
     [written] = kept() or ()
@@ -164,7 +164,7 @@ def test_a_backup_with_only_an_unwritten_database_counts_as_empty(data: Path, bu
     assert kept() == ()
     (member / "snap" / "db").write_bytes(b"\0" * 20480)
     [odd] = kept() or ()
-    assert not odd.known, "what cannot be read is not taken for nothing"
+    assert not odd.has_known_position, "what cannot be read is not taken for nothing"
 
 
 def test_a_half_done_undo_of_the_previous_release_is_not_taken_for_a_reset(data: Path) -> None:
@@ -175,7 +175,7 @@ def test_a_half_done_undo_of_the_previous_release_is_not_taken_for_a_reset(data:
     (run / "original").rmdir()
     seen = survey(data)
     assert keep_of(data).proof is not None
-    assert not adopted(seen.node("n1"), RUN)
+    assert not is_reset_copy_installed(seen.node("n1"), RUN)
     plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r2", started="2026-01-02T00:00:00Z")
     assert any(isinstance(step, CopyData) for step in plan.steps)
 
@@ -183,15 +183,15 @@ def test_a_half_done_undo_of_the_previous_release_is_not_taken_for_a_reset(data:
 def test_data_with_another_member_or_cluster_id_than_the_proof_is_not_the_reset_copy(data: Path) -> None:
     node = facts(data)
     assert node.log is not None
-    assert adopted(node, RUN)
+    assert is_reset_copy_installed(node, RUN)
     for other in (replace(node.log, node_id=5), replace(node.log, cluster_id=5)):
-        assert not adopted(replace(node, log=other), RUN)
+        assert not is_reset_copy_installed(replace(node, log=other), RUN)
 
 
 def test_a_running_script_of_the_previous_release_is_awaited_after_its_lock_is_broken(data: Path) -> None:
     """That release stored the marker of a running script inside the lock directory."""
     paths = RunPaths(f"{data}.fleetrecover", RUN)
-    hold = Path(paths.hold)
+    hold = Path(paths.lock_dir)
     hold.mkdir()
     holder = {"token": "old", "run": RUN, "who": "ann", "host": "b 1", "pid": 1, "born": "1", "since": "then"}
     (hold / "holder.json").write_text(json.dumps(holder) + "\n")
@@ -204,13 +204,13 @@ def test_a_running_script_of_the_previous_release_is_awaited_after_its_lock_is_b
         seen = facts(data).hold
         assert seen is not None
         assert (seen.token, seen.who, seen.beat) == ("old", "ann", "17")
-        assert LocalShell().run(actions.break_hold(paths, "old").command).ok
-        assert LocalShell().run(actions.take_hold(paths, holder | {"token": "new"}, "new").command).ok
-        assert LocalShell().run(actions.still_held().guarded(paths.hold, "new")).exit_code == BUSY
+        assert LocalShell().run(actions.break_lock(paths, "old").command).ok
+        assert LocalShell().run(actions.acquire_lock(paths, holder | {"token": "new"}, "new").command).ok
+        assert LocalShell().run(actions.check_lock_held().guard_with_lock(paths.lock_dir, "new")).exit_code == BUSY
     finally:
         runs.kill()
         runs.wait()
-    assert LocalShell().run(actions.still_held().guarded(paths.hold, "new")).ok
+    assert LocalShell().run(actions.check_lock_held().guard_with_lock(paths.lock_dir, "new")).ok
 
 
 @pytest.mark.long
@@ -238,11 +238,11 @@ def test_each_backup_is_read_separately_and_an_unreadable_one_has_a_reason(data:
     (run / "discarded-1" / "member" / "wal").mkdir(parents=True)
     (run / "discarded-2" / "member" / "wal").mkdir(parents=True)
     (run / "discarded-2" / "member" / "wal" / "0000000000000000-0000000000000000.wal").write_bytes(b"no log" * 99)
-    found = look_at_kept(survey(data), LocalShell(), RUN).node("n1").keep(RUN)  # type: ignore[arg-type]
+    found = probe_run_backups(survey(data), LocalShell(), RUN).node("n1").run_dir(RUN)  # type: ignore[arg-type]
     assert found is not None
     by_part: dict[str, KeptData] = {Path(each.part).name: each for each in found.kept or ()}
     assert set(by_part) == {"original", "withdrawn", "discarded-2"}, "an empty directory holds nothing"
     assert by_part["original"].revision is not None
-    assert (by_part["withdrawn"].revision, by_part["withdrawn"].known) == (None, True)
-    assert not by_part["discarded-2"].known
+    assert (by_part["withdrawn"].revision, by_part["withdrawn"].has_known_position) == (None, True)
+    assert not by_part["discarded-2"].has_known_position
     assert by_part["discarded-2"].problem

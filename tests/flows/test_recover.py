@@ -15,16 +15,16 @@ from fleetrecover import limits
 from fleetrecover.cluster.histories import SeenRevision, highest_stopped_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.verification import Expectation, Hashes, best_seen, judge
+from fleetrecover.diagnosis.verification import Expectation, Hashes, highest_retained_revision, run_verification_checks
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import observe, recover as flow, recover_run, salvage, single_step
-from fleetrecover.flows.observe import effective, look
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.flows.observe import merge_dead_hosts, survey_and_plan
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import plan_document
-from fleetrecover.records.saved_plan import plan_text, read_plan
+from fleetrecover.records.saved_plan import format_plan_file, read_plan
 from fleetrecover.survey.collect import _refresh_etcd_status
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.util.files import write_private
@@ -74,7 +74,7 @@ def test_a_plan_that_differs_after_the_second_survey_is_refused(scenario: Callab
     other = replace(first, nodes=(*first.nodes[:2], anew))
     for act in (
         lambda seen: flow.recover(seen.means(), RecoverOptions()),
-        lambda seen: single_step.do_next(seen.means(), RecoverOptions(), "fence"),
+        lambda seen: single_step.run_task_steps(seen.means(), RecoverOptions(), "fence"),
     ):
         seen = scenario(first, other)
         with pytest.raises(Refused, match="nothing was changed"):
@@ -108,10 +108,10 @@ def test_without_a_prompt_a_fresh_survey_is_not_repeated(
 def test_a_fab_task_repeats_the_survey_before_its_first_change(scenario: Callable[..., Scenario]) -> None:
     seen = scenario(broken(), recovered_survey())
     with pytest.raises(Refused, match="changed while you reviewed the plan; nothing was changed"):
-        single_step.do_next(seen.means(), RecoverOptions(), "fence")
+        single_step.run_task_steps(seen.means(), RecoverOptions(), "fence")
     assert (seen.looks, seen.done) == (2, [])
     same = scenario(broken())
-    single_step.do_next(same.means(), RecoverOptions(), "fence", "n1")
+    single_step.run_task_steps(same.means(), RecoverOptions(), "fence", "n1")
     assert same.done == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -124,7 +124,7 @@ def test_a_failed_fab_task_has_the_exit_code_of_its_error(
     seen = scenario(broken())
     seen.fails = error
     with pytest.raises(FleetRecoverError) as raised:
-        single_step.do_next(seen.means(), RecoverOptions(), "fence", "n1")
+        single_step.run_task_steps(seen.means(), RecoverOptions(), "fence", "n1")
     assert raised.value.code == code
     assert error.message in raised.value.message
 
@@ -144,10 +144,10 @@ def test_an_error_after_the_fence_does_not_say_that_nothing_was_changed(scenario
 
 def test_a_saved_plan_is_refused_if_a_container_has_changed(scenario: Callable[..., Scenario], tmp_path: Path) -> None:
     seen = scenario(broken())
-    found, diagnosis, plan = look(seen.means(), RecoverOptions())
+    found, diagnosis, plan = survey_and_plan(seen.means(), RecoverOptions())
     assert plan is not None
     saved = tmp_path / "plan.json"
-    write_private(saved, plan_text(plan_document(found, diagnosis, plan)))
+    write_private(saved, format_plan_file(plan_document(found, diagnosis, plan)))
 
     def confirm(*_: object) -> None:
         raise Confirmed
@@ -215,7 +215,7 @@ def test_a_leader_that_is_still_reported_after_an_election_timeout_blocks(
 def test_a_leader_that_has_just_died_does_not_block_the_reset(scenario: Callable[..., Scenario]) -> None:
     for names_it in (1, 2):
         seen = scenario(*[led()] * names_it, led(leader=0))
-        _, diagnosis, plan = look(seen.means(), RecoverOptions(frozenset({"etcd1"})))
+        _, diagnosis, plan = survey_and_plan(seen.means(), RecoverOptions(frozenset({"etcd1"})))
         assert plan is not None
         assert diagnosis.remedy == "reset"
         assert len(seen.waits) == names_it
@@ -225,13 +225,13 @@ def test_the_wait_is_the_containers_election_timeout_and_only_for_a_reported_lea
     scenario: Callable[..., Scenario],
 ) -> None:
     seen = scenario(led(containers=(electing(2500),)), led(leader=0))
-    look(seen.means(), RecoverOptions(frozenset({"etcd1"})))
+    survey_and_plan(seen.means(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [2.5]
     quiet = scenario(led(leader=0))
-    look(quiet.means(), RecoverOptions(frozenset({"etcd1"})))
+    survey_and_plan(quiet.means(), RecoverOptions(frozenset({"etcd1"})))
     assert quiet.waits == []
     healthy = scenario(recovered_survey())
-    look(healthy.means(), RecoverOptions())
+    survey_and_plan(healthy.means(), RecoverOptions())
     assert healthy.waits == []
 
 
@@ -291,7 +291,7 @@ class TestDeadHostThatResponds:
         error = self.refused(scenario, ruined, "etcd1", "etcd3")
         assert error.hint is not None
         assert "added as a new member" in error.hint
-        _, _, plan = look(scenario(ruined).means(), RecoverOptions(frozenset({"etcd3"})))
+        _, _, plan = survey_and_plan(scenario(ruined).means(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.survivor == "etcd2"
 
@@ -313,7 +313,7 @@ class TestDeadHostThatResponds:
         assert "no key was accepted" in error.message
 
     def test_an_unreachable_host_can_be_declared_dead(self, scenario: Callable[..., Scenario]) -> None:
-        _, _, plan = look(scenario(answering()).means(), RecoverOptions(frozenset({"etcd3"})))
+        _, _, plan = survey_and_plan(scenario(answering()).means(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.remedy == "start"
         assert {step.node for step in plan.steps} == {"etcd1", "etcd2"}
@@ -349,11 +349,11 @@ def test_a_run_remembers_its_dead_hosts_while_they_stay_unreachable() -> None:
     keep = RunDir("r1", "/d/r1", pin, original=True)
     first = node(1, log(1, [(2, 56)]), containers=(container("exited"),), keeps=(keep,))
     away = survey(first, node(2, None), unreachable_node(3))
-    assert effective(RecoverOptions(), away).dead == {"etcd3"}
+    assert merge_dead_hosts(RecoverOptions(), away).dead == {"etcd3"}
     back = survey(first, node(2, None), node(3, None))
-    assert effective(RecoverOptions(), back).dead == frozenset()
+    assert merge_dead_hosts(RecoverOptions(), back).dead == frozenset()
     closed = survey(first, node(2, None), replace(unreachable_node(3), problem=Problem("host-key", "changed")))
-    assert effective(RecoverOptions(), closed).dead == frozenset()
+    assert merge_dead_hosts(RecoverOptions(), closed).dead == frozenset()
 
 
 # --- not behind the best that was seen before ---
@@ -366,7 +366,7 @@ class TestRevisionToReach:
             for n in (1, 2, 3)
         ]
         expected = Expectation(("etcd1", "etcd2", "etcd3"), {}, before=before)
-        checks = judge(survey(*nodes), Hashes(10, {}), expected).checks
+        checks = run_verification_checks(survey(*nodes), Hashes(10, {}), expected).checks
         [check] = [check for check in checks if check.name == "revision"]
         return check.ok, check.detail
 
@@ -381,10 +381,10 @@ class TestRevisionToReach:
 
         stopped = node(2, log(2, [(2, 20)]), db=database(9, applied=20), containers=(container("exited"),))
         seen = survey(node(1, log(1, [(2, 20)]), status=status(1)), stopped, node(3, None))
-        assert best_seen(seen, diagnose(seen, RecoverOptions())) == SeenRevision(10, "etcd1")
+        assert highest_retained_revision(seen, diagnose(seen, RecoverOptions())) == SeenRevision(10, "etcd1")
         assert highest_stopped_revision(seen) == SeenRevision(9, "etcd2")
         ahead = survey(*seen.nodes[:1], replace(stopped, db=database(30, applied=20)), node(3, None))
-        assert best_seen(ahead, diagnose(ahead, RecoverOptions())) == SeenRevision(30, "etcd2")
+        assert highest_retained_revision(ahead, diagnose(ahead, RecoverOptions())) == SeenRevision(30, "etcd2")
 
     def test_data_discarded_by_naming_a_survivor_does_not_count(self) -> None:
         from fleetrecover.diagnosis.diagnose import diagnose
@@ -392,8 +392,8 @@ class TestRevisionToReach:
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=(container("exited"),))
         other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=(container("exited"),))
         seen = survey(one, other, node(3, None))
-        assert best_seen(seen, diagnose(seen, RecoverOptions(survivor="etcd2"))) == SeenRevision(6, "etcd2")
-        assert best_seen(seen, diagnose(seen, RecoverOptions())) == SeenRevision(46, "etcd1")
+        assert highest_retained_revision(seen, diagnose(seen, RecoverOptions(survivor="etcd2"))) == SeenRevision(6, "etcd2")
+        assert highest_retained_revision(seen, diagnose(seen, RecoverOptions())) == SeenRevision(46, "etcd1")
 
     def test_data_that_an_open_run_has_backed_up_does_not_count(self) -> None:
         from fleetrecover.diagnosis.diagnose import diagnose
@@ -404,8 +404,8 @@ class TestRevisionToReach:
         seen = survey(one, other, node(3, None, containers=down(3)))
         diagnosis = replace(diagnose(seen, RecoverOptions()), choice=None)
         assert diagnosis.open_run is not None
-        assert best_seen(seen, diagnosis) == SeenRevision(6, "etcd2")
-        assert best_seen(seen, replace(diagnosis, open_run=None)) == SeenRevision(46, "etcd1")
+        assert highest_retained_revision(seen, diagnosis) == SeenRevision(6, "etcd2")
+        assert highest_retained_revision(seen, replace(diagnosis, open_run=None)) == SeenRevision(46, "etcd1")
 
     @pytest.mark.parametrize("failures", [{}, {"etcd3": Held("x")}])
     def test_a_run_that_ends_at_a_lower_revision_has_the_outcome_check_failed(
@@ -418,7 +418,7 @@ class TestRevisionToReach:
         ]
         seen = survey(*nodes)
         monkeypatch.setattr(
-            recover_run, "verify_cluster", lambda _, __, wanted, *_seen: (seen, judge(seen, Hashes(10, {}), wanted(seen)))
+            recover_run, "verify_cluster", lambda _, __, wanted, *_seen: (seen, run_verification_checks(seen, Hashes(10, {}), wanted(seen)))
         )
         scenario = Scenario([seen])
         run = recover_run.RecoveryRun(
@@ -430,16 +430,16 @@ class TestRevisionToReach:
             highest=SeenRevision(61, "etcd1"),
         )  # type: ignore[arg-type]
         plan = Plan("r1", "prod", Remedy.REPAIR, None, (), None)
-        report = run.finish(seen, plan, None, SimpleNamespace(), 0.0)  # type: ignore[arg-type]
+        report = run.verify_close_and_report(seen, plan, None, SimpleNamespace(), 0.0)  # type: ignore[arg-type]
         assert (report.outcome, report.revision_before, report.revision_after) == ("check-failed", 61, 10)
-        assert report.judgement is not None
-        assert "revision 10; etcd1 had 61" in {check.detail for check in report.judgement.checks if not check.ok}
+        assert report.verification is not None
+        assert "revision 10; etcd1 had 61" in {check.detail for check in report.verification.checks if not check.ok}
 
     def test_closing_a_run_in_a_survey_leaves_the_other_runs_open(self) -> None:
         keep = RunDir("r1", "/d/r1", RunManifest("r1", "prod", "etcd2", "2026-01-01T00:00:00Z", "reset"), original=True)
         other = replace(keep, run="r2")
         seen = survey(node(1, log(1, [(2, 56)]), keeps=(keep, other)))
-        assert [each.run for each in recover_run.as_closed(seen, "r1").nodes[0].open_keeps()] == ["r2"]
+        assert [each.run for each in recover_run.with_run_marked_closed(seen, "r1").nodes[0].open_run_dirs()] == ["r2"]
 
     def test_a_run_records_the_highest_revision_before_its_first_change(
         self, scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
@@ -469,7 +469,7 @@ def test_checks_name_an_unreachable_host_and_do_not_guess_its_state() -> None:
         ]
         policies = dict.fromkeys(hosts, "always")
         first, third = (replace(each, alarms=()) for each in nodes)
-        found = judge(survey(first, away, third), None, Expectation(hosts, {}, policies=policies))
+        found = run_verification_checks(survey(first, away, third), None, Expectation(hosts, {}, policies=policies))
         return {check.name: (check.ok, check.detail) for check in found.checks}
 
     seen = checks(unreachable_node(2), ("etcd1", "etcd2", "etcd3"))
@@ -501,7 +501,7 @@ def test_a_reseed_cannot_be_run_step_by_step(scenario: Callable[..., Scenario]) 
     """A single step continues after a host fails, and could install incomplete data."""
     seen = scenario(to_reseed())
     with pytest.raises(Refused, match="cannot be run step by step; nothing was changed") as caught:
-        single_step.do_next(seen.means(), RecoverOptions(method=RESEED), "fence")
+        single_step.run_task_steps(seen.means(), RecoverOptions(method=RESEED), "fence")
     assert "`fleetrecover recover` resumes it" in (caught.value.hint or "")
     assert seen.done == []
 
@@ -541,7 +541,7 @@ def test_a_failure_after_the_last_check_does_not_exit_as_a_refusal(serving: int,
     whole = recovered_survey()
     nodes = [replace(n, status=None, members=None, containers=down(i)) for i, n in enumerate(whole.nodes, 1)]
     left = replace(whole, nodes=(*whole.nodes[:serving], *nodes[serving:]))
-    assert recover_run._exit_code_from_conclusion(conclude(left, RecoverOptions())) == code
+    assert recover_run._exit_code_from_conclusion(diagnose_and_verify(left, RecoverOptions())) == code
 
 
 @pytest.mark.parametrize(

@@ -23,8 +23,8 @@ from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
-from fleetrecover.records.journal import Journal, summary
-from fleetrecover.records.saved_plan import SavedPlan, plan_text, read_plan
+from fleetrecover.records.journal import Journal, summarize_journal
+from fleetrecover.records.saved_plan import SavedPlan, format_plan_file, read_plan
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish
 from tests.fakes.silent import Silent
@@ -122,7 +122,7 @@ def saved(tmp_path: Path, seen: Survey, run: str = "r7") -> tuple[Path, Looked]:
     survey, diagnosis, plan = looked(seen, run)
     assert plan is not None
     path = tmp_path / "plan.json"
-    path.write_text(plan_text(plan_document(survey, diagnosis, plan)))
+    path.write_text(format_plan_file(plan_document(survey, diagnosis, plan)))
     return path, (survey, diagnosis, plan)
 
 
@@ -192,7 +192,7 @@ def test_a_saved_plan_that_was_done_is_not_done_again(tmp_path: Path, play: Call
     fleet = degraded_fleet(3, 1)
     path, first = saved(tmp_path, fleet.survey())
     keep = next(iter(fleet.node("n1").keeps.values()))
-    fleet.node("n1").keeps = {keep.run: keep} | {"r7": type(keep)("r7", "/d/r7", keep.pin, finished=True)}
+    fleet.node("n1").keeps = {keep.run: keep} | {"r7": type(keep)("r7", "/d/r7", keep.manifest, finished=True)}
     seen = fleet.survey()
     assert first[2] is not None
     with pytest.raises(Refused, match="the saved plan's run r7 is already closed on n1"):
@@ -205,12 +205,12 @@ def test_a_run_summary_counts_the_members_if_some_are_missing(tmp_path: Path) ->
 
     def told(**report: object) -> str:
         path.write_text(json.dumps({"event": "end", "outcome": "recovered", "report": report}) + "\n")
-        return summary(path).told
+        return summarize_journal(path).outcome_text
 
     assert told(members=["etcd1"], missing=["etcd2", "etcd3"]) == "recovered (1 of 3)"
     assert told(members=["etcd1", "etcd2", "etcd3"], missing=[]) == "recovered"
     assert told(members=["etcd1"]) == "recovered", "of a version that did not write it down"
-    assert summary(path).outcome == "recovered"
+    assert summarize_journal(path).outcome == "recovered"
 
 
 FIRST_FORMAT = Path(__file__).parent / "saved" / "plan-without-digest.json"
@@ -251,7 +251,7 @@ def test_a_plan_from_before_the_revision_bump_runs_without_one_and_says_so(
 
     document = plan_document(*look(None, RecoverOptions(keep_revision=True)))
     del document["revision"]
-    (tmp_path / "plan.json").write_text(plan_text(document))
+    (tmp_path / "plan.json").write_text(format_plan_file(document))
     monkeypatch.setattr(flow, "survey_and_plan", look)
     events, notes = Silent(), []
     events.note = notes.append

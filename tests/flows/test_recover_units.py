@@ -128,10 +128,10 @@ def test_a_failed_hold_releases_the_units_on_every_host(
 
 def test_a_fab_task_only_holds_the_units_and_fences_on_the_next_call(units: Callable[..., Scenario]) -> None:
     seen = units(managed())
-    single_step.do_next(seen.means(), RecoverOptions(), "fence")
+    single_step.run_task_steps(seen.means(), RecoverOptions(), "fence")
     assert seen.done == HELD
     again = units(managed("any"))
-    single_step.do_next(again.means(), RecoverOptions(), "fence", "n1")
+    single_step.run_task_steps(again.means(), RecoverOptions(), "fence", "n1")
     assert again.done == ["OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 
@@ -157,12 +157,12 @@ def applier(kind: Callable[..., Driver], tmp_path: Path, answers: dict[str, obje
 
 def test_releasing_a_unit_waits_for_its_member_to_be_healthy(tmp_path: Path, waited: list[str]) -> None:
     made = applier(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""})
-    assert made.do(s.HoldUnit(*BASE, "etcd.service")) == "etcd.service"
+    assert made.call_step_handler(s.HoldUnit(*BASE, "etcd.service")) == "etcd.service"
     targets = (s.FenceTarget("c" * 64, "etcd", "etcd.kept"),)
-    assert made.do(s.StopUnit(*BASE, "etcd.service", "etcd", targets)) == "etcd.service, etcd.kept"
-    assert made.do(RELEASE) == "etcd.service, started"
+    assert made.call_step_handler(s.StopUnit(*BASE, "etcd.service", "etcd", targets)) == "etcd.service, etcd.kept"
+    assert made.call_step_handler(RELEASE) == "etcd.service, started"
     assert waited == ["etcd1 etcd"]
-    assert made.do(replace(RELEASE, waits=False)) == "etcd.service, started"
+    assert made.call_step_handler(replace(RELEASE, waits=False)) == "etcd.service, started"
     assert waited == ["etcd1 etcd"]
 
 
@@ -172,11 +172,11 @@ def test_undo_does_not_wait_for_the_health_of_a_released_unit(
     made = applier(undo_driver, tmp_path, {"release-unit": "started\n"})
     given: list[str] = []
     monkeypatch.setattr(apply_undo, "await_first_member_start", lambda _, node, name: given.append(f"{node} {name}"))
-    assert made.do(RELEASE) == "etcd.service, started"
+    assert made.call_step_handler(RELEASE) == "etcd.service, started"
     assert (waited, given) == ([], ["etcd1 etcd"])
 
 
 def test_a_drop_in_that_systemd_did_not_load_is_reported_as_such(tmp_path: Path) -> None:
     made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""})
     with pytest.raises(CommandFailed, match="systemd has not loaded the drop-in for that unit"):
-        made.do(s.HoldUnit(*BASE, "etcd.service"))
+        made.call_step_handler(s.HoldUnit(*BASE, "etcd.service"))

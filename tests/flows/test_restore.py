@@ -43,14 +43,14 @@ class Looker:
 
 
 def working(then: RestorePlan) -> Any:
-    return RestoreRun(means=None, planner=Looker(then), grip=None)  # type: ignore[arg-type]
+    return RestoreRun(env=None, planner=Looker(then), handle=None)  # type: ignore[arg-type]
 
 
 def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:
     """The plan, what it holds, and the plan once that is held."""
     fleet = restore_fleet_with_units(RECREATING_UNIT)
     plan = fleet.plan(())
-    held = plan.stage(HOLD)
+    held = plan.find_stage(HOLD)
     assert held is not None
     fleet.do(held.steps)
     return plan, held, fleet.plan(())
@@ -59,8 +59,8 @@ def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:
 def test_after_holding_the_units_a_restore_repeats_the_survey_and_proceeds() -> None:
     plan, held, then = held_and_then()
     applier: Any = Recorder()
-    assert working(then).after_hold(applier, held, plan) == ("seen", then)
-    assert then.stage(HOLD) is None
+    assert working(then).block_units_and_replan(applier, held, plan) == ("seen", then)
+    assert then.find_stage(HOLD) is None
     assert (applier.stages, applier.let_go) == ([HOLD], [])
 
 
@@ -73,7 +73,7 @@ def test_a_failed_hold_or_a_changed_plan_stops_the_restore_and_releases_the_unit
         then = restore_fleet_with_units(RECREATING_UNIT, wiped=0).plan(("n3",))
     applier: Any = Recorder(HOLD if why == "the hold fails" else "")
     with pytest.raises(StoppedPartWay):
-        working(then).after_hold(applier, held, plan)
+        working(then).block_units_and_replan(applier, held, plan)
     assert applier.let_go == ["n1", "n2", "n3"]
 
 

@@ -13,7 +13,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.reachability import refuse_living_dead
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
 from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
@@ -41,7 +41,7 @@ def test_a_restore_is_resumed_from_the_runs_copy_if_the_snapshot_file_is_gone(tm
     states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", "original", "adopted"}))}
     looker = RestorePlanner(means, RestoreOptions("/root/before.db"), tmp_path)
     try:
-        found = looker.choose(replace(seen, fleet=fleet), note, states, run)
+        found = looker.fetch_and_check_snapshot(replace(seen, fleet=fleet), note, states, run)
     except InputError as error:
         pytest.fail(f"{error.message} -> {error.hint}")
     assert found.identity == note["identity"]
@@ -75,7 +75,7 @@ def test_a_restore_is_finished_even_if_a_host_declared_dead_has_returned() -> No
     told = []
     for dead in ((), ("n3",)):
         try:
-            refuse_living_dead(fleet.survey(), RecoverOptions(frozenset(dead)))
+            refuse_dead_hosts_that_respond(fleet.survey(), RecoverOptions(frozenset(dead)))
             fleet.plan(dead)
             return
         except FleetRecoverError as error:

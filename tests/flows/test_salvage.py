@@ -24,27 +24,27 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.salvage import intact_rows
+from fleetrecover.commands.salvage import verify_tree_and_read_rows
 from fleetrecover.errors import CommandFailed, FormatError, InputError
 from fleetrecover.etcd import bbolt, integrity, local, snapshot
 from fleetrecover.etcd.pair import BaseKind
-from fleetrecover.etcd.salvage import LogFiles, database_damage, visible_damage
+from fleetrecover.etcd.salvage import LogFiles, find_database_damage, describe_obvious_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.facts import NodeFacts, Restored, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
-from fleetrecover.flows.losses import losses_of_choice
-from fleetrecover.flows.salvage import assemble, examined
+from fleetrecover.flows.losses import compute_survivor_choice_losses
+from fleetrecover.flows.salvage import assemble_database_and_wal, check_files_and_compare_hashes
 from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
-from fleetrecover.records.redact import Redactor, redacted, texts
-from fleetrecover.report.losses import prompt_rows
+from fleetrecover.records.redact import Redactor, redact_survey, iter_strings
+from fleetrecover.report.losses import loss_rows_for_prompt
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.data_files import _read_data_unless_cached
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.util.text import version_numbers
+from fleetrecover.util.text import parse_version_numbers
 from tests.etcd import binaries, damage
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
@@ -110,12 +110,12 @@ class Hosts:
         nodes = []
         for host in fleet.hosts:
             reader, member = NodeReader(host, self.transport), str(self.members[host.name])
-            files = reader.read(probes.member_files(member))
+            files = reader.read(probes.list_member_files(member))
             nodes.append(_read_data_unless_cached(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
         return Survey(fleet, tuple(nodes), "")
 
     def examine(self, **options):
-        self.survey = examined(self.surveyed(), self.transport, RecoverOptions(**options), ReadCache())
+        self.survey = check_files_and_compare_hashes(self.surveyed(), self.transport, RecoverOptions(**options), ReadCache())
         node = self.survey.node("n1")
         assert node.check is None or not node.check.failure
         return node
@@ -125,14 +125,14 @@ class Hosts:
         if node.pair is None:
             return self.members["n1"].parent
         origin = self.paths(node.pair.base.host or "n1").at("original")
-        assemble(Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0))
+        assemble_database_and_wal(Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0))
         assert read(self.directory / "n1/run/salvaged") == node.log
         return self.directory / "n1/run/salvaged"
 
     def served(self, node, version):
         """Return what etcd serves from the reseeded data, once it has also taken a write and a restart."""
         with Cluster(version, self.directory / "booted", flags=damage.FLAGS) as cluster:
-            seed = Seed.of(node.log, node.log.node_id, node.log.hard_state.term + MARGIN)
+            seed = Seed.from_log(node.log, node.log.node_id, node.log.hard_state.term + MARGIN)
             seed_from(self.source(node), cluster.nodes[0].data, seed)
             cluster.start_all()
             client = damage.Client(cluster)
@@ -211,8 +211,8 @@ CASES = [
 def test_every_write_is_saved(pasts, hosts, version, name):
     row = ROWS[name]
     past = pasts(version, row.aged)
-    inspected = local.inspect(hosts.add(past, *row.faults))
-    assert row.says in inspected.damage and inspected.sound is (not row.says)
+    inspected = local.inspect_path(hosts.add(past, *row.faults))
+    assert row.says in inspected.damage and inspected.is_intact is (not row.says)
     if row.backup:
         shutil.copy(past.backup, hosts.snapshots)
     node = hosts.examine()
@@ -265,7 +265,7 @@ def test_the_loss_of_a_truncated_database_is_called_unknown(pasts, hosts, leaves
     lost = differences(past.state[1], hosts.served(node, USUAL)[1])
     assert set(node.check.lost_keys) < lost
     choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
-    rows = prompt_rows(losses_of_choice(hosts.survey, hosts.transport, choice, None))
+    rows = loss_rows_for_prompt(compute_survivor_choice_losses(hosts.survey, hosts.transport, choice, None))
     assert "the number of affected keys is unknown" in offered
     assert rows[0][1].startswith("unknown: ")
     assert all(text.startswith("at least ") for _, text in rows[1:])
@@ -287,9 +287,9 @@ def test_the_keys_that_are_lost_are_named_first(pasts, hosts, faults):
     lost = differences(past.state[1], hosts.served(node, USUAL)[1])
     assert lost and set(node.check.lost_keys) == lost and f"the WAL names {len(lost)} of them" in told
     choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
-    listed = losses_of_choice(hosts.survey, hosts.transport, choice, None)
+    listed = compute_survivor_choice_losses(hosts.survey, hosts.transport, choice, None)
     assert {(name, group.effect) for group, names in listed.names.items() for name in names} == lost
-    assert "/k/" not in repr([*texts(redacted(hosts.survey, Redactor.of(hosts.survey))), node.pair])
+    assert "/k/" not in repr([*iter_strings(redact_survey(hosts.survey, Redactor.from_survey(hosts.survey))), node.pair])
 
 
 @pytest.mark.parametrize("version", BOTH)
@@ -338,8 +338,8 @@ def restored_and_written_to(member, past):
         cluster.start_all()
         damage.Client(cluster).write(2000, 3, "after")
         # Before 3.5 the database lists only the old members until its first commit, and salvage makes no .snap from that.
-        if version_numbers(past.version) < (3, 5):
-            wait_until(lambda: getattr(local.inspect(member).db, "consistent_index", 0) > 1, "the first commit")
+        if parse_version_numbers(past.version) < (3, 5):
+            wait_until(lambda: getattr(local.inspect_path(member).db, "consistent_index", 0) > 1, "the first commit")
 
 
 def snaps_deleted(member, _past):
@@ -491,7 +491,7 @@ def test_the_record_of_a_restore_or_the_wal_tells_its_snapshot_from_others(pasts
         record = Restored(db.revision, db.consistent_index, (), raised, node.log.cluster_id, ())
         run = RunDir("r", "", pin=RunManifest("r", "test", "", "", "restore", restored=record))
         survey = replace(survey, nodes=(replace(survey.nodes[0], keeps=(run,)),))
-        [node] = examined(survey, hosts.transport, RecoverOptions(), ReadCache()).nodes
+        [node] = check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), ReadCache()).nodes
     assert bool(node.database_doubt) is not bool(raised) and hosts.served(node, USUAL) == state
 
 
@@ -506,7 +506,7 @@ def test_the_members_from_before_a_restore_do_not_come_back(pasts, hosts, versio
     shutil.copy(past.backup, hosts.snapshots)
     node = hosts.examine()
     assert node.pair.made_snap and node.log.configuration.voters == {node.log.node_id}
-    assert not Replica.of(node).unlogged_revisions and hosts.served(node, version) == past.state
+    assert not Replica.from_node(node).unlogged_revisions and hosts.served(node, version) == past.state
     hosts.add(past, torn_record, name="n2")
     hosts.examine()
     assert hosts.survey.node("n2").pair is not None
@@ -529,7 +529,7 @@ def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
     for written in (1, None, 2):
         for path in member.glob("*/*") if written else ():
             os.utime(path, (written, written))
-        assert examined(survey, hosts.transport, RecoverOptions(), memory).nodes[0].pair is not None
+        assert check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), memory).nodes[0].pair is not None
         downloads.append(hosts.transport.names.count("snapshot-fetch"))
     assert downloads == [1, 1, 2]
 
@@ -564,7 +564,7 @@ def test_a_snapshot_from_before_a_recovery_is_not_replayed_across_it(pasts, host
     """The recovery may have raised the revision in the database, which the WAL does not show."""
     member, log = hosts.add(pasts()), read(pasts().data)
     whole = replace(log, segments=(log.tail.segment,))
-    seed_from(pasts().data, member.parent, Seed.of(log, log.node_id, log.hard_state.term + MARGIN), whole)
+    seed_from(pasts().data, member.parent, Seed.from_log(log, log.node_id, log.hard_state.term + MARGIN), whole)
     damage.database_deleted(member, None)
     node = hosts.examine(base=str(pasts().backup))
     assert node.pair is None and "older than an earlier recovery" in node.check.rejected[0]
@@ -585,7 +585,7 @@ def test_the_check_uses_far_less_memory_than_the_size_of_the_database(pasts):
     for _ in range(3):  # tracemalloc also counts other threads, and the caches that a first call fills
         with path.open("rb") as file:
             tracemalloc.start()
-            found = database_damage(snapshot.reader(file), size, None, LogFiles({}, {}, bytes, bytes))
+            found = find_database_damage(snapshot.file_range_reader(file), size, None, LogFiles({}, {}, bytes, bytes))
             peaks.append(tracemalloc.get_traced_memory()[1])
             tracemalloc.stop()
         assert found == ""
@@ -596,7 +596,7 @@ def test_an_intact_database_stays_on_its_host(pasts, hosts):
     hosts.add(pasts())
     survey, sent, run = hosts.surveyed(), [], hosts.transport.run
     hosts.transport.run = lambda *asked: sent.append(run(*asked)) or sent[-1]
-    assert examined(survey, hosts.transport, RecoverOptions(), ReadCache()) == survey
+    assert check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), ReadCache()) == survey
     assert sum(len(result.stdout) for result in sent) < 100_000 < survey.nodes[0].db.size / 5
 
 
@@ -618,7 +618,7 @@ def test_a_database_is_checked_again_only_after_a_write_or_a_reboot(pasts, hosts
     [node] = survey.nodes
 
     def checks(**changed):
-        examined(replace(survey, nodes=(replace(node, **changed),)), hosts.transport, RecoverOptions(), memory)
+        check_files_and_compare_hashes(replace(survey, nodes=(replace(node, **changed),)), hosts.transport, RecoverOptions(), memory)
         return hosts.transport.names.count("tree-check")
 
     assert [checks(), checks(db=replace(node.db, txid=node.db.txid + 1))] == [1, 1]
@@ -629,9 +629,9 @@ def test_a_database_is_checked_again_only_after_a_write_or_a_reboot(pasts, hosts
 def test_a_check_ahead_saves_the_later_one_only_for_an_intact_database(pasts, hosts, is_damaged):
     hosts.add(pasts(), *[damage.middle_leaf_short] * is_damaged)
     survey, memory = hosts.surveyed(), ReadCache()
-    salvage.check_ahead(survey, transport=hosts.transport, memory=memory)
+    salvage.precheck_databases(survey, transport=hosts.transport, cache=memory)
     assert hosts.transport.names.count("tree-check") == 1
-    [node] = examined(survey, hosts.transport, RecoverOptions(), memory).nodes
+    [node] = check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), memory).nodes
     assert bool(node.damage) is is_damaged
     assert (hosts.transport.names.count("tree-check") > 1) is is_damaged
 
@@ -642,7 +642,7 @@ def test_the_tree_check_on_the_host_agrees_with_the_local_walk(pasts, tmp_path, 
     past, path, rng, outcomes = pasts(), tmp_path / "db", random.Random(1), Counter()
     good, db = past.commits[-1].read_bytes(), damage.facts_of(past.commits[-1])
     reader, wanted = NodeReader(Host("n1", "127.0.0.1"), LocalTransport()), {b"/k/00300", b"/k/00210", b"/k/none"}
-    meta, pages = bbolt.read_meta(snapshot.reader(io.BytesIO(good))), damage.key_pages(past.commits[-1])
+    meta, pages = bbolt.read_meta(snapshot.file_range_reader(io.BytesIO(good))), damage.key_pages(past.commits[-1])
     kinds = ([meta.root], [page for page, leaf in pages if not leaf], [page for page, leaf in pages if leaf])
     for _ in range(cases):
         page, content = rng.choice(rng.choice(kinds)) * damage.PAGE, bytearray(good)
@@ -655,10 +655,10 @@ def test_the_tree_check_on_the_host_agrees_with_the_local_walk(pasts, tmp_path, 
         path.write_bytes(content)
         here = there = None
         with suppress(FormatError):
-            here = integrity.walk(snapshot.reader(io.BytesIO(content)), db, wanted)
-        rows = reader.read(intact_rows(str(path), meta, integrity.gapless_above(db), wanted))
+            here = integrity.verify_page_tree(snapshot.file_range_reader(io.BytesIO(content)), db, wanted)
+        rows = reader.read(verify_tree_and_read_rows(str(path), meta, integrity.compaction_floor(db), wanted))
         with suppress(FormatError):
-            there = integrity.intact_tree(rows, wanted) if rows is not None else None
+            there = integrity.build_intact_tree(rows, wanted) if rows is not None else None
         assert there == (None if here is None or here.missing else here)
         outcomes[there is None] += 1
     assert outcomes[True] and outcomes[False]
@@ -697,10 +697,10 @@ def test_an_undamaged_member_is_never_called_damaged(version, tmp_path, hosts):
             for _ in range(rng.randint(1, 120)):
                 busy_client(damage.Client(cluster), rng)
             cluster.stop(cluster.nodes[0], rng.choice((signal.SIGKILL, signal.SIGTERM)))
-            assert local.inspect(cluster.nodes[0].data).damage == ""
+            assert local.inspect_path(cluster.nodes[0].data).damage == ""
             hosts.members["n1"] = cluster.nodes[0].data / "member"
             assert hosts.examine().damage == "" and "snapshot-fetch" not in hosts.transport.names
-        assert local.inspect(cluster.nodes[0].data).db.revision > 100
+        assert local.inspect_path(cluster.nodes[0].data).db.revision > 100
 
 
 # --- random damage ---
@@ -742,7 +742,7 @@ def outcome_of(pasts, directory, seed, version, history):
     all_there = intact_wal and has_base
     node = hosts.examine(accept_damage=rng.random() < 0.5)
     # The walk on the host must never pass what the walk here does not.
-    assert node.damage or not (member / "snap/db").exists() or local.inspect(member).damage == "", f"seed {seed}"
+    assert node.damage or not (member / "snap/db").exists() or local.inspect_path(member).damage == "", f"seed {seed}"
     ahead = node.log is not None and node.db is not None and node.db.consistent_index > node.log.last.index
     if (node.damage and node.pair is None) or node.log is None or ahead:
         assert not all_there, f"seed {seed} is refused, though a base and the WAL hold every write"
@@ -804,4 +804,4 @@ def test_the_cluster_version_identifies_37_until_the_storage_version_is_written(
     behind = replace(
         node.db, consistent_index=node.log.snapshot.index, storage_version=storage, cluster_version=cluster
     )
-    assert ("behind its .snap" in visible_damage(node.log, behind)) is is_damaged
+    assert ("behind its .snap" in describe_obvious_damage(node.log, behind)) is is_damaged

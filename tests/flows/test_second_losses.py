@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.data_advice import rebuild_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -36,7 +36,7 @@ def off(number: int) -> NodeFacts:
 
 def judged(seen: Survey, *dead: str) -> Diagnosis:
     wish = RecoverOptions(frozenset(dead))
-    return diagnose(close_stale(seen, wish), wish)
+    return diagnose(mark_stale_runs_finished(seen, wish), wish)
 
 
 def kept(run: str, survivor: str, kind: str = "reset", **more: object) -> RunDir:

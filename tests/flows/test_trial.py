@@ -16,7 +16,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows import trial
-from fleetrecover.records.journal import past_runs, read_events
+from fleetrecover.records.journal import read_past_runs, read_events
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport
@@ -41,7 +41,7 @@ def _held(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
 
 def tried(found: Survey) -> list[trial.Trial]:
     events: Any = SimpleNamespace(note=lambda _: None)
-    return trial.try_all(found, diagnose(found, RecoverOptions()), FakeTransport({}), events, sleep=lambda _: None)
+    return trial.trial_boot_candidates(found, diagnose(found, RecoverOptions()), FakeTransport({}), events, sleep=lambda _: None)
 
 
 def test_a_trial_returns_revision_keys_and_hash_and_is_journaled(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -49,7 +49,7 @@ def test_a_trial_returns_revision_keys_and_hash_and_is_journaled(monkeypatch: py
     monkeypatch.setattr(Driver, "run_action", lambda *_: None)
     [one] = tried(lost())
     assert (one.node, one.revision, one.keys, one.hash, one.error) == ("etcd1", 7, 3, 99, None)
-    [run] = past_runs()
+    [run] = read_past_runs()
     assert (run.command, run.outcome) == ("diagnose --trial", "tried")
     assert read_events(run.path)[0]["candidates"] == ["etcd1"]
 
@@ -71,7 +71,7 @@ def test_a_trial_writes_no_journal_if_another_run_holds_the_lock(monkeypatch: py
     monkeypatch.setattr(trial, "lock_nodes", taken)
     with pytest.raises(Held):
         tried(lost())
-    assert list(past_runs()) == []
+    assert list(read_past_runs()) == []
 
 
 def test_an_interrupted_trial_is_journaled_as_stopped(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -81,11 +81,11 @@ def test_an_interrupted_trial_is_journaled_as_stopped(monkeypatch: pytest.Monkey
     monkeypatch.setattr(trial, "fan_out", interrupted)
     with pytest.raises(KeyboardInterrupt):
         tried(lost())
-    [run] = past_runs()
+    [run] = read_past_runs()
     assert run.outcome == "stopped"
 
 
 def test_a_trial_without_a_candidate_is_refused() -> None:
     with pytest.raises(Refused, match="nothing to test"):
         tried(survey(node(1, containers=()), node(2, reachable=False), node(3, reachable=False)))
-    assert list(past_runs()) == []
+    assert list(read_past_runs()) == []

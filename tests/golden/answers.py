@@ -157,29 +157,29 @@ Asked = tuple[Any, ...]
 
 
 def _evidence() -> Iterator[Asked]:
-    signs = evidence.signs("/d/member")
+    signs = evidence.read_last_write_times("/d/member")
     yield "signs", signs, "17 db\n18 0.wal\n"
     yield "signs odd", signs, "17\n db\nx db\n19 a b\n\n"
-    kept = evidence.kept_files("/d/member")
+    kept = evidence.list_backup_files("/d/member")
     yield "kept_files", kept, "64 wal/0.wal\n5 snap/a b\n"
     yield "kept_files absent", kept, "absent\n"
     yield "kept_files empty", kept, ""
     yield "kept_files odd", kept, "64\nx wal/0.wal\n 5\nabsent\n7 y\n"
-    made = evidence.made("/d/member")
+    made = evidence.read_wal_creation_time("/d/member")
     for said in ("1700000000\n", "0\n", "", "-\n", "17.5\n"):
         yield f"made {said.strip() or 'nothing'}", made, said, 1 if not said else 0
-    two = evidence.certificates(
+    two = evidence.read_certificate_files(
         [evidence.CertificateFiles("/c", "/k", "/ca"), evidence.CertificateFiles("/c2", "", "")]
     )
     one = "cert={}\nca={}\nkey={}\nstate=there\nstate=hidden\nstate=what\n"
     pem = base64.b64encode(b"PEM").decode()
     yield "certificates", two, one.format(pem, "", "ab12") + one.format("not base64!", pem, "")
     yield "certificates cut off", two, one.format(pem, pem, "ab12") + "cert=\nca=\n"
-    ports = evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "10.0.0.2", 2380), ("n3", "10.0.0.3", 2380)])
+    ports = evidence.probe_tcp_ports([("n1", "10.0.0.1", 2380), ("n2", "10.0.0.2", 2380), ("n3", "10.0.0.3", 2380)])
     yield "ports", ports, "1 refused\n0 open\n2 silent\n"
     yield "ports odd", ports, "0 what\n1 unknown\nopen\n7 open\n"
-    yield "starters", supervisors.starters(), UNITS
-    yield "starters none", supervisors.starters(), ""
+    yield "starters", supervisors.find_supervisors(), UNITS
+    yield "starters none", supervisors.find_supervisors(), ""
 
 
 def _probes() -> Iterator[Asked]:
@@ -189,26 +189,26 @@ def _probes() -> Iterator[Asked]:
     yield "machine no nanoseconds", machine, "clock=17.N\nuid=1000\nodd\n"
     yield "machine other", machine, "clock=17.%N\n"
     yield "machine nothing", machine, ""
-    yield "cli_version", containers.cli_version("docker"), " 20.10\n"
+    yield "cli_version", containers.read_runtime_version("docker"), " 20.10\n"
     inspects = (("", json.dumps(BEFORE)), (" none", "[]"), (" nothing", ""), (" odd", "{}"), (" no objects", "[1]"))
     for label, said in inspects:
-        yield f"containers{label}", containers.containers("docker", "etcd"), said
-        yield f"container_state{label}", containers.container_state("docker", "etcd"), said, 1
-        yield f"images{label}", containers.images("docker", ["x"]), said
+        yield f"containers{label}", containers.inspect_etcd_containers("docker", "etcd"), said
+        yield f"container_state{label}", containers.inspect_container("docker", "etcd"), said, 1
+        yield f"images{label}", containers.inspect_images("docker", ["x"]), said
     yield (
         "containers of an odd shape",
-        containers.containers("docker", "etcd"),
+        containers.inspect_etcd_containers("docker", "etcd"),
         '[{"Id": "x", "Config": {"Labels": []}}]',
     )
-    yield "engine_info", containers.engine_info("docker"), '{"ID": "x"}'
+    yield "engine_info", containers.read_engine_info("docker"), '{"ID": "x"}'
     labelled = '[{"Id": "x", "Config": {"Labels": {"a": "b"}}, "State": {"Status": "dead"}}]'
-    yield "container_state labelled", containers.container_state("docker", "etcd"), labelled
+    yield "container_state labelled", containers.inspect_container("docker", "etcd"), labelled
     for odd in ('[{"Id": "x", "State": 5}]', '[{"Id": "x", "HostConfig": []}]', '[{"Id": "x", "Config": "y"}]'):
-        yield f"containers {odd}", containers.containers("docker", "etcd"), odd
-    yield "engine_info odd", containers.engine_info("docker"), "nothing", 1
-    yield "has_image", containers.has_image("docker", "x"), "sha256:1\n"
-    yield "has_image not", containers.has_image("docker", "x"), "\n", 1
-    yield "container_logs", containers.container_logs("docker", "etcd"), "a\nb\n"
+        yield f"containers {odd}", containers.inspect_etcd_containers("docker", "etcd"), odd
+    yield "engine_info odd", containers.read_engine_info("docker"), "nothing", 1
+    yield "has_image", containers.read_image_id("docker", "x"), "sha256:1\n"
+    yield "has_image not", containers.read_image_id("docker", "x"), "\n", 1
+    yield "container_logs", containers.read_container_logs("docker", "etcd"), "a\nb\n"
     yield "missing_files", p.missing_files(["/a"]), "/a\n/b c\n"
     yield "data_listing", p.data_listing("/d"), LISTING
     yield "data_listing wal apart", p.data_listing("/d", "/fast/wal"), APART
@@ -223,7 +223,7 @@ def _probes() -> Iterator[Asked]:
     yield "wal_file empty", p.wal_file("/f"), b"", 0, "4096 0 plain\n"
     for header in ("8 4 plain", "3 8 plain", "x 3 plain", "8 3", "-1 -1 plain", ""):
         yield f"wal_file {header!r}", p.wal_file("/f"), b"abc", 0, header
-    ranges = p.ranges("/f", [(0, 15), (15, 15)])
+    ranges = p.iter_child_key_ranges("/f", [(0, 15), (15, 15)])
     yield "ranges", ranges, f"{PACKED.hex()}\n{gzip.compress(b'', mtime=0).hex()}\n"
     yield "ranges too few", ranges, f"{PACKED.hex()}\n"
     yield "member_files", p.member_files("/m"), "64 wal/0.wal\n7 snap/a b\n"
@@ -231,14 +231,14 @@ def _probes() -> Iterator[Asked]:
 
 
 def _etcdctl() -> Iterator[Asked]:
-    yield "Etcdctl.status", CTL.status(), json.dumps([{"Endpoint": "e", "Status": STATUS}])
-    yield "Etcdctl.status nothing", CTL.status(), "[]"
-    yield "Etcdctl.members", CTL.members(), json.dumps(MEMBERS)
+    yield "Etcdctl.status", CTL.query_status(), json.dumps([{"Endpoint": "e", "Status": STATUS}])
+    yield "Etcdctl.status nothing", CTL.query_status(), "[]"
+    yield "Etcdctl.members", CTL.list_members(), json.dumps(MEMBERS)
     alarms = {"header": {}, "alarms": [{"memberID": 0xBEEF, "alarm": 1}, {"memberID": 2, "alarm": 2}]}
-    yield "Etcdctl.alarms", CTL.alarms(), json.dumps(alarms)
+    yield "Etcdctl.alarms", CTL.list_alarms(), json.dumps(alarms)
     hashed = {"header": STATUS["header"], "hash": 7, "compact_revision": 3}
     yield "Etcdctl.hashkv", CTL.hashkv(30), json.dumps([{"Endpoint": "e", "HashKV": hashed}])
-    yield "Etcdctl.key_count", CTL.key_count(), '{"header": {}, "count": 41}'
+    yield "Etcdctl.key_count", CTL.count_keys(), '{"header": {}, "count": 41}'
     for said, code, error in (
         ("e is healthy: took = 2ms", 0, ""),
         ("", 0, "e is healthy: took = 2ms"),
@@ -247,7 +247,7 @@ def _etcdctl() -> Iterator[Asked]:
         ("", 1, "e is unhealthy: failed to commit proposal: Active Alarm(s): NOSPACE"),
         ("", 1, "e is unhealthy: failed to commit proposal: context deadline exceeded"),
     ):
-        yield f"Etcdctl.health {code} {said or error or 'nothing'}", CTL.health(), said, code, error
+        yield f"Etcdctl.health {code} {said or error or 'nothing'}", CTL.query_health(), said, code, error
 
 
 def _snapshots() -> Iterator[Asked]:
@@ -267,23 +267,23 @@ def _snapshots() -> Iterator[Asked]:
     for said in ("17\n", ""):
         yield f"file_size {said.strip() or 'nothing'}", s.file_size("/f"), said
         yield f"last_written {said.strip() or 'nothing'}", s.last_written("/m"), said
-    tool = restore.restore_tool("docker", "etcd:v3")
+    tool = restore.detect_restore_tool("docker", "etcd:v3")
     yield "restore_tool", tool, "tool=etcdutl\nbumps=1\nversion= 3.5.16 \n"
     yield "restore_tool old", tool, "tool=etcdctl\n"
     yield "restore_tool none", tool, "tool=none\nversion=1\n"
     note = '{"token": "t"}'
-    state = restore.restore_state(RunPaths("/k", "r1"))
+    state = restore.read_restore_progress(RunPaths("/k", "r1"))
     yield (
         "restore_state",
         state,
         f"part=snapshot.db\npart=adopted\nstopped=a\nstopped=b\nnote={note}\ntrial={note}\nodd\n",
     )
     yield "restore_state nothing", state, ""
-    neighbours = restore.neighbours("docker", ["x"])
+    neighbours = restore.inspect_dependents("docker", ["x"])
     yield "neighbours", neighbours, "/a id running always 2026 3\n/b id exited 2026 0\n/c id\n"
-    yield "scheduler", schedule.scheduler("docker"), "systemd\n"
-    yield "scheduler nothing", schedule.scheduler("docker"), "\n"
-    status = schedule.schedule_status(schedule.SchedulePaths("/s"))
+    yield "scheduler", schedule.detect_scheduler("docker"), "systemd\n"
+    yield "scheduler nothing", schedule.detect_scheduler("docker"), "\n"
+    status = schedule.read_schedule_status(schedule.SchedulePaths("/s"))
     full = "installed=1\nmeans=cron\nevery=60\nkeep=6\nfor=7\nlast=8\noutcome=ok\nmessage=m=n\ngood=9\nname=x\nfailures=2\n"
     yield "schedule_status", status, full + "clock=10\nclock=11\n"
     yield "schedule_status nothing", status, "last=0\ngood=\n"
@@ -291,13 +291,13 @@ def _snapshots() -> Iterator[Asked]:
 
 
 def _other_runtimes() -> Iterator[Asked]:
-    listing, text = pods.listing(), base64.b64encode(b"kind: Pod").decode()
+    listing, text = pods.list_manifests(), base64.b64encode(b"kind: Pod").decode()
     yield "pods.listing", listing, f"containerd 1 2\nfile 1 0 1f 17 {text} etcd.yaml\nfile 0 1 2e 18 {text} a b.yaml\n"
     yield "pods.listing nothing runs", listing, f"CRI-O 0 0\nfile 1 0 1f 17 {text} etcd.yaml\n"
-    yield "pods.has_image", pods.has_image("etcd:1"), "sha256:1\n"
-    yield "pods.has_image not", pods.has_image("etcd:1"), "\n"
-    yield "programs.has", programs.has("/usr/bin/etcd:v3.5.30"), "/usr/bin/etcd:v3.5.30\n"
-    yield "programs.has not", programs.has("/usr/bin/etcd:v3.5.30"), ""
+    yield "pods.has_image", pods.read_image_digest("etcd:1"), "sha256:1\n"
+    yield "pods.has_image not", pods.read_image_digest("etcd:1"), "\n"
+    yield "programs.has", programs.probe_etcd_binary("/usr/bin/etcd:v3.5.30"), "/usr/bin/etcd:v3.5.30\n"
+    yield "programs.has not", programs.probe_etcd_binary("/usr/bin/etcd:v3.5.30"), ""
 
 
 def told(probe: Probe[Any], said: str | bytes, code: int = 0, error: str = "") -> str:
@@ -315,9 +315,9 @@ def told(probe: Probe[Any], said: str | bytes, code: int = 0, error: str = "") -
 def _plain(value: Any) -> Any:
     """Sets in an order of their own would be told otherwise each time."""
     if isinstance(value, RestoreState):
-        return (value.note, sorted(value.parts), value.stopped, value.trial, value.restored, value.adopted)
+        return (value.note, sorted(value.parts), value.stopped, value.trial, value.is_staged, value.is_installed)
     if isinstance(value, snapshots.Digest):
-        return (value, "sound" if value.sound else "not sound")
+        return (value, "sound" if value.has_valid_checksum else "not sound")
     return value
 
 

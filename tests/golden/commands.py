@@ -117,8 +117,8 @@ def _actions() -> Iterator[Made]:
     yield "still_held", a.still_held()
     yield "take_hold", a.take_hold(PLAIN, {"run": "r1"}, "token")
     yield "write_proof", a.write_proof(PLAIN, {"revision": 30})
-    yield "guarded", a.mark(PLAIN, "finished").guarded(PLAIN.hold, "token")
-    yield "guarded ends alone", a.copy_original(PLAIN, "/d", need=5000).guarded(PLAIN.hold, "token")
+    yield "guarded", a.mark(PLAIN, "finished").guard_with_lock(PLAIN.lock_dir, "token")
+    yield "guarded ends alone", a.copy_original(PLAIN, "/d", need=5000).guard_with_lock(PLAIN.lock_dir, "token")
 
 
 def _containers() -> Iterator[Made]:
@@ -164,52 +164,52 @@ def _containers() -> Iterator[Made]:
 
 
 def _busy() -> Iterator[Made]:
-    yield "claim", busy.claim("/d.keep/hold", "fence", 60.0, refused=98)
+    yield "claim", busy.claim_busy_marker("/d.keep/hold", "fence", 60.0, refusal_code=98)
     yield (
         "claim odd names",
-        [line for name in ("", "a b/ä_.-" + "x" * 80) for line in busy.claim("/h", name, 7.0, refused=98)],
+        [line for name in ("", "a b/ä_.-" + "x" * 80) for line in busy.claim_busy_marker("/h", name, 7.0, refusal_code=98)],
     )
-    yield "clear_stale", busy.clear_stale("/d.keep", "/d.keep/hold")
-    yield "mark_of", busy.mark_of("/d.keep/hold")
-    yield "old_mark_of", busy.old_mark_of("/d.keep/hold")
+    yield "clear_stale", busy.clear_stale_marker("/d.keep", "/d.keep/hold")
+    yield "mark_of", busy.busy_marker_path("/d.keep/hold")
+    yield "old_mark_of", busy.legacy_busy_marker_path("/d.keep/hold")
 
 
 def _etcdctl() -> Iterator[Made]:
     for odd, ctl in (("", CTL), (" plain", BARE)):
-        yield f"Etcdctl.question{odd}", ctl.question("get", ["get", SHELL_ODD])
-        yield f"Etcdctl.question no json{odd}", ctl.question("get", ["get", "k"], timeout=7, json=False)
-        yield f"Etcdctl.status{odd}", ctl.status()
-        yield f"Etcdctl.health{odd}", ctl.health()
-    yield "Etcdctl.status patient", CTL.status(9)
-    yield "Etcdctl.health patient", CTL.health(9)
-    yield "insisting", etcdctl.insisting(CTL.health().command, unless=etcdctl.ALARMED)
-    yield "Etcdctl.members", CTL.members()
-    yield "Etcdctl.alarms", CTL.alarms()
+        yield f"Etcdctl.question{odd}", ctl.build_query("get", ["get", SHELL_ODD])
+        yield f"Etcdctl.question no json{odd}", ctl.build_query("get", ["get", "k"], timeout=7, json=False)
+        yield f"Etcdctl.status{odd}", ctl.query_status()
+        yield f"Etcdctl.health{odd}", ctl.query_health()
+    yield "Etcdctl.status patient", CTL.query_status(9)
+    yield "Etcdctl.health patient", CTL.query_health(9)
+    yield "insisting", etcdctl.with_retries_on_node(CTL.query_health().command, final_error=etcdctl.ALARMED)
+    yield "Etcdctl.members", CTL.list_members()
+    yield "Etcdctl.alarms", CTL.list_alarms()
     yield "Etcdctl.hashkv", CTL.hashkv(30)
     yield "Etcdctl.hash_keys", CTL.hash_keys(30)
-    yield "Etcdctl.key_count", CTL.key_count()
-    yield "Etcdctl.add", CTL.add("n2", ["https://b:2380", "https://c:2380"], learner=False)
-    yield "Etcdctl.add learner", CTL.add("n2", ["https://b:2380"], learner=True)
-    yield "Etcdctl.remove", CTL.remove(0xBEEF)
-    yield "Etcdctl.update", CTL.update(0xBEEF, ["https://b:2380", "https://c:2380"])
-    yield "Etcdctl.promote", CTL.promote(0xBEEF)
-    yield "Etcdctl.revision", CTL.revision()
-    yield "Etcdctl.keys_from", CTL.keys_from(b"/registry/", 100)
-    yield "Etcdctl.values_from", CTL.values_from(b"/registry/", 100, 500)
-    yield "Etcdctl.disarm", CTL.disarm()
-    yield "transaction", history.transaction(CTL, "read-keys")
+    yield "Etcdctl.key_count", CTL.count_keys()
+    yield "Etcdctl.add", CTL.add_member("n2", ["https://b:2380", "https://c:2380"], learner=False)
+    yield "Etcdctl.add learner", CTL.add_member("n2", ["https://b:2380"], learner=True)
+    yield "Etcdctl.remove", CTL.remove_member(0xBEEF)
+    yield "Etcdctl.update", CTL.update_peer_urls(0xBEEF, ["https://b:2380", "https://c:2380"])
+    yield "Etcdctl.promote", CTL.promote_learner(0xBEEF)
+    yield "Etcdctl.revision", CTL.query_revision()
+    yield "Etcdctl.keys_from", CTL.list_keys_from(b"/registry/", 100)
+    yield "Etcdctl.values_from", CTL.read_values_from(b"/registry/", 100, 500)
+    yield "Etcdctl.disarm", CTL.disarm_alarms()
+    yield "transaction", history.build_txn_command(CTL, "read-keys")
     yield "create_keys", history.create_keys(CTL)
 
 
 def _evidence() -> Iterator[Made]:
     files = evidence.CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
-    yield "certificates", evidence.certificates([files])
-    yield "notable_lines", symptoms.notable_lines(containers.container_logs("docker", "etcd").command)
-    log = containers.container_logs("docker", "etcd").command
-    yield "with_log_file", symptoms.with_log_file(log, SHELL_ODD, 50)
-    yield "with_last_cleaned_run", symptoms.with_last_cleaned_run(log)
-    yield "flush_times", symptoms.flush_times("https://127.0.0.1:2379", files)
-    yield "stoppers", symptoms.stoppers()
+    yield "certificates", evidence.read_certificate_files([files])
+    yield "notable_lines", symptoms.read_notable_log_lines(containers.read_container_logs("docker", "etcd").command)
+    log = containers.read_container_logs("docker", "etcd").command
+    yield "with_log_file", symptoms.read_log_and_file(log, SHELL_ODD, 50)
+    yield "with_last_cleaned_run", symptoms.read_log_and_last_clean_time(log)
+    yield "flush_times", symptoms.query_flush_times("https://127.0.0.1:2379", files)
+    yield "stoppers", symptoms.find_what_stops_etcd()
     yield "last_exit", _stops.read_last_unit_exit("k3s")
     yield "pod_stops", _stops.read_pod_stop_causes()
     yield "leads_nowhere", _hosts.probe_address_unreachable("10.0.0.9", 2380)
@@ -219,32 +219,32 @@ def _evidence() -> Iterator[Made]:
     yield "listen", _peer_port.listen_on_port(2380, 2)
     peer_files = evidence.CertificateFiles("/peer.pem", "/peer-key.pem", "/ca.pem")
     yield "query_port", _peer_port.query_port("10.0.0.2", 2380, "/members", peer_files, needs_tls=True)
-    yield "foreign_files", symptoms.foreign_files("etcd", [SHELL_ODD], ["/key.pem"])
+    yield "foreign_files", symptoms.find_files_not_owned_by("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
-        yield f"kept_files{odd}", evidence.kept_files("/d/member", wal)
-        yield f"made{odd}", evidence.made("/d/member", wal)
-        yield f"signs{odd}", evidence.signs("/d/member", wal)
-    yield "launcher", causes.launcher(["crio", "containerd"])
-    yield "kubelet_error", causes.kubelet_error("/var/lib/rancher/rke2/server")
-    yield "pod_setup", causes.pod_setup()
-    yield "traces", search.traces()
-    yield "rancher etcd_on", rancher.etcd_on(SHELL_ODD, {})
-    yield "rancher has_member_data", rancher.has_member_data()
-    yield "changed_since_start", causes.changed_since_start(["/ca.pem", SHELL_ODD], None)
-    yield "kubeadm_certificates", causes.kubeadm_certificates()
-    yield "local_addresses", evidence.local_addresses()
-    yield "host_addresses", evidence.host_addresses()
-    yield "other_databases", evidence.other_databases("/d", ["/m", SHELL_ODD])
-    yield "ports", evidence.ports([("n1", "10.0.0.1", 2380), ("n2", "::1", 2380)])
+        yield f"kept_files{odd}", evidence.list_backup_files("/d/member", wal)
+        yield f"made{odd}", evidence.read_wal_creation_time("/d/member", wal)
+        yield f"signs{odd}", evidence.read_last_write_times("/d/member", wal)
+    yield "launcher", causes.read_launcher_state(["crio", "containerd"])
+    yield "kubelet_error", causes.read_rke2_kubelet_error("/var/lib/rancher/rke2/server")
+    yield "pod_setup", causes.read_pod_setup()
+    yield "traces", search.find_etcd_processes_and_units()
+    yield "rancher etcd_on", rancher.read_rancher_etcd_process(SHELL_ODD, {})
+    yield "rancher has_member_data", rancher.probe_default_member_data()
+    yield "changed_since_start", causes.probe_changed_since_start(["/ca.pem", SHELL_ODD], None)
+    yield "kubeadm_certificates", causes.read_kubeadm_certificates()
+    yield "local_addresses", evidence.read_local_addresses()
+    yield "host_addresses", evidence.read_host_addresses()
+    yield "other_databases", evidence.find_other_databases("/d", ["/m", SHELL_ODD])
+    yield "ports", evidence.probe_tcp_ports([("n1", "10.0.0.1", 2380), ("n2", "::1", 2380)])
 
 
 def _managers() -> Iterator[Made]:
-    yield "starters", supervisors.starters()
+    yield "starters", supervisors.find_supervisors()
 
 
 def _probes() -> Iterator[Made]:
-    yield "stamps", probes.stamps("/d/member")
-    yield "stamps wal apart", probes.stamps("/d/member", "/fast/wal")
+    yield "stamps", probes.read_file_stamps("/d/member")
+    yield "stamps wal apart", probes.read_file_stamps("/d/member", "/fast/wal")
     p = probes
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"data_listing{odd}", p.data_listing("/d", wal)
@@ -253,63 +253,63 @@ def _probes() -> Iterator[Made]:
     yield "file_bytes", p.file_bytes(SHELL_ODD)
     yield "file_bytes bounded", p.file_bytes("/f", 100)
     yield "machine", p.machine()
-    yield "missing_programs", node_programs.missing_programs()
-    yield "api_server", kubernetes.api_server()
-    yield "controller_manager", kubernetes.controller_manager()
+    yield "missing_programs", node_programs.find_missing_programs()
+    yield "api_server", kubernetes.query_api_server()
+    yield "controller_manager", kubernetes.read_controller_manager_state()
     yield "pause_controllers", kubernetes.pause_controllers("fleetrecover undelete --namespace shop")
     yield "renew_pause", kubernetes.renew_pause("token")
     yield "resume_controllers", kubernetes.resume_controllers()
-    yield "root_pages", history.root_pages(SHELL_ODD)
-    yield "encryption_keys", kubernetes.encryption_keys("docker")
+    yield "root_pages", history.read_meta_and_root_pages(SHELL_ODD)
+    yield "encryption_keys", kubernetes.read_encryption_key_names("docker")
     yield "missing_files", p.missing_files(["/a", SHELL_ODD])
-    yield "ranges", p.ranges("/f", [(0, 1000), (4096, 5)])
+    yield "ranges", p.iter_child_key_ranges("/f", [(0, 1000), (4096, 5)])
     yield (
         "restart_policy",
         [
-            inspect.restart_policy({"HostConfig": {"RestartPolicy": {"Name": name, "MaximumRetryCount": count}}})
+            inspect.restart_policy_from_inspect({"HostConfig": {"RestartPolicy": {"Name": name, "MaximumRetryCount": count}}})
             for name, count in (("on-failure", 5), ("on-failure", 0), ("always", 5), ("", 0))
         ],
     )
-    yield "restart_policy of nothing", [inspect.restart_policy(each) for each in ({}, {"HostConfig": None})]
+    yield "restart_policy of nothing", [inspect.restart_policy_from_inspect(each) for each in ({}, {"HostConfig": None})]
     yield "wal_file", p.wal_file("/f")
     yield "wal_outline", p.wal_outline("/f.wal")
     yield "wal_outlines", p.wal_outlines("/f.wal", 0, "/g.wal")
     yield "database_pages", p.database_pages("/f", [(0, 80)])
     yield "work_dir", p.work_dir("/w")
-    yield "file_times", history.file_times(SHELL_ODD)
-    yield "etcd_is_working", activity.etcd_is_working()
-    yield "written", activity.written(SHELL_ODD)
-    yield "is_root", login_shell.is_root()
-    yield "sudo_asks", login_shell.sudo_asks()
-    yield "engine_offer", login_shell.engine_offer("docker")
+    yield "file_times", history.read_file_times(SHELL_ODD)
+    yield "etcd_is_working", activity.probe_etcd_activity()
+    yield "written", activity.read_disk_usage(SHELL_ODD)
+    yield "is_root", login_shell.probe_root_access()
+    yield "sudo_asks", login_shell.probe_sudo_needs_password()
+    yield "engine_offer", login_shell.probe_root_via_engine("docker")
 
 
 def _bump() -> Iterator[Made]:
-    yield "content", bump.content(CTL)
-    yield "content of a large database on 3.7", bump.content(CTL, values=False, pages=9, from_index=True)
-    yield "write_record", bump.write_record(PLAIN, "partial", {"revision": 7})
-    yield "read_record", bump.read_record(PLAIN)
-    yield "snapshot_index", bump.snapshot_index(PLAIN, "partial")
+    yield "content", bump.hash_unleased_keys(CTL)
+    yield "content of a large database on 3.7", bump.hash_unleased_keys(CTL, values=False, pages=9, from_index=True)
+    yield "write_record", bump.write_bump_record(PLAIN, "partial", {"revision": 7})
+    yield "read_record", bump.read_bump_record(PLAIN)
+    yield "snapshot_index", bump.read_latest_snap_index(PLAIN, "partial")
     yield "patch_database", bump.patch_database(PLAIN, "partial", [Patch(4096, b"a\0")])
 
 
 def _peers() -> Iterator[Made]:
     files = evidence.CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
     route = peer_copy.PeerRoute("10.0.0.2", 2380, files, files)
-    yield "has_openssl", peer_copy.has_openssl()
-    yield "receive", peer_copy.receive(PLAIN, "partial", 5000, route)
-    yield "send", peer_copy.send("/d/member", [("snap/db", 0, 4096), ("wal/0.wal", 56, 904)], route)
-    yield "call", election.call(election.ElectionCandidate("https://10.0.0.1:2380", 1, 2, 3, 4, 1, (2380,), files))
+    yield "has_openssl", peer_copy.probe_openssl()
+    yield "receive", peer_copy.receive_from_peer(PLAIN, "partial", 5000, route)
+    yield "send", peer_copy.send_to_peer("/d/member", [("snap/db", 0, 4096), ("wal/0.wal", 56, 904)], route)
+    yield "call", election.trigger_election(election.ElectionCandidate("https://10.0.0.1:2380", 1, 2, 3, 4, 1, (2380,), files))
 
 
 def _salvage() -> Iterator[Made]:
     pair = DataPair(Base(BaseKind.OWN, size=8192, sha256="ab" * 32), ("0.wal", "1.wal"), 512, "00ff", "1.snap")
-    yield "intact_rows", salvage.intact_rows(SHELL_ODD, MetaPage(4096, 3, 9, 7), 5, {b"key"})
-    yield "file_part", salvage.file_part(SHELL_ODD, 10, 20)
-    yield "begin", salvage.begin(PLAIN, 5000)
-    yield "copy_base", salvage.copy_base(PLAIN, SHELL_ODD, 8192)
-    yield "receive_base", salvage.receive_base(PLAIN, 8192)
-    yield "assemble", salvage.assemble(PLAIN, pair, 9000)
+    yield "intact_rows", salvage.verify_tree_and_read_rows(SHELL_ODD, MetaPage(4096, 3, 9, 7), 5, {b"key"})
+    yield "file_part", salvage.read_file_part(SHELL_ODD, 10, 20)
+    yield "begin", salvage.create_salvage_dirs(PLAIN, 5000)
+    yield "copy_base", salvage.copy_base_database(PLAIN, SHELL_ODD, 8192)
+    yield "receive_base", salvage.receive_base_database(PLAIN, 8192)
+    yield "assemble", salvage.assemble_salvaged_data(PLAIN, pair, 9000)
 
 
 PIECES = (
@@ -321,28 +321,28 @@ PIECES = (
 
 def _seed() -> Iterator[Made]:
     for odd, paths in PLACES:
-        yield f"begin{odd}", seed.begin(paths, "partial", ["work", "booted"], need=5000)
+        yield f"begin{odd}", seed.create_staging_dirs(paths, "partial", ["work", "booted"], need=5000)
         yield f"copy_database{odd}", seed.copy_database(paths, "/from/db", "partial", 3_000_000)
-        yield f"receive{odd}", seed.receive(paths, "partial", 3_000_000 + sum(piece.size for piece in PIECES))
-        yield f"settle{odd}", seed.settle(paths, "partial", "/d", PIECES, database=3_000_000)
-        yield f"settle{odd} on the survivor", seed.settle(paths, "partial", "/d", PIECES, source="/from")
-        yield f"throw_away{odd}", seed.throw_away(paths, "work")
+        yield f"receive{odd}", seed.receive_bundle(paths, "partial", 3_000_000 + sum(piece.size for piece in PIECES))
+        yield f"settle{odd}", seed.build_staged_files(paths, "partial", "/d", PIECES, database=3_000_000)
+        yield f"settle{odd} on the survivor", seed.build_staged_files(paths, "partial", "/d", PIECES, source="/from")
+        yield f"throw_away{odd}", seed.remove_temporary_copy(paths, "work")
     yield "copy_database small", seed.copy_database(PLAIN, "/from/db", "partial", 5)
-    yield "contents", seed.contents("/from", [("a", 0, 512)], [("b c", 64, 3_000_000)])
-    yield "settle with zeros", seed.settle(paths, "partial", "/d", PIECES, database=3_000_000, zeros=500)
-    yield "send", seed.send("/from", seed.common(3_000_000, PIECES))
-    yield "send packed", seed.send("/from", seed.common(3_000_000, PIECES), packed=True)
-    yield "receive packed", seed.receive(paths, "partial", 3_000_000, packed=True)
-    yield "fetch", seed.fetch("/from", [("a", 0, 30), ("b", 100, 10)])
-    yield "sample", seed.sample("/from", [("a", 0, 30 << 20), ("b", 100, 10 << 20)], packed=False)
-    yield "has_gzip", seed.has_gzip()
-    yield "noise", seed.noise()
+    yield "contents", seed.read_and_hash_ranges("/from", [("a", 0, 512)], [("b c", 64, 3_000_000)])
+    yield "settle with zeros", seed.build_staged_files(paths, "partial", "/d", PIECES, database=3_000_000, zeros=500)
+    yield "send", seed.send_ranges("/from", seed.ranges_for_every_host(3_000_000, PIECES))
+    yield "send packed", seed.send_ranges("/from", seed.ranges_for_every_host(3_000_000, PIECES), packed=True)
+    yield "receive packed", seed.receive_bundle(paths, "partial", 3_000_000, packed=True)
+    yield "fetch", seed.fetch_ranges("/from", [("a", 0, 30), ("b", 100, 10)])
+    yield "sample", seed.measure_sample_size("/from", [("a", 0, 30 << 20), ("b", 100, 10 << 20)], packed=False)
+    yield "has_gzip", seed.probe_gzip()
+    yield "noise", seed.download_random_sample()
 
 
 def _shell() -> Iterator[Made]:
-    yield "copied", shell.copied("/a", "/b")
+    yield "copied", shell.copy_preferring_reflink("/a", "/b")
     yield "join", shell.join(["a b", "c"])
-    yield "octal", shell.octal(b"a\0")
+    yield "octal", shell.encode_octal_escapes(b"a\0")
     yield "printf", shell.printf(b"a\0")
     yield "printf nothing", shell.printf(b"")
     yield "quote", shell.quote(SHELL_ODD)
@@ -354,57 +354,57 @@ def _shell() -> Iterator[Made]:
 def _snapshots() -> Iterator[Made]:
     s = snapshots
     for odd, paths in PLACES:
-        yield f"adopt_restored{odd}", restore.adopt_restored(paths, "/d")
-        yield f"restore_state{odd}", restore.restore_state(paths)
+        yield f"adopt_restored{odd}", restore.install_restored_data(paths, "/d")
+        yield f"restore_state{odd}", restore.read_restore_progress(paths)
     for odd, tool, by in (
         ("", restore.RestoreTool("etcdctl", False), 0),
         (" raised", restore.RestoreTool("etcdutl", True), 10**9),
     ):
         more: dict[str, Any] = {"size": 1 << 20, "bump": by, "owner": "0:0"}
-        yield f"restore_into{odd}", restore.restore_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
-    yield "boot_proof", restore.boot_proof("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
+        yield f"restore_into{odd}", restore.restore_snapshot_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
+    yield "boot_proof", restore.boot_restored_trial("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
     yield "digest", s.digest("/f", 1 << 20)
-    yield "operating_system", restore.operating_system()
+    yield "operating_system", restore.read_operating_system()
     yield "digest no checksum", s.digest("/f", 1 << 20, checksum=False)
     yield "fetch", s.fetch("/f", 1 << 20)
     yield "file_size", s.file_size("/f")
-    script = schedule.schedule_script("docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400))
+    script = schedule.build_schedule_script("docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400))
     yield "schedule_script", script
     yield (
         "schedule_script plain",
-        schedule.schedule_script("podman", BARE, "etcd-1", "/in/x", "/d/x", WHERE, schedule.Schedule(60, 1)),
+        schedule.build_schedule_script("podman", BARE, "etcd-1", "/in/x", "/d/x", WHERE, schedule.Schedule(60, 1)),
     )
     for means in ("systemd", "cron"):
         yield f"install_schedule {means}", schedule.install_schedule(WHERE, "echo\n", means, 300)
     yield "last_written", s.last_written("/d/member")
     yield "last_written wal apart", s.last_written("/d/member", "/fast/wal")
     yield "listing", s.listing("/opt/rke/etcd-snapshots")
-    yield "neighbours", restore.neighbours("docker", ["kube-apiserver", "x"])
-    yield "neighbours none", restore.neighbours("docker", [])
+    yield "neighbours", restore.inspect_dependents("docker", ["kube-apiserver", "x"])
+    yield "neighbours none", restore.inspect_dependents("docker", [])
     yield "prune_files", s.prune_files(["/a", "/b c"])
     yield "prune_files none", s.prune_files([])
     yield "receive", s.receive("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
-    yield "remove_part", restore.remove_part(PLAIN, "restored", "trial")
+    yield "remove_part", restore.remove_run_subdirs(PLAIN, "restored", "trial")
     yield "remove_schedule", schedule.remove_schedule(WHERE)
-    yield "restore_tool", restore.restore_tool("docker", "etcd:v3")
+    yield "restore_tool", restore.detect_restore_tool("docker", "etcd:v3")
     yield "save_by_copy", s.save_by_copy("docker", CTL, "/in/x", "/w/x", need=5000)
     yield "save_in_data_dir", s.save_in_data_dir(CTL, "/in/x", "/d/x", "/w/x", need=5000)
-    yield "schedule_status", schedule.schedule_status(WHERE)
-    yield "scheduler", schedule.scheduler("docker")
-    yield "start_neighbours", restore.start_neighbours("docker", ["kube-apiserver", "x"])
-    yield "start_neighbours none", restore.start_neighbours("docker", [])
-    yield "stop_neighbours", restore.stop_neighbours("docker", PLAIN, ["kube-apiserver", "x"])
-    yield "systemd_units", [f"{name}:\n{text}" for name, text in schedule.systemd_units(WHERE, 300).items()]
-    yield "write_note", restore.write_note(PLAIN, "restore.json", {"token": "t"})
+    yield "schedule_status", schedule.read_schedule_status(WHERE)
+    yield "scheduler", schedule.detect_scheduler("docker")
+    yield "start_neighbours", restore.start_dependent_containers("docker", ["kube-apiserver", "x"])
+    yield "start_neighbours none", restore.start_dependent_containers("docker", [])
+    yield "stop_neighbours", restore.stop_dependent_containers("docker", PLAIN, ["kube-apiserver", "x"])
+    yield "systemd_units", [f"{name}:\n{text}" for name, text in schedule.build_timer_unit_files(WHERE, 300).items()]
+    yield "write_note", restore.write_run_json_file(PLAIN, "restore.json", {"token": "t"})
 
 
 def _space() -> Iterator[Made]:
     yield "compact", space.compact(CTL, 7)
     yield "defragment", space.defragment(CTL)
-    yield "require_room", space.require_room("/d", 5000)
-    yield "free_kib", space.free_kib("/d")
-    yield "unless_free", space.unless_free("/d", "5000", "exit 69")
+    yield "require_room", space.require_space_to_defragment("/d", 5000)
+    yield "free_kib", space.read_free_kib("/d")
+    yield "unless_free", space.check_free_kib("/d", "5000", "exit 69")
 
 
 def _trial() -> Iterator[Made]:
@@ -414,26 +414,26 @@ def _trial() -> Iterator[Made]:
 
 
 def _pods() -> Iterator[Made]:
-    yield "fence", pods.fence("1f", "etcd", "etcd.fleetrecover-r1")
-    yield "has_image", pods.has_image(SHELL_ODD)
-    yield "inside", [*pods.inside("etcd", [("A", "b c")], ["etcdctl", SHELL_ODD])]
-    yield "let_start", pods.let_start("etcd")
-    yield "set_aside", pods.set_aside("1f", "etcd")
-    yield "listing", pods.listing()
-    yield "listing of one", pods.listing("etcd")
+    yield "fence", pods.fence_pod("1f", "etcd", "etcd.fleetrecover-r1")
+    yield "has_image", pods.read_image_digest(SHELL_ODD)
+    yield "inside", [*pods.build_pod_exec_argv("etcd", [("A", "b c")], ["etcdctl", SHELL_ODD])]
+    yield "let_start", pods.transfer_to_kubelet("etcd")
+    yield "set_aside", pods.deactivate_manifest("1f", "etcd")
+    yield "listing", pods.list_manifests()
+    yield "listing of one", pods.list_manifests("etcd")
     yield "load_image", pods.load_image("etcd:1")
-    yield "logs", pods.logs("etcd", 5)
-    yield "place", pods.place("1f", "etcd", start=True)
-    yield "place stopped", pods.place("1f", "etcd", start=False)
-    yield "quiet", pods.quiet("/d")
-    yield "record", pods.record(PLAIN, ["1f", "2e"], "/d")
-    yield "remove", pods.remove("etcd-quarantine-r1", "r1")
-    yield "remove_kept", pods.remove_kept("1f", "etcd.fleetrecover-r1")
+    yield "logs", pods.read_pod_logs("etcd", 5)
+    yield "place", pods.activate_manifest("1f", "etcd", start=True)
+    yield "place stopped", pods.activate_manifest("1f", "etcd", start=False)
+    yield "quiet", pods.refuse_etcd_using_data("/d")
+    yield "record", pods.record_manifests(PLAIN, ["1f", "2e"], "/d")
+    yield "remove", pods.remove_run_pod("etcd-quarantine-r1", "r1")
+    yield "remove_kept", pods.remove_backup_manifest("1f", "etcd.fleetrecover-r1")
     yield "remove_trials", pods.remove_trials("/d.keep", "trial-")
-    yield "restart", pods.restart("etcd")
+    yield "restart", pods.restart_pod("etcd")
     yield (
         "run",
-        pods.run(
+        pods.run_temporary_container(
             "q",
             "kind: Pod\n",
             "etcd:1",
@@ -444,19 +444,19 @@ def _pods() -> Iterator[Made]:
         ),
     )
     yield "save_image", pods.save_image("etcd:1")
-    yield "run_once", [pods.run_once("etcd:1", ["etcdutl", SHELL_ODD], ("/a", "/b"))]
-    yield "placed", pods.placed(["kube-apiserver", SHELL_ODD])
-    yield "note_dependents", pods.note_dependents(PLAIN, ["kube-apiserver", SHELL_ODD])
+    yield "run_once", [pods.run_image_program_once("etcd:1", ["etcdutl", SHELL_ODD], ("/a", "/b"))]
+    yield "placed", pods.list_active_static_pods(["kube-apiserver", SHELL_ODD])
+    yield "note_dependents", pods.record_running_dependents(PLAIN, ["kube-apiserver", SHELL_ODD])
     yield "restart_dependents", pods.restart_dependents(["kube-apiserver", SHELL_ODD])
-    yield "start", pods.start("etcd")
-    yield "stop", pods.stop("etcd")
-    yield "version", pods.version()
+    yield "start", pods.start_pod("etcd")
+    yield "stop", pods.stop_temporary_container("etcd")
+    yield "version", pods.read_pod_runtime_version()
     yield "write_manifest", pods.write_manifest("etcd", "kind: Pod\n", "the manifest")
 
 
 def _units() -> Iterator[Made]:
-    yield "drop_in", units.drop_in("etcd.service")
-    yield "hold_unit", units.hold_unit(PLAIN, "etcd.service")
+    yield "drop_in", units.blocking_drop_in_path("etcd.service")
+    yield "hold_unit", units.block_unit_start(PLAIN, "etcd.service")
     for remakes in (True, False):
         label = f"release_unit {'makes it anew' if remakes else 'starts it'}"
         yield label, units.release_unit("docker", PLAIN, "etcd.service", "etcd", remakes=remakes)
@@ -484,22 +484,22 @@ def _wal_dir() -> Iterator[Made]:
 
 
 def _distributions() -> Iterator[Made]:
-    yield "configuration", distributions.configuration(SHELL_ODD)
-    yield "server_files", distributions.server_files(SHELL_ODD)
-    yield "readiness", distributions.readiness("k3s", SHELL_ODD, 6443)
-    yield "send_token", distributions.send_token(SHELL_ODD)
-    yield "begin_join", distributions.begin_join(SHELL_ODD, "https://10.0.0.1:6443", "k3s.service")
-    yield "end_join", distributions.end_join(SHELL_ODD, "k3s.service")
-    yield "has", programs.has("/usr/local/bin/etcd:v3.6.4")
-    yield "save", programs.save("/usr/local/bin/etcd:v3.6.4")
-    yield "load", programs.load("/usr/local/bin/etcd:v3.6.4")
-    yield "install", distributions.install("/usr/local/bin", "3.6")
+    yield "configuration", distributions.read_server_config(SHELL_ODD)
+    yield "server_files", distributions.probe_server_files(SHELL_ODD)
+    yield "readiness", distributions.probe_server_readiness("k3s", SHELL_ODD, 6443)
+    yield "send_token", distributions.stream_server_token(SHELL_ODD)
+    yield "begin_join", distributions.write_join_config(SHELL_ODD, "https://10.0.0.1:6443", "k3s.service")
+    yield "end_join", distributions.remove_join_config(SHELL_ODD, "k3s.service")
+    yield "has", programs.probe_etcd_binary("/usr/local/bin/etcd:v3.6.4")
+    yield "save", programs.export_etcd_binaries("/usr/local/bin/etcd:v3.6.4")
+    yield "load", programs.import_etcd_binaries("/usr/local/bin/etcd:v3.6.4")
+    yield "install", distributions.install_etcd_binaries("/usr/local/bin", "3.6")
     yield (
         "members by curl",
-        etcdctl.Etcdctl(Systemd(), "k3s", CTL.endpoint, ("/server/tls/etcd/ca", "c", "k")).members(),
+        etcdctl.Etcdctl(Systemd(), "k3s", CTL.endpoint, ("/server/tls/etcd/ca", "c", "k")).list_members(),
     )
-    yield "keep_bootstrap", distributions.keep_bootstrap(PLAIN, "/s/db/etcd", SHELL_ODD)
-    yield "restore_bootstrap", distributions.restore_bootstrap(services.quiet, PLAIN, "/s/db/etcd", SHELL_ODD)
+    yield "keep_bootstrap", distributions.back_up_bootstrap_files(PLAIN, "/s/db/etcd", SHELL_ODD)
+    yield "restore_bootstrap", distributions.restore_bootstrap_files(services.refuse_open_data_files, PLAIN, "/s/db/etcd", SHELL_ODD)
 
 
 def _services() -> Iterator[Made]:

@@ -10,7 +10,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESET, Certificate, Container, Survey
 from fleetrecover.model import EtcdSettings
-from fleetrecover.planning.undo import make_undo
+from fleetrecover.planning.undo import make_undo_plan
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, finish, planned
@@ -81,7 +81,7 @@ def recovered(fleet: UndoFleet) -> UndoFleet:
 
 def half_undone(fleet: UndoFleet, steps: int) -> UndoFleet:
     """After so many steps of an undo."""
-    plan = make_undo(fleet.survey(), RUN)
+    plan = make_undo_plan(fleet.survey(), RUN)
     fleet.do([step for part in plan.stages for step in part.steps][:steps])
     return fleet
 
@@ -125,11 +125,11 @@ def with_services(survey: Survey) -> Survey:
             return container
         words = [word.replace("/var/lib/rancher/etcd", DATA) for word in container.spec.argv]
         spec = UnitSpec(container.name, tuple(words), policy=container.restart_policy, version="3.4.23")
-        return replace(container, spec=spec, config=EtcdConfig.of(spec))
+        return replace(container, spec=spec, config=EtcdConfig.from_spec(spec))
 
     nodes = tuple(
         replace(
-            node, containers=tuple(served(c) for c in node.containers), cli_version="252" if node.accessible else None
+            node, containers=tuple(served(c) for c in node.containers), cli_version="252" if node.is_accessible else None
         )
         for node in survey.nodes
     )

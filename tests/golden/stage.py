@@ -32,7 +32,7 @@ import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
-from fleetrecover.cluster.losses import Effect, Losses, summarize
+from fleetrecover.cluster.losses import Effect, Losses, summarize_losses
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
@@ -85,7 +85,7 @@ class Nobody:
 
 def alike(situation: Situation) -> Hashes | None:
     """The content hashes of the members that serve."""
-    healthy = [node for node in situation.survey.nodes if node.healthy and node.status is not None]
+    healthy = [node for node in situation.survey.nodes if node.is_healthy and node.status is not None]
     if situation.hashes is not None or not healthy:
         return situation.hashes
     revision = max(node.status.revision for node in healthy if node.status)
@@ -108,7 +108,7 @@ def _observed(situation: Situation) -> Callable[..., Observed]:
     """What only `check` asks for."""
 
     def observe(_fleet: object, _transport: object, survey: Survey, conclusion: Conclusion) -> Observed:
-        at_hand = [node for node in survey.nodes if node.accessible]
+        at_hand = [node for node in survey.nodes if node.is_accessible]
         wanted = {c.image: c.image_id for node in at_hand for c in node.containers}
         images = {n.name: {i: wanted[i] if i in n.images else None for i in wanted} for n in at_hand}
         return Observed(survey, conclusion, images, situation.taken)
@@ -119,7 +119,7 @@ def _observed(situation: Situation) -> Callable[..., Observed]:
 def _compared(_survey: Survey, _transport: object, sources: Any, target: Any, **_options: bool) -> Losses:
     """The same two objects, whichever databases are compared."""
     keys = (b"/registry/deployments/shop/web", b"/registry/secrets/shop/key")
-    return summarize(sources[0].label, target.label, [(key, Effect.REMOVED) for key in keys])
+    return summarize_losses(sources[0].label, target.label, [(key, Effect.REMOVED) for key in keys])
 
 
 def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
@@ -214,5 +214,5 @@ def say(situation: Situation, words: Sequence[str], width: int = 80, height: int
         mock.patch.object(settings, "_consoles", consoles),
         mock.patch.object(fleetrecover.report.console, "print_plan", shown),
     ):
-        code = root.run(list(words))
+        code = root.run_command_line(list(words))
     return Said(" ".join(words), code, screen.getvalue(), plans[-1] if plans else None)

@@ -27,7 +27,7 @@ from fleetrecover.records.results import RecoveryReport
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, make_catalogue
-from fleetrecover.snapshots.prune import superfluous
+from fleetrecover.snapshots.prune import select_expired_snapshots
 from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.snapshots.transfer import Content
@@ -47,7 +47,7 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     gone = ScheduleStatus(False, "", 0, 0, 0, None, "", "", None, "", 0, DAY)
     yield fleetrecover.snapshots.schedule, "remove_schedules", lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3))
     late = datetime(2026, 2, 1, tzinfo=UTC)
-    yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: superfluous(catalogue(), 1, 0, late)
+    yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: select_expired_snapshots(catalogue(), 1, 0, late)
     yield fleetrecover.snapshots.prune, "delete_pruned_snapshots", lambda *_: None
     yield fleetrecover.lab.drill, "require_root", lambda: None
     yield fleetrecover.lab.drill, "run_drill", lambda _recover, _say, **_: _proof()

@@ -23,7 +23,7 @@ from unittest import mock
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.model import SshSettings
-from fleetrecover.util.text import dumps
+from fleetrecover.util.text import dump_safe_json
 from tests.etcd.writers import WalWriter, conf_change, put
 from tests.golden.fleets import lost, recovered, serving, wiped_last
 from tests.golden.stage import RUN, Situation, acted
@@ -190,7 +190,7 @@ def _command(situation: Situation, shot: Shot, directory: Path, *, colours: bool
         stack.enter_context(acted(situation))
         for module, name, instead in exchanged(situation.survey):
             stack.enter_context(mock.patch.object(module, name, instead))
-        return root.run([*([] if colours else ["--no-color"]), *shot.words])
+        return root.run_command_line([*([] if colours else ["--no-color"]), *shot.words])
 
 
 def _journals(directory: Path) -> None:
@@ -201,4 +201,4 @@ def _journals(directory: Path) -> None:
     open_ = [KILLED[0] | {"at": "2026-01-03T03:00:00.000Z", "command": "snapshot restore"}]
     runs = {"r20260101T000000Z-0001": [*KILLED, *RESUMED], RUN: well, "r20260103T030000Z-ffff": open_}
     for run, events in runs.items():
-        (directory / f"{run}.jsonl").write_text("".join(dumps(event) + "\n" for event in events))
+        (directory / f"{run}.jsonl").write_text("".join(dump_safe_json(event) + "\n" for event in events))

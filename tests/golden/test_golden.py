@@ -12,8 +12,8 @@ import pytest
 from rich.cells import cell_len
 
 from fleetrecover import commands
-from fleetrecover.cli.manpage import all_entries
-from fleetrecover.cli.root import program
+from fleetrecover.cli.manpage import list_manual_entries
+from fleetrecover.cli.root import build_click_group
 from tests.golden.answers import answers_text
 from tests.golden.commands import MADE, module_text
 from tests.golden.scenes import names, scene
@@ -69,7 +69,7 @@ def test_terminal_output_matches_its_golden_text(name: str) -> None:
 
 def test_every_command_has_a_golden_terminal_text_or_is_exempt() -> None:
     typed = {" ".join(shot.words[:count]) for shot in SHOTS.values() for count in (1, 2)}
-    commands = {entry.path for entry in all_entries(program()) if not entry.parts}
+    commands = {entry.path for entry in list_manual_entries(build_click_group()) if not entry.parts}
     assert len(commands) > 25
     assert commands - typed == set(NO_SHOTS)
 

@@ -17,7 +17,7 @@ import typer
 
 from fleetrecover.cli import root
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.planning.undo import make_undo
+from fleetrecover.planning.undo import make_undo_plan
 from fleetrecover.steps import Preserve
 from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
@@ -203,7 +203,7 @@ class Person:
         """Do what the command would do. What it would refuse is no hint."""
         if words[0] == "undo":
             states = self.fleet.states if isinstance(self.fleet, RestoreFleet) else {}
-            plan = make_undo(self.fleet.survey(), words[1], states)
+            plan = make_undo_plan(self.fleet.survey(), words[1], states)
             self.fleet.do([step for part in plan.stages for step in part.steps])
         elif words[0] == "snapshot":
             assert isinstance(self.fleet, RestoreFleet)

@@ -8,9 +8,9 @@ import pytest
 from fleetrecover.commands import pods, services
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.node_programs import PROGRAMS
-from fleetrecover.commands.shell import node_script
+from fleetrecover.commands.shell import load_node_script
 from fleetrecover.model import Command
-from fleetrecover.remote.script import OPENING, batch_script
+from fleetrecover.remote.script import OPENING, build_batch_script
 from tests.golden.commands import FILES, MADE
 
 INTENDED = {
@@ -23,12 +23,12 @@ INTENDED = {
 
 
 def scripts():
-    yield "batch", OPENING + batch_script([Command("nothing", "true")]).text.decode()
+    yield "batch", OPENING + build_batch_script([Command("nothing", "true")]).text.decode()
     yield "pods inside", pods._EXEC
     yield "services inside", services.INSIDE
     for each in PROGRAMS:
         if each.substitute:
-            yield f"substitute {each.name}", node_script(each.substitute)
+            yield f"substitute {each.name}", load_node_script(each.substitute)
     for module, made in MADE.items():
         for label, value in made():
             command = value.command if isinstance(value, Action | Probe) else value

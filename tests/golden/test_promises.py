@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RunDir, RunManifest
-from fleetrecover.planning.undo import make_undo
+from fleetrecover.planning.undo import make_undo_plan
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
 from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last
@@ -34,10 +34,10 @@ def test_recover_promises_undo_only_where_it_works(fleet: UndoFleet, works: bool
     assert ("fleetrecover undo" in said(fleet, "recover")) is works
     finish(fleet, RecoverOptions())
     if works:
-        assert make_undo(fleet.survey(), RUN).stages
+        assert make_undo_plan(fleet.survey(), RUN).stages
     else:
         with pytest.raises(Refused):
-            make_undo(fleet.survey(), RUN)
+            make_undo_plan(fleet.survey(), RUN)
 
 
 def test_an_interrupted_repair_is_not_offered_an_undo() -> None:

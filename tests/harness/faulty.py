@@ -229,7 +229,7 @@ def wrap(fault: Fault) -> None:
     """Put the faulty transport in the real one's place, and tell it which step is being done."""
     FaultyTransport.fault = fault
     _put(remote, "open_transport", lambda fleet, *_: FaultyTransport(fleet))
-    do_step = driver.Driver.step
+    do_step = driver.Driver.run_step
 
     def step(self: driver.Driver, one: Any) -> StepResult:
         _here.step, _here.seen = one, False
@@ -238,7 +238,7 @@ def wrap(fault: Fault) -> None:
         finally:
             _here.step = None
 
-    do_together = lane.together
+    do_together = lane.run_batch
 
     def together(driver: Any, several: Sequence[Any]) -> list[StepResult]:
         _here.several = {act.command.name: one for one in several for act in one.actions(driver.rt(one.node))}
@@ -272,7 +272,7 @@ def main(argv: Sequence[str]) -> int:
     """Run the command line in `argv[1:]` with the fault in the file `argv[0]`."""
     wrap(Fault.load(Path(argv[0])))
     try:
-        return root.run(argv[1:])
+        return root.run_command_line(argv[1:])
     except RemoteError as error:
         print(f"fault of the program: {error!r}", file=sys.stderr)
         return 1

@@ -33,10 +33,10 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.etcd.entries import parse_entry
-from fleetrecover.etcd.frames import ENTRY, FRAME, parse_record, span_of
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.frames import ENTRY, FRAME, parse_record, record_span
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
-from fleetrecover.etcd.wal import raise_commit
+from fleetrecover.etcd.wal import build_commit_advance_record
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.etcd import binaries
@@ -329,7 +329,7 @@ def kill(member: Member) -> None:
 
 def examine(version: str, member: Member, directory: Path, tally: Tally) -> Evidence:
     """Read the directory as `inspect` does; then boot a copy of it, its commit raised, and ask for its keys."""
-    seen = inspect(member.data)
+    seen = inspect_path(member.data)
     if not isinstance(seen.log, Log):
         raise RuntimeError(f"{member.name} of etcd {version}: the log cannot be read: {seen.log}")
     revision = getattr(seen.db, "revision", 0)
@@ -340,7 +340,7 @@ def examine(version: str, member: Member, directory: Path, tally: Tally) -> Evid
     copy = Member(member.name, directory / "copy" / member.name, client, peer)
     copy.data.parent.mkdir(exist_ok=True)
     subprocess.run(["cp", "-a", "--sparse=always", str(member.data), str(copy.data)], check=True)
-    append = raise_commit(seen.log)
+    append = build_commit_advance_record(seen.log)
     if append is not None:
         with (copy.data / "member/wal" / append.segment).open("r+b") as file:
             if append.cut:
@@ -393,7 +393,7 @@ def indexes(segments: Sequence[Path]) -> dict[str, int]:
             (frame,) = FRAME.unpack_from(data, offset)
             if frame == 0:
                 break
-            begin, end, after = span_of(frame, offset)
+            begin, end, after = record_span(frame, offset)
             if after > len(data):
                 break
             kind, _, body, span = parse_record(data, begin, end, segment.name)

@@ -28,12 +28,12 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.cluster.members import ClusterMember, logs_needed
+from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes
 from fleetrecover.etcd.bbolt import DbFacts
-from fleetrecover.etcd.local import inspect
+from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.etcd.stores import Differences, differences
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members
+from fleetrecover.lab.rke import parse_version_tuple
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, SeedTarget
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
@@ -96,7 +96,7 @@ def run_history(version: str, size: int, dice: random.Random, control: bool = Fa
 def reseed(world: World, acknowledged: set[str], control: bool) -> None:
     """Lose disks, choose, make every host's data by the product's code, start, and judge."""
     voters = [member for member in world.members if member.name != "learner"]
-    needed = logs_needed(len(voters))
+    needed = logs_needed_for_all_writes(len(voters))
     readable = world.dice.sample(voters, needed - 1 if control else world.dice.randint(needed, len(voters)))
     readable += [m for m in world.members if m.name == "learner" and not control and world.dice.random() < 0.7]
     logs = {member.name: read(member.data) for member in readable}
@@ -105,10 +105,10 @@ def reseed(world: World, acknowledged: set[str], control: bool) -> None:
         return
     world.count.differing = len({log.last for log in logs.values()}) > 1
     log, source = logs[choice.survivor], world.directory / "original"
-    before = inspect(world.member(choice.survivor).data).db
+    before = inspect_path(world.member(choice.survivor).data).db
     assert isinstance(before, DbFacts)
     # what decide/reseed.py refuses from 3.6 on; before 3.5.20 a promotion is not written there
-    assert version_tuple(world.version) < (3, 5, 20) or differences(log, before) == Differences()
+    assert parse_version_tuple(world.version) < (3, 5, 20) or diff_wal_and_db_members(log, before) == Differences()
     world.count.snap = bool(log.snap_name) or log.by_record
     world.count.pending = bool(log.conf_changes_above_commit)
     subprocess.run(["cp", "-a", "--sparse=always", str(world.member(choice.survivor).data), str(source)], check=True)
@@ -116,9 +116,9 @@ def reseed(world: World, acknowledged: set[str], control: bool) -> None:
     removed = {seat.id for seat in made.removed}
     disks = {m.name: m.data for m in world.members if world.ids[m.name] not in {h.member.id for h in made.heirs}}
     for heir in made.heirs:
-        seed_from(source, world.member(heir.host).data, made.seed(heir), log)
+        seed_from(source, world.member(heir.host).data, made.seed_for(heir), log)
         again = read(world.member(heir.host).data)
-        assert (again.node_id, again.commit, again.last.index) == (heir.member.id, made.last, made.last)
+        assert (again.node_id, again.commit, again.last.index) == (heir.member.id, made.last_index, made.last_index)
         assert again.configuration_at_end.voters == made.voters
     world.count.seeded, world.count.removed = len(made.heirs), len(removed)
     revision, proof, keys = prove(world, made, source)
@@ -154,7 +154,7 @@ def prove(world: World, made: ReseedSpec, source: Path) -> tuple[int, int, froze
     name = made.survivor
     client, peer = ports(2)
     copy = Member(name, world.directory / "alone" / name, client, peer, own=world.member(name).own)
-    seed_from(source, copy.data, made.alone, made.log)
+    seed_from(source, copy.data, made.single_member_seed, made.log)
     start(world.version, copy, *world.flags)
     try:
         wait_serving(world.version, copy)
@@ -221,7 +221,7 @@ def judge(world: World, made: ReseedSpec, heirs: Sequence[Member], kept: set[str
 
 def stored(world: World, made: ReseedSpec, member: Member) -> None:
     """What the database says of the members, which from 3.6 on is what counts at the next start."""
-    db = inspect(member.data).db
+    db = inspect_path(member.data).db
     assert isinstance(db, DbFacts)
     wanted = {heir.member.id: heir.member.learner for heir in made.heirs}
     said = {each.id: each.learner for each in db.members}
@@ -294,7 +294,7 @@ def table(counts: Mapping[Case, Count], control: bool) -> str:
 
 def in_order(version: str) -> tuple[tuple[int, ...], ...]:
     """What versions are sorted by: "3.5.30>3.6.14" after "3.5.30"."""
-    return tuple(version_tuple(each) for each in version.split(">"))
+    return tuple(parse_version_tuple(each) for each in version.split(">"))
 
 
 def row(version: str, size: str, count: Count, columns: Mapping[str, str]) -> str:

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.etcd import etcdctl
-from fleetrecover.lab.rke import version_tuple
+from fleetrecover.lab.rke import parse_version_tuple
 from tests.etcd import binaries
 from tests.harness import histories
 from tests.harness.histories import (
@@ -90,7 +90,7 @@ class World:
 
     def version_of(self, member: Member) -> tuple[int, ...]:
         """The version of its etcd."""
-        return version_tuple(member.own or self.version)
+        return parse_version_tuple(member.own or self.version)
 
     def said(self, member: Member) -> str:
         """What it has told, all of it."""
@@ -110,7 +110,7 @@ def live(world: World, writers: Writers, spare: tuple[int, int]) -> None:
         world.start(member)
     for member in world.members:
         wait_serving(world.version, member)
-    if version_tuple(world.version) >= (3, 4) and dice.random() < 0.4:
+    if parse_version_tuple(world.version) >= (3, 4) and dice.random() < 0.4:
         join_learner(world, spare)
     if world.newer:
         upgrade_some(world)

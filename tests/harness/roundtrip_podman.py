@@ -19,8 +19,8 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.inspect import from_inspect
+from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.lab import image
 
@@ -138,11 +138,11 @@ def one(podman: Podman, original: str) -> list[str]:
     """Make it again from what inspect says; the differences."""
     before = podman.inspect(original)
     try:
-        spec = from_inspect(before, podman.inspect(before["Image"], "image"))
+        spec = parse_inspect(before, podman.inspect(before["Image"], "image"))
     except FleetRecoverError as error:
         return [f"we refused: {error}"]
-    line = list(to_argv(spec, cli="podman", verb="create", detach=None))
-    if from_argv(line) != spec and len(spec.entrypoint or ()) <= 1:
+    line = list(build_docker_run_argv(spec, cli="podman", verb="create", detach=None))
+    if parse_docker_run_argv(line) != spec and len(spec.entrypoint or ()) <= 1:
         return ["argv → spec is not the identity"]
     at = line.index(spec.image)
     again = [word for word in line[2:at] if not word.startswith("--name=")] + line[at:]
@@ -170,7 +170,7 @@ def main() -> int:
     kinds: collections.Counter[str] = collections.Counter()
     with tempfile.TemporaryDirectory(prefix="fleetrecover-podman-") as directory:
         podman = Podman(Path(directory))
-        podman.run("import", "--change", "ENV PATH=/bin", str(image.busybox_image()), REFERENCE)
+        podman.run("import", "--change", "ENV PATH=/bin", str(image.build_busybox_image()), REFERENCE)
         version = podman.run("version", "--format", "{{.Client.Version}}").stdout.strip()
         while made < options.count:
             line = words(chance)

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from fleetrecover.lab import Lab, rke, systemd
-from fleetrecover.lab.kubelets import alone
+from fleetrecover.lab.kubelets import restart_without_apiserver
 from fleetrecover.lab.layout import UNITS
 from fleetrecover.lab.system import find_tool
 
@@ -92,8 +92,8 @@ def manage(lab: Lab, unit: str) -> None:
     assert docker is not None
     for spec in lab.state.hosts:
         lab.shell(spec.name, f"docker rm --force {rke.ROLLING_SNAPSHOTS}")  # such a host is not RKE's
-        systemd.install(lab, spec.name)
-        run = [word for word in rke.etcd_run(spec, lab.state.hosts, lab.version) if word != "--detach"]
+        systemd.install_systemd_files(lab, spec.name)
+        run = [word for word in rke.build_etcd_run_argv(spec, lab.state.hosts, lab.version) if word != "--detach"]
         run = ["--restart=on-failure:5" if word == "--restart=always" else word for word in run]
         rest = run[1:]
         # over several lines, as people and Kubespray write it
@@ -102,7 +102,7 @@ def manage(lab: Lab, unit: str) -> None:
         lab.write(spec.name, f"{systemd.SETTINGS}/etcd.service", unit.replace("@DOCKER@", docker).encode())
         lab.shell(spec.name, "/usr/bin/systemctl enable etcd.service")
     for spec in lab.state.hosts:
-        systemd.boot(lab, spec.name)
+        systemd.boot_systemd(lab, spec.name)
     lab.wait_healthy()
 
 
@@ -117,7 +117,7 @@ def unmanage(lab: Lab) -> None:
 
 def _trapped(lab: Lab) -> None:
     for spec in lab.state.hosts:
-        alone(lab, spec.name)
+        restart_without_apiserver(lab, spec.name)
 
 
 def _own(name: str, unit: str) -> Shape:
@@ -146,7 +146,7 @@ SHAPES = {
         "systemctl enable etcd; docker update --restart=on-failure:5 etcd",
         _CONTAINERS + _UNITS + _COMMON,  # the unit did not run when the run began, and is given back so
         ready=lambda lab: manage(lab, MAKES),
-        booted=systemd.boot,
+        booted=systemd.boot_systemd,
         clear=unmanage,
     ),
     **{own: _own(own, unit) for own, unit in UNITS.items()},

@@ -123,7 +123,7 @@ def one_round(
     seconds = time.monotonic() - begun
     for name in names(lab):
         seen = lab.client().verify(written, name)
-        assert seen.whole, f"{name}: {len(seen.missing)} of {seen.expected} missing, {len(seen.wrong)} wrong"
+        assert seen.is_intact, f"{name}: {len(seen.missing)} of {seen.expected} missing, {len(seen.wrong)} wrong"
     left = leftovers(lab) + kept_only(lab) + grown(lab, before)
     assert not left, f"left over: {left}"
     if number % 4 == 3:

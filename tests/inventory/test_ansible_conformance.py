@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.inventory.ansible.convert import from_groups
-from fleetrecover.inventory.ansible.files import read_inventory
+from fleetrecover.inventory.ansible.convert import draft_from_ansible
+from fleetrecover.inventory.ansible.files import read_ansible_inventory
 from fleetrecover.inventory.ansible.groups import Groups
-from fleetrecover.inventory.ansible.yaml import read_list
-from fleetrecover.inventory.draft import Draft, shared
+from fleetrecover.inventory.ansible.yaml import add_json_inventory
+from fleetrecover.inventory.draft import Draft, hoist_shared_settings
 from tests.conftest import SEED
 from tests.inventory.generated_inventories import write_inventory
 
@@ -42,11 +42,11 @@ def test_hosts_and_variables_match_ansibles_own_reading(tmp_path: Path, count: i
         if ours is None or theirs is None:
             refused += 1
             continue
-        hosts = theirs.hosts_below("etcd")
-        assert ours.hosts_below("etcd") == hosts, told
+        hosts = theirs.hosts_in_group("etcd")
+        assert ours.hosts_in_group("etcd") == hosts, told
         for host in hosts:
-            mine = {key: value for key, value in ours.variables_of(host).items() if key != "ansible_group_priority"}
-            yours = theirs.variables_of(host)
+            mine = {key: value for key, value in ours.merge_host_variables(host).items() if key != "ansible_group_priority"}
+            yours = theirs.merge_host_variables(host)
             yours.pop("ansible_group_priority", None)
             assert mine == yours, f"{told}: {host}"
         assert draft(ours, path) == draft(theirs, path), told
@@ -67,20 +67,20 @@ def ansible_says(paths: list[Path]) -> list[dict[str, object] | None]:
 
 def read(path: Path) -> Groups | None:
     try:
-        return read_inventory(path)[0]
+        return read_ansible_inventory(path)[0]
     except InputError:
         return None
 
 
 def listed(answer: dict[str, object]) -> Groups:
     groups = Groups()
-    read_list(answer, groups)
+    add_json_inventory(answer, groups)
     return groups
 
 
 def draft(groups: Groups, path: Path) -> Draft | str:
     try:
-        found = shared(from_groups(groups, path, None))
+        found = hoist_shared_settings(draft_from_ansible(groups, path, None))
     except InputError as error:
         return error.message
     return Draft(found.cluster, found.rows, found.ssh, found.etcd)

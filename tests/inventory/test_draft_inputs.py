@@ -11,10 +11,10 @@ import pytest
 
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible import program
-from fleetrecover.inventory.ansible.files import read_inventory
-from fleetrecover.inventory.ansible.ssh_options import jump_of_command, read_words
-from fleetrecover.inventory.detect import from_path
-from fleetrecover.inventory.draft import gateway_of, render, shared
+from fleetrecover.inventory.ansible.files import read_ansible_inventory
+from fleetrecover.inventory.ansible.ssh_options import parse_proxy_jump_host, parse_ssh_options
+from fleetrecover.inventory.detect import draft_from_path
+from fleetrecover.inventory.draft import format_gateway, render_inventory_toml, hoist_shared_settings
 
 
 @pytest.fixture(autouse=True)
@@ -28,8 +28,8 @@ def made(tmp_path: Path, name: str, text: str, **options: Any) -> tuple[dict[str
     path = tmp_path / name
     path.parent.mkdir(parents=True, exist_ok=True)
     path.write_text(text)
-    draft = shared(from_path(path, None, **options))
-    return tomllib.loads(render(draft, tmp_path / "hosts.toml")), "\n".join(draft.notes)
+    draft = hoist_shared_settings(draft_from_path(path, None, **options))
+    return tomllib.loads(render_inventory_toml(draft, tmp_path / "hosts.toml")), "\n".join(draft.notes)
 
 
 INI: dict[str, tuple[str, dict[str, Any], str]] = {
@@ -304,7 +304,7 @@ def test_an_inventory_directory_is_read_with_its_variable_files(tmp_path: Path) 
     }.items():
         (base / name).parent.mkdir(parents=True, exist_ok=True)
         (base / name).write_text(text)
-    draft = from_path(base, None)
+    draft = draft_from_path(base, None)
     assert [(row.name, row.address, row.user, row.port) for row in draft.rows] == [
         ("a", "a", "early", 2200),
         ("b", "10.9.1.2", "late", 2200),
@@ -317,7 +317,7 @@ def test_a_priority_in_group_vars_is_ignored(tmp_path: Path) -> None:
     (tmp_path / "hosts").write_text("[etcd]\na\n[etcd:vars]\nansible_user=first\n[z]\na\n[z:vars]\nansible_user=last\n")
     (tmp_path / "group_vars").mkdir()
     (tmp_path / "group_vars" / "etcd.yml").write_text("ansible_group_priority: 10\n")
-    assert read_inventory(tmp_path / "hosts")[0].variables_of("a")["ansible_user"] == "last"
+    assert read_ansible_inventory(tmp_path / "hosts")[0].merge_host_variables("a")["ansible_user"] == "last"
 
 
 def test_the_group_option_selects_a_group_not_named_etcd(tmp_path: Path) -> None:
@@ -333,7 +333,7 @@ def test_a_dynamic_inventory_script_is_refused_and_not_run(tmp_path: Path) -> No
     script.write_text(f"#!/bin/sh\ntouch {tmp_path}/run\n")
     script.chmod(0o700)
     with pytest.raises(InputError, match="dynamic inventory script"):
-        from_path(script, None)
+        draft_from_path(script, None)
     assert not (tmp_path / "run").exists()
 
 
@@ -342,13 +342,13 @@ def test_a_file_that_is_not_utf_8_is_refused(tmp_path: Path, raw: bytes) -> None
     path = tmp_path / "hosts"
     path.write_bytes(raw)
     with pytest.raises(InputError, match="UTF-"):
-        from_path(path, None)
+        draft_from_path(path, None)
 
 
 def test_a_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     path = tmp_path / "hosts"
     path.write_bytes(b"\xef\xbb\xbf[etcd]\na\n")
-    assert from_path(path, None).rows[0].name == "a"
+    assert draft_from_path(path, None).rows[0].name == "a"
 
 
 @pytest.mark.parametrize(
@@ -365,13 +365,13 @@ def test_a_byte_order_mark_is_ignored(tmp_path: Path) -> None:
     ],
 )
 def test_a_jump_host_is_recognised_in_a_proxy_command(command: str, jump: tuple[str, str | None] | None) -> None:
-    assert jump_of_command(command) == jump
+    assert parse_proxy_jump_host(command) == jump
 
 
 def test_the_first_value_of_an_ssh_option_wins() -> None:
-    found = read_words("-J one -o ProxyJump=two -p2200 -p 22 -tt -o User=a -l b -C -L 1:a:2")
+    found = parse_ssh_options("-J one -o ProxyJump=two -p2200 -p 22 -tt -o User=a -l b -C -L 1:a:2")
     assert (found.gateway, found.port, found.user, found.left) == ("one", "2200", "a", ["-L 1:a:2"])
 
 
 def test_an_ipv6_jump_host_is_written_in_brackets() -> None:
-    assert gateway_of("[2001:db8::1]", "j", "22") == "j@[2001:db8::1]:22"
+    assert format_gateway("[2001:db8::1]", "j", "22") == "j@[2001:db8::1]:22"

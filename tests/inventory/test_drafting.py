@@ -14,9 +14,9 @@ from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
 from fleetrecover.inventory.ansible import program
-from fleetrecover.inventory.detect import from_path as from_file
-from fleetrecover.inventory.draft import Draft, HostRow, render, shared
-from fleetrecover.inventory.from_node import from_node
+from fleetrecover.inventory.detect import draft_from_path as from_file
+from fleetrecover.inventory.draft import Draft, HostRow, render_inventory_toml, hoist_shared_settings
+from fleetrecover.inventory.from_node import draft_from_node
 from fleetrecover.model import Fleet, Host
 from tests.fakes.nodes import FakeFleet
 
@@ -71,7 +71,7 @@ def made(tmp_path: Path, name: str, text: str, cluster: str | None = None) -> di
     """The inventory made from such a file, read back."""
     path = tmp_path / name
     path.write_text(text)
-    return tomllib.loads(render(from_file(path, cluster), tmp_path / "hosts.toml"))
+    return tomllib.loads(render_inventory_toml(from_file(path, cluster), tmp_path / "hosts.toml"))
 
 
 class TestFiles:
@@ -132,7 +132,7 @@ class TestNodes:
             LiveMember(n, f"etcd-node{n}" if n < 3 else "", (f"https://10.0.0.{n}:2380",), (), False) for n in (2, 1, 3)
         )
         node = NodeFacts(Host("node", "10.0.0.1", user="core"), True, members=members)
-        draft = from_node(node, "etcd")
+        draft = draft_from_node(node, "etcd")
         assert [(row.name, row.address) for row in draft.rows] == [
             ("10.0.0.3", "10.0.0.3"),
             ("node1", "10.0.0.1"),
@@ -144,20 +144,20 @@ class TestNodes:
     def test_a_member_whose_addition_or_removal_is_not_known_to_be_committed_is_a_host(self, shorter) -> None:
         node = FakeFleet.broken(3, wiped=2).survey().node("n1")
         two = replace(node.log.configuration, members=node.log.configuration.members[:2])
-        draft = from_node(replace(node, log=replace(node.log, **{shorter: two})), "etcd")
+        draft = draft_from_node(replace(node, log=replace(node.log, **{shorter: two})), "etcd")
         assert len(draft.rows) == 3
         assert draft.notes[0].endswith("from the WAL")
 
     def test_the_given_host_is_taken_although_it_is_no_member(self) -> None:
         members = tuple(LiveMember(n, f"node{n}", (f"https://10.0.0.{n}:2380",), (), False) for n in (1, 2))
-        draft = from_node(NodeFacts(Host("node", "10.0.0.3"), True, hostname="node3", members=members), "etcd")
+        draft = draft_from_node(NodeFacts(Host("node", "10.0.0.3"), True, hostname="node3", members=members), "etcd")
         assert [row.address for row in draft.rows] == ["10.0.0.1", "10.0.0.2", "10.0.0.3"]
         assert draft.notes[0] == "node1 (10.0.0.1), node2 (10.0.0.2): read on 10.0.0.3 from etcd's member list"
         assert draft.notes[-1].startswith("node3 (10.0.0.3): given with --from")
 
     def test_a_node_without_etcd_members_is_an_input_error(self) -> None:
         with pytest.raises(InputError, match="found no etcd members"):
-            from_node(NodeFacts(Host("node", "10.0.0.1"), True), "etcd")
+            draft_from_node(NodeFacts(Host("node", "10.0.0.1"), True), "etcd")
 
     def test_host_names_are_sanitised_and_stay_unique(self) -> None:
         node = NodeFacts(
@@ -165,27 +165,27 @@ class TestNodes:
             True,
             members=tuple(LiveMember(n, "a b", (f"https://10.0.0.{n}:2380",), (), False) for n in (1, 2)),
         )
-        assert [row.name for row in from_node(node, "etcd").rows] == ["a-b", "a-b-2"]
+        assert [row.name for row in draft_from_node(node, "etcd").rows] == ["a-b", "a-b-2"]
 
 
 def test_strings_cannot_break_out_of_the_file(tmp_path: Path) -> None:
     draft = Draft("prod", (HostRow("a", "10.0.0.1", key='x"\nport = 1 #\x7f'),))
     with pytest.raises(InputError, match="control character"):
-        render(draft, tmp_path / "hosts.toml")
+        render_inventory_toml(draft, tmp_path / "hosts.toml")
 
 
 def test_init_writes_a_private_inventory_file(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     source, target = tmp_path / "cluster.yml", tmp_path / "hosts.toml"
     source.write_text(RKE)
-    assert root.run(["init", "--from", str(source), "-o", str(target)]) == 0
+    assert root.run_command_line(["init", "--from", str(source), "-o", str(target)]) == 0
     assert target.stat().st_mode & 0o777 == 0o600
     before = target.read_text()
     assert "2 hosts" in capsys.readouterr().err
-    assert root.run(["init", "--from", str(source), "-o", str(target)]) == 3
+    assert root.run_command_line(["init", "--from", str(source), "-o", str(target)]) == 3
     assert target.read_text() == before
-    assert root.run(["init", "--from", str(source), "-o", "-"]) == 0
+    assert root.run_command_line(["init", "--from", str(source), "-o", "-"]) == 0
     assert capsys.readouterr().out == before
-    assert root.run(["init", "--from", "a b"]) == 3
+    assert root.run_command_line(["init", "--from", "a b"]) == 3
     assert "not a host" in capsys.readouterr().err
 
 
@@ -210,7 +210,7 @@ def test_init_writes_a_private_inventory_file(tmp_path: Path, capsys: pytest.Cap
 )
 def test_init_rejects_a_source_that_is_no_valid_host(word: str, said: str, capsys: pytest.CaptureFixture[str]) -> None:
     settings._consoles.clear()
-    assert root.run(["init", f"--from={word}", "-o", "-"]) == 3
+    assert root.run_command_line(["init", f"--from={word}", "-o", "-"]) == 3
     assert said in capsys.readouterr().err
 
 
@@ -231,7 +231,7 @@ def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeyp
         raise InputError("asked")
 
     monkeypatch.setattr(_discovery, "connect_to_hosts", connected)
-    assert root.run(["init", "--from", word, "-o", "-"]) == 3
+    assert root.run_command_line(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]
 
 
@@ -249,6 +249,6 @@ def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeyp
 def test_the_runtime_comes_from_kubespray(tmp_path: Path, variables: str, etcd: dict[str, str] | None) -> None:
     path = tmp_path / "inventory.ini"
     path.write_text(f"[etcd]\nn1\nn2\n[all:vars]\n{variables}\n")
-    written = tomllib.loads(render(shared(from_file(path, None)), path))
+    written = tomllib.loads(render_inventory_toml(hoist_shared_settings(from_file(path, None)), path))
     assert written.get("etcd") == etcd
     assert not any("runtime" in host for host in written["hosts"])

@@ -11,7 +11,7 @@ from fleetrecover.cli._source import ClusterSource
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Sighting
 from fleetrecover.inventory.draft import Draft, HostRow
-from fleetrecover.inventory.from_node import from_snapshot
+from fleetrecover.inventory.from_node import draft_from_snapshot
 from fleetrecover.survey import _second_opinion, collect
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
@@ -34,7 +34,7 @@ WITH_DATA = node(1, log(1, [(2, 5)]))
     ids=["stopped", "no leader", "awaits quorum", "healthy", "names a leader", "runs and does not answer"],
 )
 def test_one_host_that_may_be_serving_keeps_all_out(first, listed):
-    assert len(from_snapshot(SPARE, "prod", "nightly", MEMBERS, others=[first, EMPTY]).rows) == listed
+    assert len(draft_from_snapshot(SPARE, "prod", "nightly", MEMBERS, others=[first, EMPTY]).rows) == listed
 
 
 def test_an_open_port_on_a_host_that_shows_no_etcd_keeps_all_out_and_the_note_leads_there(monkeypatch):
@@ -42,7 +42,7 @@ def test_an_open_port_on_a_host_that_shows_no_etcd_keeps_all_out_and_the_note_le
     monkeypatch.setattr(_discovery, "connect_to_hosts", lambda *_: nullcontext())
     monkeypatch.setattr(collect, "take_survey", lambda *_: others)
     monkeypatch.setattr(_second_opinion, "probe_targets_from_nodes", lambda *_: [Sighting(address="10.0.0.1", peer="open")])
-    draft = from_snapshot(SPARE, "prod", "nightly", MEMBERS)
+    draft = draft_from_snapshot(SPARE, "prod", "nightly", MEMBERS)
     found = Mock(snapshot=Mock(members=MEMBERS))
     drafted = _discovery._survey_and_add_snapshot_hosts(draft, found, ClusterSource("ops@10.0.0.9", sudo=True))
     assert drafted.rows == draft.rows

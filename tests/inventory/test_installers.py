@@ -113,7 +113,7 @@ def init(tmp_path, capsys, monkeypatch):
     def run(name, text, *options):
         settings._consoles.clear()
         (tmp_path / name).write_text(text)
-        code = root.run(["init", "--from", str(tmp_path / name), "-o", "-", *options])
+        code = root.run_command_line(["init", "--from", str(tmp_path / name), "-o", "-", *options])
         out, err = capsys.readouterr()
         assert SECRET not in out + err
         assert code == (0 if out else 3), err

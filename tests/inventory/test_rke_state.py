@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.inventory.rke_state import etcd_certificates
+from fleetrecover.inventory.rke_state import extract_etcd_certificates
 
 
 def state(authority, issue, *hosts):
@@ -15,7 +15,7 @@ def state(authority, issue, *hosts):
 @pytest.mark.parametrize(("authority", "added"), [("ours", b"-----BEGIN desired"), ("rotated", None)])
 def test_a_host_that_only_the_desired_state_has_gets_its_certificate_if_the_ca_is_the_same(authority, added):
     document = {"currentState": state("ours", "deployed", "a"), "desiredState": state(authority, "desired", "a", "b")}
-    files = etcd_certificates(document, "cluster.rkestate")
+    files = extract_etcd_certificates(document, "cluster.rkestate")
     assert files.get("kube-etcd-b.pem") == files.get("kube-etcd-b-key.pem") == added
     assert files["kube-etcd-a.pem"] == files["kube-etcd-a-key.pem"] == b"-----BEGIN deployed"
     assert files["kube-ca.pem"] == b"-----BEGIN ours" and "kube-ca-key.pem" not in files

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.inventory.draft import render
-from fleetrecover.inventory.from_rke import from_rke
+from fleetrecover.inventory.draft import render_inventory_toml
+from fleetrecover.inventory.from_rke import draft_from_rke
 from fleetrecover.inventory.loader import parse_fleet
 from fleetrecover.model import S3Settings
 
@@ -51,6 +51,6 @@ def test_init_copies_the_bucket_but_not_the_keys(backup):
     [[table]] = (each.values() for each in backup.values())
     table |= {"endpoint": "minio:9000", "folder": "prod", "region": ""}
     config = {"nodes": [{"address": "10.0.0.1", "role": ["etcd"]}], "services": {"etcd": backup}}
-    text = render(from_rke(config, Path("cluster.yml"), None), SOURCE)
+    text = render_inventory_toml(draft_from_rke(config, Path("cluster.yml"), None), SOURCE)
     assert parse_fleet(text, SOURCE).s3 == S3Settings("b", "minio:9000", "prod")
     assert "hunter2" not in text and "ca_file" in text

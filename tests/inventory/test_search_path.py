@@ -23,20 +23,20 @@ def test_the_search_order_is_current_directory_then_user_then_system(
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
     monkeypatch.setattr(loader, "SYSTEM", etc)
     with pytest.raises(InputError) as caught:
-        loader.find(None)
+        loader.find_inventory_file(None)
     for place in ("hosts.toml: inventory not found", str(users / "hosts.toml"), str(etc / "hosts.toml")):
         assert place in caught.value.message
     for directory, found in ((etc, etc / "hosts.toml"), (users, users / "hosts.toml"), (here, Path("hosts.toml"))):
         (directory / "hosts.toml").touch()
-        assert loader.find(None) == found
+        assert loader.find_inventory_file(None) == found
     monkeypatch.setenv("FLEETRECOVER_INVENTORY", "nowhere.toml")
     with pytest.raises(InputError, match=r"nowhere.toml: inventory not found \(\$FLEETRECOVER_INVENTORY\)"):
-        loader.find(None)
+        loader.find_inventory_file(None)
 
 
 def test_the_users_inventory_path_follows_xdg(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
-    assert loader.places()[1] == tmp_path / "fleetrecover" / "hosts.toml"
+    assert loader.default_inventory_paths()[1] == tmp_path / "fleetrecover" / "hosts.toml"
 
 
 def test_a_dangling_inventory_symlink_is_an_error(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
@@ -47,4 +47,4 @@ def test_a_dangling_inventory_symlink_is_an_error(monkeypatch: pytest.MonkeyPatc
     (tmp_path / "etc" / "hosts.toml").touch()
     (tmp_path / "hosts.toml").symlink_to("gone")
     with pytest.raises(InputError, match="inventory not found"):
-        loader.find(None)
+        loader.find_inventory_file(None)

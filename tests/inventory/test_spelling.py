@@ -8,11 +8,11 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.cli.root import run
+from fleetrecover.cli.root import run_command_line
 from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.ansible.convert import ANSIBLES_OWN, MATTERS
 from fleetrecover.inventory.from_rke import CAMEL, NODE
-from fleetrecover.inventory.spelling import near_words, nearest
+from fleetrecover.inventory.spelling import likely_typo_notes, find_closest_word
 
 NODES: list[dict[str, object]] = [{"address": "10.0.0.1", "role": ["etcd"]}, {"address": "10.0.0.2", "role": ["etcd"]}]
 
@@ -25,7 +25,7 @@ def without_ansible(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def told(path: Path, capsys: pytest.CaptureFixture[str]) -> tuple[int, str]:
     """The exit code of `init`, and what it says on stderr."""
-    code = run(["init", "--from", str(path), "-o", "-"])
+    code = run_command_line(["init", "--from", str(path), "-o", "-"])
     return code, capsys.readouterr().err
 
 
@@ -282,9 +282,9 @@ def test_valid_ansible_and_third_party_variables_cause_no_warning() -> None:
             "accessible",
         ),
     ]
-    assert near_words(words, MATTERS, ANSIBLES_OWN, "none") == []
+    assert likely_typo_notes(words, MATTERS, ANSIBLES_OWN, "none") == []
 
 
 def test_nearest_gives_the_first_spelling() -> None:
-    assert nearest("sshkeypath", ["ssh_key_path", "sshKeyPath"]) == "ssh_key_path"
-    assert nearest("", ["a"]) is None
+    assert find_closest_word("sshkeypath", ["ssh_key_path", "sshKeyPath"]) == "ssh_key_path"
+    assert find_closest_word("", ["a"]) is None

@@ -8,14 +8,14 @@ from collections.abc import Iterator
 import pytest
 
 from fleetrecover.lab import Lab
-from fleetrecover.lab.packages import default_version
+from fleetrecover.lab.packages import find_default_etcd_version
 from tests.e2e.conftest import ELECTION
 
 
 @pytest.fixture(scope="module")
 def shared() -> Iterator[Lab]:
     name = f"labtest-{os.getpid()}"
-    lab = Lab.up(name, nodes=3, etcd=default_version(), election=ELECTION)
+    lab = Lab.up(name, nodes=3, etcd=find_default_etcd_version(), election=ELECTION)
     yield lab
     Lab.clear(name)
 

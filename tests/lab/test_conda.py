@@ -15,7 +15,7 @@ from fleetrecover.lab import conda
 @pytest.mark.slow
 def test_rattler_fetches_where_there_is_no_micromamba(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("PATH", str(tmp_path))
-    conda.install(["etcd==3.2.21"], tmp_path / "prefix")
+    conda.install_conda_packages(["etcd==3.2.21"], tmp_path / "prefix")
     said = subprocess.run([tmp_path / "prefix/bin/etcd", "--version"], capture_output=True, text=True, check=True)
     assert said.stdout.startswith("etcd Version: 3.2.21")
 
@@ -24,7 +24,7 @@ def test_without_either_installer_the_error_says_what_to_install(tmp_path, monke
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setitem(sys.modules, "rattler", None)
     with pytest.raises(InputError, match="neither micromamba nor py-rattler") as raised:
-        conda.install(["etcd==3.2.21"], tmp_path / "prefix")
+        conda.install_conda_packages(["etcd==3.2.21"], tmp_path / "prefix")
     assert raised.value.hint.endswith("pip install py-rattler")
 
 
@@ -33,4 +33,4 @@ def test_a_failure_of_micromamba_is_reported_with_its_reason(tmp_path, monkeypat
     (tmp_path / "micromamba").chmod(0o755)
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(InputError, match="could not install etcd==9 from conda-forge: no such package"):
-        conda.install(["etcd==9"], tmp_path / "prefix")
+        conda.install_conda_packages(["etcd==9"], tmp_path / "prefix")

@@ -17,5 +17,5 @@ from fleetrecover.lab import control_plane
 )
 def test_an_unsupported_combination_is_refused(version, runtimes, hint):
     with pytest.raises(InputError) as raised:
-        control_plane.fetch(version, runtimes, pytest.fail)
+        control_plane.fetch_control_plane(version, runtimes, pytest.fail)
     assert hint in raised.value.hint

@@ -19,7 +19,7 @@ from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.lab import practice
 from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.client import EtcdFailed, WriteAudit
-from fleetrecover.lab.practice import SCENES, Score, Watch, drawn, practise, prepare, typed_in
+from fleetrecover.lab.practice import SCENES, Score, Watch, choose_random_scenario, run_practice_drill, write_shell_wrappers, parse_command_log
 
 
 def score(**more: Any) -> Score:
@@ -35,8 +35,8 @@ def score(**more: Any) -> Score:
 
 
 def test_seeds_are_deterministic_and_cover_every_scenario() -> None:
-    assert {drawn(seed).told for seed in range(60)} == {scene.told for scene in SCENES}
-    assert drawn(5) is drawn(5)
+    assert {choose_random_scenario(seed).told for seed in range(60)} == {scene.told for scene in SCENES}
+    assert choose_random_scenario(5) is choose_random_scenario(5)
 
 
 def test_the_score_fails_on_lost_writes_or_an_unrecovered_cluster() -> None:
@@ -48,7 +48,7 @@ def test_the_score_fails_on_lost_writes_or_an_unrecovered_cluster() -> None:
 
 
 def test_a_refused_change_counts_as_a_wrong_step() -> None:
-    typed = typed_in("0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n")
+    typed = parse_command_log("0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n")
     assert typed[2] == (20, "recover --dead etcd1")
     assert score(typed=typed).wrong_steps == ("`fleetrecover recover --dead etcd1` was refused as unsafe",)
 
@@ -58,7 +58,7 @@ def test_recovery_time_runs_until_all_members_stay_available() -> None:
     seen = iter([True, False, True, True, True])
     watch = Watch(lambda: next(seen), lambda: float(next(clock)))
     for _ in range(4):
-        watch.look()
+        watch.poll_health()
     watch._thread.start()
     watch._end.set()
     assert watch.stop() == 30.0
@@ -71,10 +71,10 @@ def test_recovery_time_runs_until_all_members_stay_available() -> None:
 def test_the_drill_shell_finds_the_inventory_and_records_commands(tmp_path: Path) -> None:
     place = tmp_path / "with space"
     logins = {"etcd1": ["ssh", "-V", "-o", "a b"]}
-    environment = prepare(place, tmp_path / "hosts.toml", dict(os.environ), logins)
+    environment = write_shell_wrappers(place, tmp_path / "hosts.toml", dict(os.environ), logins)
     for words in ("--version", "diagnose"):
         subprocess.run(f"fleetrecover {words}", shell=True, env=environment, capture_output=True, check=False)
-    assert typed_in((place / "typed").read_text()) == ((0, "--version"), (3, "diagnose"))
+    assert parse_command_log((place / "typed").read_text()) == ((0, "--version"), (3, "diagnose"))
 
 
 def test_the_shell_has_an_ssh_that_knows_the_hosts(tmp_path: Path) -> None:
@@ -85,7 +85,7 @@ def test_the_shell_has_an_ssh_that_knows_the_hosts(tmp_path: Path) -> None:
     (real / "ssh").chmod(0o700)
     environment = {"PATH": f"{real}:{os.environ['PATH']}"}
     logins = {"etcd1": ["ssh", "-i", "a key", "root@10.0.0.1"]}
-    there = prepare(tmp_path / "place", tmp_path / "hosts.toml", environment, logins)
+    there = write_shell_wrappers(tmp_path / "place", tmp_path / "hosts.toml", environment, logins)
 
     def said(line: str) -> str:
         return subprocess.run(line, shell=True, env=there, capture_output=True, check=True, text=True).stdout
@@ -138,8 +138,8 @@ def test_the_drill_breaks_the_lab_hands_it_over_and_scores_the_result(lab: FakeL
     def give(environment: Any, say: Any) -> None:
         given.append(environment["FLEETRECOVER_INVENTORY"])
 
-    seed = next(seed for seed in range(60) if drawn(seed) is SCENES[0])
-    found = practise(said.append, lambda _: ["members: etcd3 is missing"], seed=seed, give=give)
+    seed = next(seed for seed in range(60) if choose_random_scenario(seed) is SCENES[0])
+    found = run_practice_drill(said.append, lambda _: ["members: etcd3 is missing"], seed=seed, run_shell=give)
     assert (found.acknowledged, found.found, found.left) == (10, 8, ("members: etcd3 is missing",))
     assert (given, found.exit_code, found.document["happened"]) == (["/lab/hosts.toml"], 22, SCENES[0].told)
     assert [each for each in lab.done if "wipe" in each] == ["wipe etcd1", "wipe etcd3"]
@@ -149,7 +149,7 @@ def test_the_drill_breaks_the_lab_hands_it_over_and_scores_the_result(lab: FakeL
 
 def test_each_rehearsal_ends_with_the_next_command(lab: FakeLab, monkeypatch: pytest.MonkeyPatch) -> None:
     told: list[str] = []
-    practise(told.append, lambda _: [], seed=2, give=lambda *_: None)
+    run_practice_drill(told.append, lambda _: [], seed=2, run_shell=lambda *_: None)
     assert "run `fleetrecover drill --interactive`" in told[-1]
     monkeypatch.setattr("fleetrecover.lab.Lab", vars(practice)["Lab"], raising=False)
     ran = CliRunner().invoke(app, ["up", "--name", "mine"])
@@ -161,14 +161,14 @@ def test_each_rehearsal_ends_with_the_next_command(lab: FakeLab, monkeypatch: py
 def test_without_a_terminal_the_exports_for_another_shell_are_printed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("sys.stdin", io.StringIO("\n"))
     said: list[str] = []
-    practice.hand_over({"PATH": "/a b", "FLEETRECOVER_INVENTORY": "/i"}, said.append)
+    practice.run_operator_shell({"PATH": "/a b", "FLEETRECOVER_INVENTORY": "/i"}, said.append)
     assert "`export PATH='/a b' FLEETRECOVER_INVENTORY=/i`" in said[0]
 
 
 @pytest.mark.parametrize("words", [["--seed", "3"], ["--interactive", "--nodes", "2"]])
 def test_invalid_drill_options_are_a_usage_error(words: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("fleetrecover.lab.drill.require_root", lambda: None)
-    assert root.run(["drill", *words]) == 2
+    assert root.run_command_line(["drill", *words]) == 2
 
 
 @pytest.mark.parametrize("page", ["lab.md", "lab.zh.md"])

@@ -19,18 +19,18 @@ def _fresh_consoles(monkeypatch):
 
 
 def test_the_example_is_a_lost_quorum_with_a_loss_window(capsys):
-    assert root.run(["diagnose", "--from", str(drill.EXAMPLE)]) == 11
+    assert root.run_command_line(["diagnose", "--from", str(drill.EXAMPLE)]) == 11
     assert "Writes between" in capsys.readouterr().out
 
 
 def test_a_drill_without_root_shows_the_example_and_fails(monkeypatch, capsys):
     monkeypatch.setattr("os.geteuid", lambda: 1000)
-    assert root.run(["drill"]) == 2
+    assert root.run_command_line(["drill"]) == 2
     shown = capsys.readouterr()
     assert "quorum-lost" in shown.out
     assert "Stop and fence etcd" in shown.out
     assert "nothing was recovered: the lab needs root" in shown.err
-    assert root.run(["drill", "--json"]) == 2
+    assert root.run_command_line(["drill", "--json"]) == 2
     assert "error" in json.loads(capsys.readouterr().out)
 
 
@@ -64,4 +64,4 @@ def test_the_default_etcd_is_one_that_this_machine_can_get(monkeypatch, tmp_path
     monkeypatch.setattr(apt, "read_apt_sources", lambda: [apt.Source("file:/mirror", ("noble",), ("main",))])
     monkeypatch.setattr(apt, "download_url", lambda _: None)
     monkeypatch.setattr(packages, "_search_package_indexes", lambda *_: [("file:/mirror", index)])
-    assert packages.default_version.__wrapped__() == chosen
+    assert packages.find_default_etcd_version.__wrapped__() == chosen

@@ -17,7 +17,7 @@ import pytest
 from cryptography import x509
 from hypothesis import given, strategies as st
 
-from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.errors import InputError
 from fleetrecover.lab import (
@@ -45,24 +45,24 @@ def lab_state(nodes: int = 3, **changes: object) -> LabState:
         directory="/var/lib/fleetrecover-lab/demo",
         subnet="10.77.1.0/24",
         etcd="3.4.23",
-        hosts=layout.make_hosts("10.77.1.0/24", nodes),
+        hosts=layout.build_host_specs("10.77.1.0/24", nodes),
         **changes,  # type: ignore[arg-type]
     )
 
 
 def of(runtimes: str, nodes: int = 3) -> tuple[layout.HostSpec, ...]:
-    return layout.make_hosts("10.77.1.0/24", nodes, kinds.runtimes(runtimes, nodes))
+    return layout.build_host_specs("10.77.1.0/24", nodes, kinds.parse_host_runtimes(runtimes, nodes))
 
 
 class TestLayout:
     def test_the_lab_state_round_trips(self) -> None:
         state = lab_state()
-        assert layout.loads(state.dumps()) == state
+        assert layout.parse_lab_state(state.dumps()) == state
 
     @pytest.mark.parametrize("text", ["", "[]", "{}", '{"hosts": [1]}', '{"name": "x", "hosts": []}'])
     def test_a_broken_state_is_an_input_error(self, text: str) -> None:
         with pytest.raises(InputError):
-            layout.loads(text)
+            layout.parse_lab_state(text)
 
     def test_interface_names_fit_the_kernels_limit(self) -> None:
         state = lab_state(7)
@@ -87,45 +87,45 @@ class TestLayout:
 
     def test_default_routes_and_ipv6_are_no_obstacle(self) -> None:
         routes = '[{"dst": "default"}, {"dst": "10.0.0.0/16"}, {"dst": "10.1.2.3"}, {"dst": "fe80::/64"}]'
-        assert layout.taken_networks(routes) == ["10.0.0.0/16", "10.1.2.3"]
+        assert layout.parse_route_networks(routes) == ["10.0.0.0/16", "10.1.2.3"]
 
     @pytest.mark.parametrize("name", ["", "-a", "a-", "A", "a/b", "..", "a" * 33, "a b"])
     def test_bad_names_are_refused(self, name: str) -> None:
         with pytest.raises(InputError):
-            layout.check_name(name)
+            layout.validate_lab_name(name)
 
     @pytest.mark.parametrize("nodes", [0, 8])
     def test_too_few_or_too_many_hosts_are_refused(self, nodes: int) -> None:
         with pytest.raises(InputError):
-            layout.make_hosts("10.77.1.0/24", nodes)
+            layout.build_host_specs("10.77.1.0/24", nodes)
 
 
 class TestFiles:
     def test_the_inventory_is_toml_of_the_documented_shape(self) -> None:
-        parsed = tomllib.loads(files.inventory(lab_state(), Path("/k"), Path("/h")))
+        parsed = tomllib.loads(files.render_lab_inventory(lab_state(), Path("/k"), Path("/h")))
         assert parsed["cluster"] == "demo"
         assert parsed["ssh"] == {"user": "root", "port": 22, "key": "/k", "known_hosts": "/h"}
         assert parsed["hosts"][2] == {"name": "etcd3", "address": "10.77.1.13"}
 
     def test_the_inventory_names_each_hosts_runtime(self) -> None:
         units, mixed = (replace(lab_state(), hosts=of(text)) for text in ("systemd", "docker,docker,systemd"))
-        assert tomllib.loads(files.inventory(units, Path("/k"), Path("/h")))["etcd"] == {"runtime": "systemd"}
-        parsed = tomllib.loads(files.inventory(mixed, Path("/k"), Path("/h")))
+        assert tomllib.loads(files.render_lab_inventory(units, Path("/k"), Path("/h")))["etcd"] == {"runtime": "systemd"}
+        parsed = tomllib.loads(files.render_lab_inventory(mixed, Path("/k"), Path("/h")))
         assert [host["runtime"] for host in parsed["hosts"]] == ["docker", "docker", "systemd"]
 
     def test_the_lab_scripts_are_valid_sh(self) -> None:
         state = lab_state()
         for text in (
-            files.boot_script(state, state.hosts[0], "sshd", systemd.first(state, state.hosts[0]), Path("/")),
-            files.dockerd_script(state, state.hosts[0], "d"),
+            files.render_boot_script(state, state.hosts[0], "sshd", systemd.build_init_script(state, state.hosts[0]), Path("/")),
+            files.render_dockerd_script(state, state.hosts[0], "d"),
         ):
             done = subprocess.run(["sh", "-n"], input=text, text=True, capture_output=True, check=False)
             assert (done.returncode, done.stderr) == (0, "")
 
     def test_accounts_are_added_once_and_none_stays_locked(self) -> None:
         passwd, group, shadow = "root:x:0:0::/root:/bin/sh\n", "root:x:0:\n", "root:!:1::::::\nbin:*:1::::::\n"
-        once = files.Accounts.extend(passwd, group, shadow)
-        assert files.Accounts.extend(once.passwd, once.group, once.shadow) == once
+        once = files.Accounts.with_lab_users(passwd, group, shadow)
+        assert files.Accounts.with_lab_users(once.passwd, once.group, once.shadow) == once
         assert once.passwd.count("\nops:") == 1
         assert "root:!" not in once.shadow
         assert "root:*:" in once.shadow
@@ -133,23 +133,23 @@ class TestFiles:
 
     def test_the_hosts_file_lists_the_other_hosts(self) -> None:
         state = lab_state()
-        assert "10.77.1.12 node2 etcd2" in files.hosts_file(state, state.hosts[0])
+        assert "10.77.1.12 node2 etcd2" in files.render_etc_hosts(state, state.hosts[0])
 
 
 class TestContainers:
     def test_the_etcd_container_is_defined_as_rke_defines_it(self) -> None:
         state = lab_state()
-        argv = rke.etcd_run(state.hosts[0], state.hosts, "3.4.23")
+        argv = rke.build_etcd_run_argv(state.hosts[0], state.hosts, "3.4.23")
         assert "--restart=always" in argv
         assert "--label=io.rancher.rke.container.name=etcd" in argv
-        assert argv[argv.index(rke.image_name("3.4.23")) + 1] == "/usr/local/bin/etcd"
+        assert argv[argv.index(rke.rke_etcd_image_name("3.4.23")) + 1] == "/usr/local/bin/etcd"
         assert "--cert-file=/etc/kubernetes/ssl/kube-etcd-10-77-1-11.pem" in argv
 
     def test_etcd_gets_only_flags_that_its_version_supports(self) -> None:
         state = lab_state()
 
         def names(version: str) -> set[str]:
-            return {flag.split("=")[0] for flag in rke.etcd_flags(state.hosts[0], state.hosts, version)}
+            return {flag.split("=")[0] for flag in rke.build_rke_etcd_flags(state.hosts[0], state.hosts, version)}
 
         assert "--cipher-suites" not in names("3.3.25")
         assert "--enable-v2" in names("3.4.23")
@@ -157,29 +157,29 @@ class TestContainers:
 
     def test_an_internal_address_is_listened_on_alone(self) -> None:
         state = lab_state()
-        argv = rke.etcd_run(state.hosts[0], state.hosts, "3.5.16", internal=True)
+        argv = rke.build_etcd_run_argv(state.hosts[0], state.hosts, "3.5.16", internal=True)
         assert "--listen-client-urls=https://10.77.1.11:2379" in argv
         assert "--env=ETCDCTL_ENDPOINTS=https://10.77.1.11:2379" in argv
 
 
 class TestKinds:
     def test_a_runtime_is_given_once_for_all_hosts_or_once_per_host(self) -> None:
-        assert kinds.runtimes("systemd", 3) == ("systemd",) * 3
-        assert kinds.runtimes("docker,systemd", 2) == ("docker", "systemd")
+        assert kinds.parse_host_runtimes("systemd", 3) == ("systemd",) * 3
+        assert kinds.parse_host_runtimes("docker,systemd", 2) == ("docker", "systemd")
         for text in ("swarm", "docker,systemd", ""):
             with pytest.raises(InputError):
-                kinds.runtimes(text, 3)
+                kinds.parse_host_runtimes(text, 3)
 
     def test_the_environment_file_follows_kubespray(self) -> None:
         hosts = of("systemd")
-        lines = kubespray.environment(hosts[1], hosts, "3.5.30").splitlines()
+        lines = kubespray.render_etcd_env(hosts[1], hosts, "3.5.30").splitlines()
         cluster = "etcd1=https://10.77.1.11:2380,etcd2=https://10.77.1.12:2380,etcd3=https://10.77.1.13:2380"
         assert {"ETCD_NAME=etcd2", f"ETCD_INITIAL_CLUSTER={cluster}", "ETCD_INITIAL_CLUSTER_TOKEN=k8s_etcd"} <= {*lines}
 
     def test_a_mixed_fleet_is_one_cluster(self) -> None:
         hosts = of("docker,systemd,systemd")
-        text = kubespray.environment(hosts[1], hosts, "3.4.23")
-        flags = rke.etcd_flags(hosts[0], hosts, "3.4.23")
+        text = kubespray.render_etcd_env(hosts[1], hosts, "3.4.23")
+        flags = rke.build_rke_etcd_flags(hosts[0], hosts, "3.4.23")
         for flag in ("initial-cluster", "initial-cluster-token"):
             [said] = [word.partition("=")[2] for word in flags if word.startswith(f"--{flag}=")]
             assert f"ETCD_{flag.upper().replace('-', '_')}={said}\n" in text
@@ -193,7 +193,7 @@ class TestApt:
             "deb-src http://mirror.example/debian bookworm main\n"
             "deb http://flat.example/repo ./\n"
         )
-        assert list(apt.parse_one_line(text)) == [
+        assert list(apt.parse_sources_list(text)) == [
             apt.Source("http://mirror.example/debian", ("bookworm",), ("main", "contrib"))
         ]
 
@@ -218,13 +218,13 @@ class TestApt:
         )
         (folder / "b.list").write_text("deb http://other.example stable tool\n")
         (folder / "c.list.bak").write_text("deb http://bak.example stable main\n")
-        sources = apt.configured_sources(tmp_path)
-        assert apt.mirrors(sources) == ["http://one.example/debian", "http://fast.example/ubuntu"]
-        assert apt.suites(sources) == ["bookworm", "noble"]
+        sources = apt.read_apt_sources(tmp_path)
+        assert apt.list_mirror_urls(sources) == ["http://one.example/debian", "http://fast.example/ubuntu"]
+        assert apt.list_base_suites(sources) == ["bookworm", "noble"]
 
     def test_security_mirrors_come_last(self) -> None:
         sources = [apt.Source(uri, (), ("main",)) for uri in ("http://x/debian-security", "http://x/debian")]
-        assert apt.mirrors(sources) == ["http://x/debian", "http://x/debian-security"]
+        assert apt.list_mirror_urls(sources) == ["http://x/debian", "http://x/debian-security"]
 
     def test_the_package_index_yields_only_the_requested_package(self) -> None:
         text = (
@@ -243,21 +243,21 @@ class TestApt:
 
     def test_a_wrong_checksum_is_noticed(self) -> None:
         with pytest.raises(InputError, match="checksum"):
-            apt.verified(b"x", "00" * 32, "somewhere")
+            apt.require_checksum(b"x", "00" * 32, "somewhere")
 
     def test_pins_are_complete(self) -> None:
-        versions = {package.upstream for package in packages.PINNED}
+        versions = {package.upstream for package in packages.KNOWN_PACKAGES}
         assert versions == {"3.3.25", "3.4.23", "3.5.16", "3.5.30"}
         for version in versions:
-            assert {package.name for package in packages.PINNED if package.upstream == version} == set(packages.NAMES)
+            assert {package.name for package in packages.KNOWN_PACKAGES if package.upstream == version} == set(packages.NAMES)
 
     def test_a_version_is_three_numbers(self) -> None:
         with pytest.raises(InputError):
-            packages.etcd_programs("../../etc", lambda _: None)
+            packages.fetch_etcd_programs("../../etc", lambda _: None)
 
     def test_the_required_glibc_is_the_highest_symbol_version(self) -> None:
-        assert packages.needed_glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.4\0") == (2, 34)
-        assert packages.needed_glibc(b"static") == (0,)
+        assert packages.parse_required_glibc(b"..GLIBC_2.2.5\0GLIBC_2.34\0GLIBC_2.4\0") == (2, 34)
+        assert packages.parse_required_glibc(b"static") == (0,)
 
 
 class TestImage:
@@ -267,8 +267,8 @@ class TestImage:
             "\tlibc.so.6 => /lib/x86_64-linux-gnu/libc.so.6 (0x00007f)\n"
             "\t/lib64/ld-linux-x86-64.so.2 (0x00007f)\n"
         )
-        assert image.linked_paths(text) == ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"]
-        assert image.linked_paths("\tnot a dynamic executable\n") == []
+        assert image.parse_ldd_paths(text) == ["/lib/x86_64-linux-gnu/libc.so.6", "/lib64/ld-linux-x86-64.so.2"]
+        assert image.parse_ldd_paths("\tnot a dynamic executable\n") == []
 
 
 class TestCertificates:
@@ -278,13 +278,13 @@ class TestCertificates:
         pair = authority.issue("kube-etcd", ["10.0.0.1", "127.0.0.1"], ["node1", "localhost"], use_rsa=use_rsa)
         certificate = x509.load_pem_x509_certificate(pair.certificate)
         files = CertificateBytes(CertificateFiles("c", "", "ca"), pair.certificate, authority.certificate, None)
-        assert read_certificate(files, pki.NOT_BEFORE).ca_matches
+        assert parse_and_check_certificate(files, pki.NOT_BEFORE).ca_matches
         names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
         assert [str(address) for address in names.get_values_for_type(x509.IPAddress)] == ["10.0.0.1", "127.0.0.1"]
         assert names.get_values_for_type(x509.DNSName) == ["node1", "localhost"]
 
     def test_ssh_keys_differ(self) -> None:
-        one, two = pki.ssh_key(), pki.ssh_key()
+        one, two = pki.generate_ssh_key(), pki.generate_ssh_key()
         assert one.public.startswith("ssh-ed25519 ")
         assert one.public != two.public
         assert one.private.startswith(b"-----BEGIN OPENSSH PRIVATE KEY-----")
@@ -300,18 +300,18 @@ class TestClient:
 
     @given(st.text())
     def test_the_clients_encoding_round_trips(self, text: str) -> None:
-        assert client.decode(client.encode(text)) == text
+        assert client.decode_base64(client.encode_base64(text)) == text
 
     def test_test_values_are_derived_from_their_keys(self) -> None:
-        assert client.value_of("/k", 8) == "/k=xxxxx"
-        assert client.value_of("/long", 2) == "/long="
+        assert client.make_test_value("/k", 8) == "/k=xxxxx"
+        assert client.make_test_value("/long", 2) == "/long="
 
 
 class TestHost:
     def test_a_private_file_is_private_from_the_start(self, tmp_path: Path) -> None:
         target = tmp_path / "key"
-        host.write_private(target, b"1")
-        host.write_private(target, b"22")
+        host.write_private_file(target, b"1")
+        host.write_private_file(target, b"22")
         assert target.read_bytes() == b"22"
         assert stat.S_IMODE(target.stat().st_mode) == 0o600
 
@@ -336,20 +336,20 @@ class TestHost:
 
 class TestInstall:
     def test_the_first_available_package_is_taken(self) -> None:
-        assert install.packages_for(["docker", "dockerd"], ["docker-cli", "docker.io"]) == ["docker-cli", "docker.io"]
-        assert install.packages_for(["docker", "dockerd"], ["docker.io"]) == ["docker.io"]
+        assert install.choose_packages(["docker", "dockerd"], ["docker-cli", "docker.io"]) == ["docker-cli", "docker.io"]
+        assert install.choose_packages(["docker", "dockerd"], ["docker.io"]) == ["docker.io"]
 
     def test_an_existing_policy_stays(self, tmp_path: Path) -> None:
         policy = tmp_path / "policy-rc.d"
         policy.write_text("theirs")
-        with install.services_stay_down(policy):
+        with install.block_service_starts(policy):
             assert policy.read_text() == "theirs"
         assert policy.read_text() == "theirs"
 
     def test_the_temporary_service_policy_is_removed_afterwards(self, tmp_path: Path) -> None:
         policy = tmp_path / "policy-rc.d"
         policy.write_text(install.POLICY_TEXT)  # a killed installation left it
-        with install.services_stay_down(policy):
+        with install.block_service_starts(policy):
             assert subprocess.run([policy], check=False).returncode == 101
         assert not policy.exists()
 

@@ -85,7 +85,7 @@ def test_etcd_can_run_as_a_systemd_unit(runtime: str) -> None:
         lab.kill_all_at_once()
         lab.power_on(*(host.name for host in lab.hosts))
         lab.wait_healthy()
-        assert lab.client().verify(written, last).whole
+        assert lab.client().verify(written, last).is_intact
         assert lab.etcdctl(last, "endpoint", "health").returncode == 0
         lab.remove_etcd(last)
         assert lab.status().hosts[-1].etcd == "inactive"
@@ -103,11 +103,11 @@ class TestBreaking:
             healthy.kill_all_at_once()
             acknowledged = writer.stop()
         assert [one.pid for one in healthy.hosts] == [None, None, None]
-        assert system.marked_processes(f"{layout.MARK}={healthy.directory}/") == []
+        assert system.find_processes_by_env(f"{layout.MARK}={healthy.directory}/") == []
         healthy.power_on(*(one.name for one in healthy.hosts))
         healthy.wait_healthy()
         for one in healthy.hosts:
-            assert client.verify(acknowledged, one.name).whole
+            assert client.verify(acknowledged, one.name).is_intact
 
     def test_a_power_cut_closes_no_connection(self, healthy: Lab) -> None:
         with socket.create_connection((healthy.host("etcd1").address, 22)) as connection:
@@ -130,10 +130,10 @@ class TestBreaking:
         lab.wait_healthy()
 
     def test_docker_restarts_a_killed_etcd(self, healthy: Lab) -> None:
-        before = host.etcd_pids(healthy.host("etcd2"))
+        before = host.find_etcd_pids(healthy.host("etcd2"))
         healthy.kill_etcd("etcd2")
         healthy.wait_healthy()
-        assert host.etcd_pids(healthy.host("etcd2")) != before
+        assert host.find_etcd_pids(healthy.host("etcd2")) != before
 
     def test_a_container_can_be_removed_and_a_disk_wiped(self, lab: Lab) -> None:
         lab.remove_etcd("etcd3")
@@ -147,11 +147,11 @@ class TestBreaking:
 
     def test_stopping_dockerd_stops_its_containers_and_a_crash_does_not(self, healthy: Lab) -> None:
         healthy.stop_dockerd("etcd1")
-        assert host.etcd_pids(healthy.host("etcd1")) == []
+        assert host.find_etcd_pids(healthy.host("etcd1")) == []
         healthy.start_dockerd("etcd1")
         healthy.wait_healthy()
         healthy.stop_dockerd("etcd1", crash=True)
-        assert len(host.etcd_pids(healthy.host("etcd1"))) == 1
+        assert len(host.find_etcd_pids(healthy.host("etcd1"))) == 1
         assert not healthy.status().hosts[0].answers
         healthy.start_dockerd("etcd1")
         healthy.wait_healthy()
@@ -220,7 +220,7 @@ class TestReset:
         shared.reset_etcd(version)
         written = shared.client().fill("/f/", 300)
         for one in shared.hosts:
-            assert shared.client().verify(written, one.name).whole
+            assert shared.client().verify(written, one.name).is_intact
         assert f", {version}, " in shared.etcdctl("etcd1", "endpoint", "status").stdout
 
     def test_everything_broken_at_once_is_repaired(self, lab: Lab) -> None:
@@ -258,7 +258,7 @@ class TestWriter:
 
     def test_the_client_reads_keys_across_several_pages(self, healthy: Lab) -> None:
         written = healthy.client().fill("/p/", 4500, size=10)
-        assert healthy.client().verify(written, "etcd3").whole
+        assert healthy.client().verify(written, "etcd3").is_intact
         assert healthy.client().count("/p/") == 4500
 
 
@@ -288,7 +288,7 @@ class TestCommandLine:
         ) as other:
             assert other.stdout is not None
             assert other.stdout.readline() == b"held\n"
-            with pytest.raises(Held), lock.held(path, wait=0):
+            with pytest.raises(Held), lock.hold_lock(path, wait=0):
                 pytest.fail("two processes hold the lab")
 
 
@@ -313,11 +313,11 @@ def base() -> Iterator[Path]:
 
 def leftovers(path: Path) -> list[str]:
     """Everything on this machine that belongs to the lab in `path`."""
-    tag = layout.tag_of(path)
-    found = [f"process {pid}" for pid in system.marked_processes(f"{layout.MARK}={path}/")]
-    found += system.links_with_prefix(f"frb-{tag}") + system.links_with_prefix(f"frv-{tag}")
-    found += [str(point) for point in system.mounts_below(path)] + system.loop_devices(path)
-    found += [str(group) for group in system.cgroup_directories(f"{layout.CGROUP}/{path.name}-{tag}")]
+    tag = layout.hash_lab_directory(path)
+    found = [f"process {pid}" for pid in system.find_processes_by_env(f"{layout.MARK}={path}/")]
+    found += system.list_links_with_prefix(f"frb-{tag}") + system.list_links_with_prefix(f"frv-{tag}")
+    found += [str(point) for point in system.list_mounts_below(path)] + system.list_loop_devices(path)
+    found += [str(group) for group in system.find_cgroup_directories(f"{layout.CGROUP}/{path.name}-{tag}")]
     return found + [str(path) for _ in range(path.exists())]
 
 
@@ -325,7 +325,7 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
     "before the state is written": lambda path, _: path.exists(),
     "while disks are made": lambda path, _: (path / "etcd1/disk.img").exists(),
     "while hosts boot": lambda path, _: (path / "etcd1/boot.log").exists(),
-    "when a host is plugged in": lambda path, _: bool(system.links_with_prefix(f"frv-{layout.tag_of(path)}")),
+    "when a host is plugged in": lambda path, _: bool(system.list_links_with_prefix(f"frv-{layout.hash_lab_directory(path)}")),
     "when hosts are up": lambda _, said: "hosts are up" in said,
     "at the end": lambda _, said: "is up:" in said,
 }
@@ -375,7 +375,7 @@ class TestCleanliness:
     def test_a_lab_whose_state_is_gone_can_be_cleared(self, base: Path) -> None:
         Lab.up("killed", nodes=1, directory=base)
         (base / "killed/lab.json").write_text("{")
-        fleet.clear(base / "killed")
+        fleet.remove_lab(base / "killed")
         assert leftovers(base / "killed") == []
 
 

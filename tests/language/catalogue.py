@@ -13,7 +13,7 @@ from babel.messages.extract import extract
 from babel.messages.mofile import write_mo
 from babel.messages.pofile import read_po, write_po
 
-from fleetrecover.language import counted
+from fleetrecover.language import pluralize
 
 PACKAGE = Path(__file__).parents[2] / "fleetrecover"
 PO = PACKAGE / "language" / "zh.po"
@@ -24,7 +24,7 @@ KEYWORDS = {"_": None, "N_": None, "suggest": None, "ngettext": (1, 2), "NN_": (
 def extract_implicit(
     source: IO[bytes], *_: object, **__: object
 ) -> Iterator[tuple[int, str, str | tuple[str, str], list[str]]]:
-    """A Babel extractor for messages without a mark: the docstrings that are help, and the nouns of `counted`."""
+    """A Babel extractor for messages without a mark: the docstrings that are help, and the nouns of `pluralize`."""
     for node in ast.walk(ast.parse(source.read())):
         if isinstance(node, ast.FunctionDef) and _is_command(node):
             for paragraph in (ast.get_docstring(node) or "").split("\n\n"):
@@ -32,7 +32,7 @@ def extract_implicit(
         elif isinstance(node, ast.Call) and getattr(node.func, "id", "") == "pluralize":
             nouns = [each.value for each in node.args[1:] if isinstance(each, ast.Constant)]
             if nouns:
-                message = counted(2, *nouns)
+                message = pluralize(2, *nouns)
                 yield node.lineno, "ngettext", (message.template, message.plural), []
 
 

@@ -13,7 +13,7 @@ import pytest
 from babel.messages import Catalog
 
 from fleetrecover import errors
-from fleetrecover.language.message import Placeholder, parse
+from fleetrecover.language.message import Placeholder, parse_template
 from tests.language.catalogue import KEYWORDS, MO, PACKAGE, compiled, extracted, forms, translations, untranslated
 from tests.language.test_commands import english_in
 from tests.test_layers import all_nodes
@@ -45,7 +45,7 @@ def pairs(catalogue: Catalog) -> Iterator[tuple[str, str]]:
 
 
 def placeholders(template: str) -> set[Placeholder]:
-    return {part for part in parse(template) if isinstance(part, Placeholder)}
+    return {part for part in parse_template(template) if isinstance(part, Placeholder)}
 
 
 def calls(nodes: Iterable[ast.AST], *names: str) -> list[ast.Call]:

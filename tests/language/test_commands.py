@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.cli.manpage import all_entries
+from fleetrecover.cli.manpage import list_manual_entries
 from tests.golden.scenes import scene
 from tests.golden.stage import say
 from tests.terminal import COMMAND, commands_in
@@ -40,8 +40,8 @@ def test_a_scene_has_the_same_result_and_no_english(name: str) -> None:
 
 @pytest.mark.long
 def test_no_help_has_english(capsys: pytest.CaptureFixture[str]) -> None:
-    for entry in all_entries(root.program()):
-        assert root.run(["--lang", "zh", *entry.path.split(), "--help"]) == 0
+    for entry in list_manual_entries(root.build_click_group()):
+        assert root.run_command_line(["--lang", "zh", *entry.path.split(), "--help"]) == 0
         lines = english_in(capsys.readouterr().out)
         assert not [line for line in lines if not re.match(r"(用法：| *)fleetrecover ", line)]
 
@@ -59,7 +59,7 @@ def test_a_usage_error_is_translated_but_not_in_json(
     capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch, words: str, expected: str
 ) -> None:
     monkeypatch.setattr(settings, "_consoles", {})
-    assert root.run(["--lang", "zh", "--json", *words.split()]) == 2
+    assert root.run_command_line(["--lang", "zh", "--json", *words.split()]) == 2
     printed = capsys.readouterr()
     assert expected in printed.err
     assert printed.out.isascii()

@@ -7,10 +7,10 @@ import pickle
 import pytest
 
 from fleetrecover.errors import Unreachable
-from fleetrecover.language import _, formatted, joined, ngettext
-from fleetrecover.language.message import Message, field_values, map_fields
-from fleetrecover.language.stored import templates_of, with_templates
-from fleetrecover.language.translator import chinese
+from fleetrecover.language import _, format_text, join_text, ngettext
+from fleetrecover.language.message import Message, iter_field_values, map_fields
+from fleetrecover.language.stored import extract_templates, restore_messages
+from fleetrecover.language.translator import load_chinese_translator
 
 
 def test_braces_in_a_value_are_not_fields():
@@ -27,18 +27,18 @@ def test_a_missing_field_is_an_error():
 
 def test_fields_survive_concatenation_and_can_be_changed():
     keys = ngettext("{count} key", "{count} keys", 3, count=3)
-    text = "first " + joined("; ", [keys, "plain"]) + " last"
-    assert 3 in field_values(text)
+    text = "first " + join_text("; ", [keys, "plain"]) + " last"
+    assert 3 in iter_field_values(text)
     assert map_fields(text, lambda value: 4 if value == 3 else value) == "first 4 keys; plain last"
 
 
 def test_the_text_of_an_error_is_still_a_message():
-    assert "port 22" in field_values(str(Unreachable("n1", _("{what} is closed", what="port 22"))))
+    assert "port 22" in iter_field_values(str(Unreachable("n1", _("{what} is closed", what="port 22"))))
 
 
 def test_a_stored_message_has_only_what_its_text_shows():
     message = Message("{node}: token {token:.4}", node="n1", token="abcd-secret", unused="password")
-    stored = json.dumps(templates_of({"events": [{"error": message}]}))
+    stored = json.dumps(extract_templates({"events": [{"error": message}]}))
     assert "abcd" in stored
     assert "secret" not in stored
     assert "password" not in stored
@@ -59,17 +59,17 @@ def test_a_stored_message_has_only_what_its_text_shows():
     ],
 )
 def test_a_damaged_stored_template_leaves_the_english_text(entry):
-    assert type(with_templates("n1: down", {"n1: down": entry})) is str
+    assert type(restore_messages("n1: down", {"n1: down": entry})) is str
 
 
 def test_a_stored_template_makes_the_text_a_message_again():
-    text = formatted("{}: {}", "n1", _("no leader"))
-    document = json.loads(json.dumps([text, templates_of(text)]))
-    assert with_templates(*document).fields["1"].template == "no leader"
+    text = format_text("{}: {}", "n1", _("no leader"))
+    document = json.loads(json.dumps([text, extract_templates(text)]))
+    assert restore_messages(*document).fields["1"].template == "no leader"
 
 
 def test_a_stored_template_is_translated_after_its_fields_were_renamed():
     stored = Message("mark the earlier run {old_name} as finished", old_name="r1")
     current = Message("mark the earlier run {run} as finished", run="r1")
-    document = json.loads(json.dumps([stored, templates_of(stored)]))
-    assert chinese().told(with_templates(*document)) == chinese().told(current) != current
+    document = json.loads(json.dumps([stored, extract_templates(stored)]))
+    assert load_chinese_translator().translate(restore_messages(*document)) == load_chinese_translator().translate(current) != current

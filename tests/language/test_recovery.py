@@ -17,10 +17,10 @@ from rich.cells import cell_len
 from fleetrecover.cli import context, root
 from fleetrecover.flows import recover, session
 from fleetrecover.inventory import loader
-from fleetrecover.language import LANGUAGES, speak
+from fleetrecover.language import LANGUAGES, set_language
 from fleetrecover.records import documents
 from fleetrecover.records.journal import Journal
-from fleetrecover.report.support import files_of
+from fleetrecover.report.support import build_support_files
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.survey import collect
 from tests.language.test_commands import english_in
@@ -45,7 +45,7 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
         console = SafeConsole(file=screen, force_terminal=True, width=COLUMNS, height=ROWS, color_system=None)
         patch.setattr(context.settings, "_consoles", {True: console, False: console})
         patch.setattr(sys, "stderr", screen)
-        assert root.run(words) == 0, screen.getvalue()
+        assert root.run_command_line(words) == 0, screen.getvalue()
         return screen.getvalue().splitlines()
 
     with exchanged(), pytest.MonkeyPatch.context() as patch:
@@ -91,7 +91,7 @@ def test_the_templates_stay_out_of_the_support_archive(terminal: Terminal, tmp_p
     terminal("recover", "--yes", "world")
     [journal] = tmp_path.glob("world/*.jsonl")
     assert any("templates" in json.loads(line) for line in journal.read_text(encoding="utf-8").splitlines())
-    speak("zh")
-    for name, text in files_of(journal).items():
+    set_language("zh")
+    for name, text in build_support_files(journal).items():
         assert '"templates"' not in text
         assert not re.search(r"\bn[123]\b", text), name

@@ -12,8 +12,8 @@ from hypothesis import given, strategies as st
 from rich.cells import cell_len
 
 from fleetrecover.errors import Unreachable
-from fleetrecover.language import Translated, _, counted, formatted, joined, of_words, padded, speak, spoken, told
-from fleetrecover.language.layout import wide_lines
+from fleetrecover.language import Translated, _, pluralize, format_text, join_text, detect_language, pad_text, set_language, current_translator, translate
+from fleetrecover.language.layout import wrap_wide_text
 from fleetrecover.language.translator import Translator
 from tests.language.catalogue import compiled
 
@@ -29,7 +29,7 @@ ENTRIES = {
 }
 DOWN = _("{node} is down", node="n2")
 STOP = _("{node}: stop {node} because {reason}", node="n1", reason=DOWN)
-UNCHANGED = _("{node} has {keys}; nothing was changed", node="n1", keys=counted(1, "key"))
+UNCHANGED = _("{node} has {keys}; nothing was changed", node="n1", keys=pluralize(1, "key"))
 
 
 @pytest.fixture(scope="module")
@@ -47,42 +47,42 @@ def translator() -> Translator:
         (STOP, "n1：因为 n2 已停机，停止 n1"),
         (STOP.removeprefix("n1: "), "因为 n2 已停机，停止 n1"),
         (UNCHANGED.removesuffix(_("; nothing was changed")), "n1 有 1 个键"),
-        (counted(1200, "key"), "1,200 个键"),
-        (joined("; ", [DOWN, _("no leader")]) + ".", "n2 已停机；没有 leader。"),
-        (formatted("{} ({})", "n1", _("data")), "n1（数据）"),
-        (formatted("{}", Unreachable("n1", DOWN)), "n1：n2 已停机"),
-        (padded(_("data"), 6) + "|", "数据  |"),
-        (formatted("{:>6} ", _("data")), "  数据 "),
+        (pluralize(1200, "key"), "1,200 个键"),
+        (join_text("; ", [DOWN, _("no leader")]) + ".", "n2 已停机；没有 leader。"),
+        (format_text("{} ({})", "n1", _("data")), "n1（数据）"),
+        (format_text("{}", Unreachable("n1", DOWN)), "n1：n2 已停机"),
+        (pad_text(_("data"), 6) + "|", "数据  |"),
+        (format_text("{:>6} ", _("data")), "  数据 "),
         ("no leader", "没有 leader"),
         # What is not a message, or not in the catalogue, is left alone.
         (_("{node} is down", node="data"), "data 已停机"),
-        (joined(", ", ["n1", "data"]), "n1, data"),
+        (join_text(", ", ["n1", "data"]), "n1, data"),
         (_("{node} is new: {reason}", node="n1", reason=DOWN), "n1 is new: n2 已停机"),
         ("n2 is down", "n2 is down"),
         (Translated("no leader"), "no leader"),
-        (joined("; ", []), ""),
+        (join_text("; ", []), ""),
         ("", ""),
     ],
 )
 def test_messages_are_translated_as_expected(translator: Translator, text: str, expected: str) -> None:
-    assert translator.told(text) == expected
+    assert translator.translate(text) == expected
 
 
 @given(st.text(alphabet="成员，。（ab `1 ", max_size=60), st.integers(20, 50))
 def test_wrapping_wide_characters_keeps_the_width_and_all_text(text: str, width: int) -> None:
-    lines = wide_lines(text, width, "", "  ")
+    lines = wrap_wide_text(text, width, "", "  ")
     held = max((cell_len(found) for found in re.findall(r"`[^`]*`|[ab1`]+", text)), default=0)
     assert all(cell_len(line) <= max(width, held + 8) for line in lines)
     assert re.sub(r"[\s\\]", "", "".join(lines)) == re.sub(r"\s", "", text)
 
 
 def test_the_lang_option_overrides_the_locale() -> None:
-    assert of_words(["diagnose"], {"LANG": "zh_CN.UTF-8"}) == "zh"
-    assert of_words(["--lang", "en", "diagnose"], {"LANG": "zh_CN.UTF-8"}) == "en"
-    assert of_words(["lab", "ssh", "--", "--lang", "zh"], {}) == "en"
+    assert detect_language(["diagnose"], {"LANG": "zh_CN.UTF-8"}) == "zh"
+    assert detect_language(["--lang", "en", "diagnose"], {"LANG": "zh_CN.UTF-8"}) == "en"
+    assert detect_language(["lab", "ssh", "--", "--lang", "zh"], {}) == "en"
 
 
 def test_english_uses_no_translator() -> None:
-    speak("en")
+    set_language("en")
     text = Translated("as it is")
-    assert spoken() is None and told(text) is text
+    assert current_translator() is None and translate(text) is text

@@ -8,7 +8,7 @@ from functools import cache
 from typing import TYPE_CHECKING, Any
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.paths import RunPaths
@@ -62,7 +62,7 @@ def plan_for_survey(survey: Survey, wish: RecoverOptions | None = None, run: str
 
 
 def plan_context(seen: Survey) -> PlanContext:
-    return PlanContext.of(
+    return PlanContext.from_diagnosis(
         survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), options=RecoverOptions()
     )
 
@@ -147,7 +147,7 @@ def run_stages(fleet: FakeFleet, wish: RecoverOptions, *stages: str) -> None:
     """Run these stages, replanning before each."""
     for name in stages:
         _, plan = planned(fleet, wish)
-        part = plan.stage(name) if plan else None
+        part = plan.find_stage(name) if plan else None
         assert part is not None, name
         fleet.do(part.steps)
 
@@ -201,7 +201,7 @@ def restore_inputs(survey: Survey, **more: Any) -> RestoreInputs:
         states=more.pop("states", {}),
         tools=more.pop("tools", dict.fromkeys(names, ETCDUTL)),
         neighbours=more.pop("neighbours", {}),
-        seats=diagnose(survey, RecoverOptions(dead)).seats,
+        seats=diagnose(survey, RecoverOptions(dead)).members,
         open_run=find_open_run(survey),
         **more,
     )
@@ -290,7 +290,7 @@ def after_each_step(fleet: UndoFleet, wish: RecoverOptions) -> Iterator[UndoFlee
 
 def after_each_undo_effect(fleet: UndoFleet) -> Iterator[UndoFleet]:
     """Yield a copy of the fleet after each effect of its undo."""
-    stages = u.make_undo(fleet.survey(), RUN).stages
+    stages = u.make_undo_plan(fleet.survey(), RUN).stages
     total = sum(1 for part in stages for step in part.steps for _ in fleet.copy().effects(step))
     for stop in range(1, total + 1):
         again = fleet.copy()
@@ -301,7 +301,7 @@ def after_each_undo_effect(fleet: UndoFleet) -> Iterator[UndoFleet]:
 
 def assert_recovers_or_undoes(half: UndoFleet, wish: RecoverOptions, before: object) -> bool:
     """Assert that recover finishes or names the open undo, and that undo restores all. Return whether recover refused."""
-    found = diagnose(close_stale(half.survey(), wish), wish)
+    found = diagnose(mark_stale_runs_finished(half.survey(), wish), wish)
     refused = found.remedy is Remedy.BLOCKED
     if refused:
         assert [f.code for f in found.findings if f.message == found.why] == ["undo-open"]
@@ -311,7 +311,7 @@ def assert_recovers_or_undoes(half: UndoFleet, wish: RecoverOptions, before: obj
         assert_whole(on, finish(on, wish)[0], wish)
     put_back(half)
     assert picture(half) == before
-    assert u.make_undo(half.survey(), RUN).stages == ()
+    assert u.make_undo_plan(half.survey(), RUN).stages == ()
     return refused
 
 

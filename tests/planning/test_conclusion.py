@@ -8,7 +8,7 @@ from typing import Any, cast
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
@@ -17,15 +17,15 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
 from fleetrecover.flows import observe, recover as flow
-from fleetrecover.flows.observe import RecoverEnvironment, concluded
+from fleetrecover.flows.observe import RecoverEnvironment, check_and_conclude
 from fleetrecover.planning.conclusion import (
     Conclusion,
-    by_hand,
-    combine,
-    conclude,
-    non_voters,
+    standalone_next_advice,
+    conclude_from_diagnosis,
+    diagnose_and_verify,
+    non_voter_hosts,
     reduced_cluster_advice,
-    what_next,
+    next_step_advice,
 )
 from tests.cluster.builders import fleet_with_swapped_disks
 from tests.fakes import surveys
@@ -105,18 +105,18 @@ def serving() -> FakeFleet:
 
 
 def same_hashes(seen: Survey) -> Hashes:
-    return Hashes(30, {node.name: (7, 0) for node in seen.nodes if node.healthy})
+    return Hashes(30, {node.name: (7, 0) for node in seen.nodes if node.is_healthy})
 
 
 def three(seen: Survey, wish: RecoverOptions, monkeypatch: pytest.MonkeyPatch) -> tuple[Conclusion, int, int]:
     """What verify concludes, and the exit codes of `diagnose` and of a `recover` that has nothing to do."""
     monkeypatch.setattr(observe, "collect_member_hashes", lambda survey, _: same_hashes(survey))
-    verified = concluded(seen, diagnose(seen, wish), cast("Any", None))
-    diagnosed = conclude(seen, wish, same_hashes(seen)).exit_code
+    verified = check_and_conclude(seen, diagnose(seen, wish), cast("Any", None))
+    diagnosed = diagnose_and_verify(seen, wish, same_hashes(seen)).exit_code
     nothing = cast("Any", None)
     means = RecoverEnvironment(seen.fleet, nothing, nothing, nothing)
     try:
-        recovered = 0 if flow.nothing_to_do(means, seen, diagnose(seen, wish)).outcome == "healthy" else 1
+        recovered = 0 if flow.build_report_if_healthy(means, seen, diagnose(seen, wish)).outcome == "healthy" else 1
     except Degraded as error:
         recovered = error.code
     except FleetRecoverError as error:
@@ -132,7 +132,7 @@ def test_recover_verify_and_diagnose_agree_on_each_defect(name: str, monkeypatch
     told, diagnosed, recovered = three(fleet.survey(), RecoverOptions(), monkeypatch)
     assert told.verdict is verdict, told.diagnosis.why
     assert told.exit_code == diagnosed == recovered == verdict.exit_code
-    assert told.judgement.ok is (verdict is Verdict.HEALTHY), "no ten good checks beside another verdict"
+    assert told.verification.ok is (verdict is Verdict.HEALTHY), "no ten good checks beside another verdict"
     assert (told.next == "Nothing to do.") is (verdict is Verdict.HEALTHY)
 
 
@@ -168,10 +168,10 @@ def worlds() -> Iterator[tuple[FakeFleet, RecoverOptions]]:
 def test_recover_verify_and_diagnose_agree_after_every_step_of_every_plan(monkeypatch: pytest.MonkeyPatch) -> None:
     count = 0
     for fleet, wish in worlds():
-        seen = close_stale(fleet.survey(), wish)
+        seen = mark_stale_runs_finished(fleet.survey(), wish)
         told, diagnosed, recovered = three(seen, wish, monkeypatch)
         assert told.exit_code == diagnosed
-        assert told.judgement.ok is (told.verdict is Verdict.HEALTHY)
+        assert told.verification.ok is (told.verdict is Verdict.HEALTHY)
         assert (told.exit_code == 0) is (recovered == 0)
         if told.next == "Nothing to do.":
             assert told.verdict is Verdict.HEALTHY
@@ -181,11 +181,11 @@ def test_recover_verify_and_diagnose_agree_after_every_step_of_every_plan(monkey
 
 def test_members_with_different_hashes_are_degraded() -> None:
     seen = serving().survey()
-    told = conclude(seen, RecoverOptions(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
+    told = diagnose_and_verify(seen, RecoverOptions(), Hashes(30, {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}))
     assert (told.verdict, told.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert next(finding.code for finding in told.diagnosis.findings) == "not-whole"
     assert "cannot fix this" in told.next
-    assert conclude(seen, RecoverOptions()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
+    assert diagnose_and_verify(seen, RecoverOptions()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
 
 
 def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
@@ -193,7 +193,7 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
     removed(fleet)
     wish = RecoverOptions(dead=frozenset({"n3"}))
     seen = fleet.survey()
-    told = combine(seen, diagnose(seen, wish), same_hashes(seen))
+    told = conclude_from_diagnosis(seen, diagnose(seen, wish), same_hashes(seen))
     assert (told.exit_code, told.missing) == (10, ("n3",))
     assert told.next == (
         "The cluster is available on only 2 of 3 members. "
@@ -208,7 +208,7 @@ def test_a_learner_and_an_unstarted_member_are_listed_as_non_voters() -> None:
     voter, learner, added = surveys.members(1, 2, 3)
     listed = (voter, replace(learner, is_learner=True), replace(added, name=""))
     first = surveys.node(1, status=surveys.status(1, healthy=True, leader=1), members=listed)
-    assert non_voters(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
+    assert non_voter_hosts(surveys.survey(first, surveys.node(2), surveys.node(3))) == ("etcd2", "etcd3")
 
 
 @pytest.mark.parametrize(
@@ -223,7 +223,7 @@ def test_a_blocked_recovery_reports_its_cause_and_advice_as_the_next_step(
     verdict: Verdict, advice: str, told: str
 ) -> None:
     cause = Finding(Severity.ERROR, None, "some", "it is away", advice)
-    assert what_next(Diagnosis(verdict, Remedy.BLOCKED, (), (cause,), cause=cause), (), 3) == told
+    assert next_step_advice(Diagnosis(verdict, Remedy.BLOCKED, (), (cause,), cause=cause), (), 3) == told
 
 
 def test_manual_advice_joins_the_advice_of_errors_and_warnings() -> None:
@@ -231,8 +231,8 @@ def test_manual_advice_joins_the_advice_of_errors_and_warnings() -> None:
 
     def of(*found: tuple[Severity, str]) -> Conclusion:
         findings = tuple(Finding(severity, None, "some", "so it is", advice) for severity, advice in found)
-        return combine(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings))
+        return conclude_from_diagnosis(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings))
 
     mute, aside = (Severity.WARNING, ""), (Severity.INFO, "clean some day")
-    assert by_hand(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside)) == "stop it; disarm"
-    assert by_hand(of(mute, aside)).startswith("`fleetrecover recover` cannot fix this")
+    assert standalone_next_advice(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside)) == "stop it; disarm"
+    assert standalone_next_advice(of(mute, aside)).startswith("`fleetrecover recover` cannot fix this")

@@ -59,7 +59,7 @@ def test_a_full_disk_is_copied_by_reflink_if_the_filesystem_supports_it(filesyst
             plan_of(crowded)
         return
     plan = plan_of(crowded)
-    fence = plan.stage("fence")
+    fence = plan.find_stage("fence")
     assert fence is not None
     [lane] = (lane for lane in fence.lanes if lane[0].node == "n1")
     assert type(lane[1]) is ProbeReflink
@@ -70,7 +70,7 @@ def test_a_full_disk_is_copied_by_reflink_if_the_filesystem_supports_it(filesyst
             for effect in fleet.effects(step):
                 effect()
     again = survey_with(fleet, "n1", size=SIZE, free=2 * SPACE_MARGIN, filesystem=filesystem)
-    assert plan_of(again).stage("fence") is None, "or it would look as if somebody had started an etcd"
+    assert plan_of(again).find_stage("fence") is None, "or it would look as if somebody had started an etcd"
 
 
 def test_with_a_work_directory_nothing_is_copied_where_there_is_no_space() -> None:

@@ -8,10 +8,10 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
-from fleetrecover.planning.election import election_candidate, most_up_to_date, sole_candidate
+from fleetrecover.planning.election import build_election_candidate, find_most_up_to_date_node, build_sole_voter_candidate
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.fakes import logs
@@ -29,10 +29,10 @@ def secured(survey: Survey, name: str, **files: str) -> Survey:
     """The survey in which a member has files for its peers."""
     [own] = survey.node(name).containers
     assert own.spec is not None
-    spec = container_spec(own.spec)
+    spec = require_container_spec(own.spec)
     more = tuple(f"--peer-{flag}={path}" for flag, path in (FILES | files).items() if path)
     spec = replace(spec, command=(*(spec.command or ()), *more))
-    return with_node(survey, name, containers=(replace(own, spec=spec, config=EtcdConfig.of(spec)),))
+    return with_node(survey, name, containers=(replace(own, spec=spec, config=EtcdConfig.from_spec(spec)),))
 
 
 def peer_at(survey: Survey, url: str) -> Survey:
@@ -46,7 +46,7 @@ def peer_at(survey: Survey, url: str) -> Survey:
 
 def test_the_candidate_is_called_at_its_own_peer_url_with_its_own_tls_files() -> None:
     survey = secured(stopped_survey(), "n1")
-    found = election_candidate(survey, survey.node("n1"), 77, ALL)
+    found = build_election_candidate(survey, survey.node("n1"), 77, ALL)
     assert found is not None
     assert (found.url, found.term, found.votes, found.ports) == ("https://10.0.0.1:2380", 77, 1, (2380,))
     assert found.sender != found.member_id
@@ -56,25 +56,25 @@ def test_the_candidate_is_called_at_its_own_peer_url_with_its_own_tls_files() ->
 @pytest.mark.parametrize("files", [{"key-file": ""}, {"trusted-ca-file": ""}, {"cert-file": "/nowhere/on/the/host"}])
 def test_a_member_without_peer_tls_files_is_not_a_candidate(files: dict[str, str]) -> None:
     survey = secured(stopped_survey(), "n1", **files)
-    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert build_election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_a_member_started_without_its_peers_is_not_a_candidate() -> None:
     survey = secured(stopped_survey(), "n1")
-    assert election_candidate(survey, survey.node("n1"), 77, ["n1"]) is None
+    assert build_election_candidate(survey, survey.node("n1"), 77, ["n1"]) is None
 
 
 @pytest.mark.parametrize("url", ["http://10.0.0.2:2380", "https://10.0.0.2", "https://10.0.0.2:port"])
 def test_a_peer_url_without_tls_or_a_valid_port_leaves_no_candidate(url: str) -> None:
     survey = peer_at(secured(stopped_survey(), "n1"), url)
-    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert build_election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_a_member_on_a_bridge_network_is_not_a_candidate() -> None:
     survey = secured(stopped_survey(), "n1")
     [own] = survey.node("n1").containers
     survey = with_node(survey, "n1", containers=(replace(own, network="bridge"),))
-    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert build_election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_the_member_with_the_highest_last_term_is_the_most_up_to_date() -> None:
@@ -82,7 +82,7 @@ def test_the_member_with_the_highest_last_term_is_the_most_up_to_date() -> None:
     log = survey.node("n2").log
     assert log is not None
     survey = with_node(survey, "n2", log=replace(log, last=replace(log.last, term=9, index=1)))
-    assert most_up_to_date(survey, ALL).name == "n2"
+    assert find_most_up_to_date_node(survey, ALL).name == "n2"
 
 
 def test_a_reseed_calls_the_election_in_its_own_term() -> None:
@@ -118,13 +118,13 @@ def test_a_reseed_with_dead_hosts_still_calls_an_election(dead: set[str], votes:
 @pytest.mark.parametrize(("started", "votes"), [(2, 1), (3, 2), (5, 2)])
 def test_a_candidate_waits_for_no_more_votes_than_it_needs_or_can_get(started: int, votes: int) -> None:
     survey = secured(stopped_survey(5), "n1")
-    found = election_candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
+    found = build_election_candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
     assert found is not None and (found.votes, found.sender) == (votes, 2)
 
 
 def test_a_learner_is_not_a_candidate() -> None:
     survey = with_node(secured(stopped_survey(), "n1"), "n1", log=logs.log(1, [(2, 20)], voters=(2, 3), learners=(1,)))
-    assert election_candidate(survey, survey.node("n1"), 77, ALL) is None
+    assert build_election_candidate(survey, survey.node("n1"), 77, ALL) is None
 
 
 def test_a_member_with_a_plain_http_peer_url_in_the_wal_is_not_a_candidate() -> None:
@@ -132,7 +132,7 @@ def test_a_member_with_a_plain_http_peer_url_in_the_wal_is_not_a_candidate() -> 
     known = survey.node("n1").log
     assert known is not None
     survey = with_node(survey, "n2", log=replace(known, node_id=2))
-    assert election_candidate(survey, survey.node("n2"), 77, ALL) is None
+    assert build_election_candidate(survey, survey.node("n2"), 77, ALL) is None
 
 
 def test_a_member_that_advertises_plain_http_is_not_a_candidate_despite_tls_files() -> None:
@@ -141,4 +141,4 @@ def test_a_member_that_advertises_plain_http_is_not_a_candidate_despite_tls_file
     assert own.config is not None
     plain = replace(own, config=replace(own.config, advertise_peer_urls=("http://10.0.0.1:2380",)))
     survey = with_node(survey, "n1", containers=(plain,))
-    assert sole_candidate(survey, survey.node("n1")) is None
+    assert build_sole_voter_candidate(survey, survey.node("n1")) is None

@@ -7,7 +7,7 @@ from dataclasses import replace
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import Problem
-from fleetrecover.planning.conclusion import excluded
+from fleetrecover.planning.conclusion import explain_excluded_hosts
 from fleetrecover.planning.plan import Plan
 from fleetrecover.survivor.choice import Choice, choose_survivor
 from tests.diagnosis.builders import unreachable_node
@@ -25,7 +25,7 @@ def test_a_left_out_host_has_the_code_unreachable_only_if_it_is_unreachable() ->
     plan = Plan(
         "r1", "prod", Remedy.REPAIR, None, (), None, left_out={each.name: "why" for each in seen.nodes}, dead=("etcd4",)
     )
-    found = excluded(seen, Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), ()), plan)
+    found = explain_excluded_hosts(seen, Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), ()), plan)
     assert [each.code for each in found] == ["left-out", "unreachable", "login", "declared-dead"]
 
 
@@ -37,5 +37,5 @@ def test_each_wal_that_was_not_chosen_has_its_own_reason() -> None:
         survey(*(node(each.node_id, each) for each in logs)),
         Plan("r1", "prod", Remedy.RESET, "etcd1", (), None),
     )
-    found = excluded(seen, Diagnosis(Verdict.QUORUM_LOST, Remedy.RESET, (), (), choice), plan)
+    found = explain_excluded_hosts(seen, Diagnosis(Verdict.QUORUM_LOST, Remedy.RESET, (), (), choice), plan)
     assert {each.host: each.code for each in found} == {"etcd2": "shorter-log", "etcd4": "learner-log"}

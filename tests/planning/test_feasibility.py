@@ -11,13 +11,13 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.suggestions import recover_from, suggest, with_dead
-from fleetrecover.planning.conclusion import feasible, left_out, without_promises
+from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice, add_dead_to_commands
+from fleetrecover.planning.conclusion import check_remedy_by_planning, update_diagnosis_from_plan, drop_recover_promises
 from fleetrecover.planning.plan import Plan
 from tests.planning.builders import stopped_survey, with_node
 
 AUTH = Finding(Severity.ERROR, None, "auth-enabled", "authentication is on")
-PROMISE = suggest("`{recover}` does it")
+PROMISE = render_advice("`{recover}` does it")
 MENDS = "`recover` fixes this too, once nothing blocks the recovery"
 
 
@@ -32,14 +32,14 @@ def test_a_full_disk_blocks_recovery_unless_there_is_a_work_directory_or_an_earl
     data = seen.node("n1").data
     assert data is not None
     seen = with_node(seen, "n1", data=replace(data, free=0))
-    assert feasible(seen, replace(diagnose(seen, wish), findings=more), wish).remedy is remedy
+    assert check_remedy_by_planning(seen, replace(diagnose(seen, wish), findings=more), wish).remedy is remedy
 
 
 @pytest.mark.parametrize(("waits", "advice"), [(True, ""), (False, "make room")])
 def test_a_host_that_is_left_out_gets_advice_unless_it_is_waited_for_already(waits: bool, advice: str) -> None:
     ill = Finding(Severity.WARNING, "etcd2", "member-unhealthy", "it is ill", waits=waits)
     plan = Plan("r1", "prod", Remedy.REPAIR, None, (), None, left_out={"etcd2": "make room"})
-    found = left_out(Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), (ill,)), plan)
+    found = update_diagnosis_from_plan(Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, (), (ill,)), plan)
     assert (found.remedy, found.findings[-1].code, found.findings[-1].advice) == (Remedy.NONE, "left-out", advice)
 
 
@@ -51,7 +51,7 @@ def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
     remedy: Remedy, more: tuple[Finding, ...], promised: bool
 ) -> None:
     flag = Finding(Severity.ERROR, "etcd1", "force-flag", "it has the flag", PROMISE)
-    assert (flag in without_promises(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
+    assert (flag in drop_recover_promises(Diagnosis(Verdict.DEGRADED, remedy, (), (flag, *more))).findings) is promised
 
 
 @pytest.mark.parametrize(
@@ -63,10 +63,10 @@ def test_advice_to_run_recover_is_kept_only_if_recover_would_act(
             "`recover` resumes it once nothing blocks the recovery; `fleetrecover undo r1` rolls it back",
         ),
         ("force-flag", PROMISE, MENDS),
-        ("force-flag", with_dead(PROMISE, ("a", "b")), MENDS),
+        ("force-flag", add_dead_to_commands(PROMISE, ("a", "b")), MENDS),
         (
             "force-flag",
-            suggest("`{recover}` does it", recover=recover_from("a")),
+            render_advice("`{recover}` does it", recover=recover_command_with_survivor("a")),
             "`fleetrecover recover --survivor a` does it",
         ),
         ("leftover-container", "remove it by hand", "remove it by hand"),
@@ -77,5 +77,5 @@ def test_a_blocked_recovery_rewrites_only_the_advice_to_run_plain_recover(code: 
         ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", ()),
         Finding(Severity.WARNING, None, code, "m", advice),
     )
-    [told] = without_promises(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
+    [told] = drop_recover_promises(Diagnosis(Verdict.UNDETERMINED, Remedy.BLOCKED, (), (found,), open_run=run)).findings
     assert told.advice == instead

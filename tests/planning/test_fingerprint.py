@@ -11,8 +11,8 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Lease, RunDir, RunManifest, Survey
-from fleetrecover.flows.recover import refuse_changed
-from fleetrecover.planning.fingerprint import basis, differences, fingerprint
+from fleetrecover.flows.recover import refuse_if_plan_changed
+from fleetrecover.planning.fingerprint import build_fingerprint_basis, describe_basis_changes, fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
@@ -89,7 +89,7 @@ def test_a_briefly_unresponsive_member_does_not_change_the_fingerprint() -> None
         )
         assert [type(step) for step in fresh.steps] != [type(step) for step in plan.steps], "it would be waited for"
         assert fingerprint(slow, fresh) == fingerprint(seen, plan)
-        assert differences(basis(seen, plan), basis(slow, fresh)) == ()
+        assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(slow, fresh)) == ()
 
 
 @pytest.mark.parametrize(
@@ -140,7 +140,7 @@ def test_each_deciding_fact_changes_the_fingerprint_and_is_described() -> None:
     ]
     for other, fresh, said in changes:
         assert fingerprint(other, fresh) != fingerprint(seen, plan), said
-        found = differences(basis(seen, plan), basis(other, fresh))
+        found = describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(other, fresh))
         assert any(said in each for each in found), (said, found)
 
 
@@ -156,7 +156,7 @@ def test_the_learner_flag_and_the_work_directory_are_part_of_the_fingerprint() -
     seen, plan = reset()
     add = next(step for step in plan.steps if isinstance(step, AddMember))
     other = altered(plan, add, replace(add, learner=False))
-    assert "additional steps: AddMember of n2 as a voter" in differences(basis(seen, plan), basis(seen, other))[-1]
+    assert "additional steps: AddMember of n2 as a voter" in describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, other))[-1]
     keep = next(step for step in plan.steps if isinstance(step, KeepData))
     places = [
         fingerprint(seen, altered(plan, keep, KeepElsewhere(keep.node, keep.paths, keep.data, work, 1)))
@@ -170,9 +170,9 @@ def test_a_confirmation_covers_the_order_of_each_hosts_steps_but_not_that_of_the
     fence, *rest = plan.stages
     other_host_first = replace(plan, stages=(replace(fence, lanes=fence.lanes[::-1]), *rest))
     assert fingerprint(seen, other_host_first) != fingerprint(seen, plan)
-    refuse_changed(seen, plan, seen, other_host_first)
+    refuse_if_plan_changed(seen, plan, seen, other_host_first)
     with pytest.raises(Refused, match="in another order"):
-        refuse_changed(seen, plan, seen, replace(plan, stages=plan.stages[::-1]))
+        refuse_if_plan_changed(seen, plan, seen, replace(plan, stages=plan.stages[::-1]))
 
 
 @pytest.mark.parametrize("unit", [RECREATING_UNIT, ATTACHING_UNIT], ids=["recreates it", "only starts it"])
@@ -183,13 +183,13 @@ def test_a_joiners_container_may_come_and_go_during_the_prompt_only_if_its_unit_
     absent = fleet.survey(), planned(fleet, RecoverOptions())[1]
     for agreed, fresh in ((present, absent), (absent, present)):
         with nullcontext() if unit.remakes else pytest.raises(Refused, match="Fence on n2"):
-            refuse_changed(*agreed, *fresh)
+            refuse_if_plan_changed(*agreed, *fresh)
 
 
 def test_reordered_steps_are_reported_as_a_difference() -> None:
     seen, plan = reset()
     turned = replace(plan, stages=plan.stages[::-1])
-    assert differences(basis(seen, plan), basis(seen, turned)) == ("the steps are in another order",)
+    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, turned)) == ("the steps are in another order",)
 
 
 def test_a_directory_just_created_by_a_wiped_member_is_not_a_difference() -> None:
@@ -204,12 +204,12 @@ def test_a_directory_just_created_by_a_wiped_member_is_not_a_difference() -> Non
     )
     kept = [[step.node for step in plan.steps if isinstance(step, KeepData)] for plan in (first, second)]
     assert "n2" not in kept[0] and "n2" in kept[1]
-    assert differences(basis(before, first), basis(after, second)) == ()
+    assert describe_basis_changes(build_fingerprint_basis(before, first), build_fingerprint_basis(after, second)) == ()
 
 
 def test_a_host_without_open_runs_is_described_as_none() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
-    told = basis(fleet.survey(), plan_for_fleet(fleet))
+    told = build_fingerprint_basis(fleet.survey(), plan_for_fleet(fleet))
     assert told["n1", "runs under way"] == "none"
 
 
@@ -219,19 +219,19 @@ def test_a_fingerprint_has_16_characters_as_in_saved_plans() -> None:
 
 def test_only_the_facts_that_differ_are_reported() -> None:
     seen, plan = reset()
-    assert differences(basis(seen, plan), basis(seen, replace(plan, survivor=None))) == (
+    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, replace(plan, survivor=None))) == (
         "the survivor: was n1, is none",
     )
     keep = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "", "reset"), original=True, booted=True)
     begun = with_node(seen, "n1", keeps=(keep,))
-    assert differences(basis(seen, plan), basis(begun, plan)) == (
+    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(begun, plan)) == (
         "n1: runs under way: was none, is r1 original booted",
     )
 
 
 def test_removed_and_added_steps_are_reported_separately() -> None:
     before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
-    assert differences(before, after) == ("steps no longer needed: Join on n2", "additional steps: Join on n3")
+    assert describe_basis_changes(before, after) == ("steps no longer needed: Join on n2", "additional steps: Join on n3")
 
 
 @pytest.mark.parametrize(
@@ -242,5 +242,5 @@ def test_a_start_is_fingerprinted_only_if_it_changes_the_container_or_restart_po
 ) -> None:
     seen, plan = reset()
     start = next(step for step in plan.steps if isinstance(step, StartOriginal) and step.node == "n1")
-    told = basis(seen, altered(plan, start, replace(start, container_id=own, restart_policy=policy)))
+    told = build_fingerprint_basis(seen, altered(plan, start, replace(start, container_id=own, restart_policy=policy)))
     assert (f"StartOriginal on n1, restart policy {policy}" in told.values()) is counts

@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.planning import planner as module
-from fleetrecover.planning.guards import check_plan
+from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
@@ -35,24 +35,24 @@ def of(*steps: Step, remedy: Remedy = Remedy.RESET, resumed: bool = False) -> Pl
 
 def test_a_reset_with_its_steps_out_of_order_is_rejected() -> None:
     fleet, start, add, join = FLEET.survey().fleet, one(StartOriginal, "n1"), one(AddMember), one(Join)
-    check_plan(fleet, PLAN)
-    check_plan(fleet, of(start, add, join))
+    check_plan_invariants(fleet, PLAN)
+    check_plan_invariants(fleet, of(start, add, join))
     with pytest.raises(FleetRecoverError, match=f"{add.node} would be added before the survivor was started"):
-        check_plan(fleet, of(add, start))
-    check_plan(fleet, of(add))  # the survivor was started before the interruption
+        check_plan_invariants(fleet, of(add, start))
+    check_plan_invariants(fleet, of(add))  # the survivor was started before the interruption
     with pytest.raises(FleetRecoverError, match=f"{join.node} would join without having been added"):
-        check_plan(fleet, of(start, join))
+        check_plan_invariants(fleet, of(start, join))
     with pytest.raises(FleetRecoverError, match="data would be copied before it was backed up"):
-        check_plan(fleet, of(one(CopyData)))
+        check_plan_invariants(fleet, of(one(CopyData)))
     for harmless in (of(add, start, remedy=Remedy.REPAIR), of(join, resumed=True)):
-        check_plan(fleet, harmless)
+        check_plan_invariants(fleet, harmless)
 
 
 def test_a_join_with_force_new_cluster_is_rejected() -> None:
     quarantine, join = one(Quarantine), one(Join)
     assert isinstance(quarantine, Quarantine) and isinstance(join, Join)
     with pytest.raises((FleetRecoverError, Refused)):
-        check_plan(
+        check_plan_invariants(
             FLEET.survey().fleet, of(one(StartOriginal, "n1"), one(AddMember), replace(join, spec=quarantine.spec))
         )
 
@@ -65,7 +65,7 @@ def test_every_plan_is_checked(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_plan_is_empty_only_without_steps_and_without_a_run_to_close() -> None:
     bare = replace(PLAN, stages=())
-    assert [replace(each, closing=closing).empty for each in (PLAN, bare) for closing in (None, PLAN.closing)] == [
+    assert [replace(each, closing=closing).is_empty for each in (PLAN, bare) for closing in (None, PLAN.closing)] == [
         False,
         False,
         True,
@@ -82,9 +82,9 @@ def test_a_blocked_diagnosis_refuses_to_plan_with_its_reason() -> None:
 
 
 def test_only_the_survivors_start_must_come_before_an_add() -> None:
-    check_plan(FLEET.survey().fleet, of(one(AddMember), one(StartOriginal, "n2")))
-    check_plan(FLEET.survey().fleet, of(one(OpenRun, "n1"), one(AddMember)))
+    check_plan_invariants(FLEET.survey().fleet, of(one(AddMember), one(StartOriginal, "n2")))
+    check_plan_invariants(FLEET.survey().fleet, of(one(OpenRun, "n1"), one(AddMember)))
 
 
 def test_a_resumed_plan_may_copy_data_that_was_backed_up_earlier() -> None:
-    check_plan(FLEET.survey().fleet, of(one(CopyData), resumed=True))
+    check_plan_invariants(FLEET.survey().fleet, of(one(CopyData), resumed=True))

@@ -4,14 +4,14 @@ from datetime import UTC, datetime
 
 import pytest
 
-from fleetrecover.cluster.deletions import Scope, deletions_in
-from fleetrecover.cluster.objects import ordinals
-from fleetrecover.diagnosis.terminating import terminating
+from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
+from fleetrecover.cluster.objects import pod_ordinals
+from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.protobuf import number_field
+from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.flows.undelete_selection import UndeleteOptions, has_lost_keys
-from fleetrecover.planning.undelete import Wanted, key_name, plan_undelete
+from fleetrecover.flows.undelete_selection import UndeleteOptions, has_keys_missing_from_cluster
+from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
 from fleetrecover.report.history import print_history
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import COMPLETE, Story, nested, printed
@@ -37,8 +37,8 @@ class Cluster(Story):
 
     def screen(self, *namespaces):
         opened, scope = OpenHistory(self.history, "nightly", "etcd1", replayed=True), Scope(namespaces)
-        found = deletions_in(self.history, opened.clock, scope)
-        return printed(print_history, "prod", opened, found, whole=False, begun=terminating(self.history), scope=scope)
+        found = list_deletions_in_scope(self.history, opened.clock, scope)
+        return printed(print_history, "prod", opened, found, whole=False, begun=list_terminating_objects(self.history), scope=scope)
 
     def offer(self, *namespaces):
         lines = [line for line in self.screen(*namespaces).splitlines() if line.startswith("Next:")]
@@ -77,7 +77,7 @@ def test_deletions_that_the_latest_depends_on_are_offered_with_it_even_under_a_n
     cluster = Cluster()
     cluster.put(VOLUME, spec=nested(5, "Retain"))
     cluster.put(CLAIM, spec=nested(3, "disk"))
-    cluster.put("statefulsets/shop/db", spec=number_field(1, 1) + nested(4, 1, 1, "data"))
+    cluster.put("statefulsets/shop/db", spec=encode_number_field(1, 1) + nested(4, 1, 1, "data"))
     volume, claim, workload = map(cluster.later, (VOLUME, CLAIM, "statefulsets/shop/db"))
     assert cluster.offer() == f"--deletion {volume} --deletion {claim} --deletion {workload}"
     assert cluster.offer("shop") == f"--deletion {claim} --deletion {workload} --namespace shop --include {VOLUME}"
@@ -118,12 +118,12 @@ def test_deleting_an_owned_object_is_routine_once_it_is_replaced_except_for_secr
     cluster.put(CLAIM, controller=owned[0])
     cluster.put("jobs/shop/report", controller=WIDGET, status=COMPLETE)
     cluster.later(*owned, CLAIM, "jobs/shop/report")
-    [row] = deletions_in(cluster.history, cluster.clock, Scope())
-    assert set(map(key_name, row.keys)) == {*owned, CLAIM}
+    [row] = list_deletions_in_scope(cluster.history, cluster.clock, Scope())
+    assert set(map(format_key_name, row.keys)) == {*owned, CLAIM}
     for name in owned:
         cluster.put(name, uid="new", controller=WIDGET, spec=b"generated")
-    [row] = deletions_in(cluster.history, cluster.clock, Scope())
-    assert set(map(key_name, row.keys)) == {"secrets/shop/ca", CLAIM}
+    [row] = list_deletions_in_scope(cluster.history, cluster.clock, Scope())
+    assert set(map(format_key_name, row.keys)) == {"secrets/shop/ca", CLAIM}
 
 
 def test_the_api_servers_own_service_is_neither_a_deletion_nor_a_conflict():
@@ -153,20 +153,20 @@ def test_the_helm_release_of_a_pending_upgrade_is_not_restored(encrypted):
     write(v2, "deployed")
     cluster.delete_namespace("shop", v1, v2)
     plan = plan_undelete(cluster.history, Wanted("shop"), at, cluster, lambda value: "")
-    assert [key_name(each.key) for each in plan.writes] == ["namespaces/shop", v1] and not plan.is_partial
+    assert [format_key_name(each.key) for each in plan.writes] == ["namespaces/shop", v1] and not plan.is_partial
 
 
 @pytest.mark.parametrize("start", [0, 5])
 def test_replace_removes_no_replica_of_a_statefulset_that_would_delete_its_claims(start):
     cluster, policy = Cluster(), nested(10, 2, "Delete")
-    at = cluster.put("statefulsets/shop/db", spec=number_field(1, 1) + policy)
-    cluster.put("statefulsets/shop/db", spec=number_field(1, 3) + policy + nested(11, number_field(1, start)))
+    at = cluster.put("statefulsets/shop/db", spec=encode_number_field(1, 1) + policy)
+    cluster.put("statefulsets/shop/db", spec=encode_number_field(1, 3) + policy + nested(11, encode_number_field(1, start)))
     plan = plan_undelete(cluster.history, Wanted("shop"), at, cluster, lambda value: "", replace=True)
     if start:
         assert not plan.writes and plan.conflicts[0].protected
     else:
         [write] = plan.writes
-        assert ordinals(plan.value(cluster.history, write, cluster.history.value_at(write.key))) == range(3)
+        assert pod_ordinals(plan.value_to_write(cluster.history, write, cluster.history.value_at(write.key))) == range(3)
 
 
 def test_a_printed_time_resolves_to_its_revision_and_an_ambiguous_time_is_refused():
@@ -174,7 +174,7 @@ def test_a_printed_time_resolves_to_its_revision_and_an_ambiguous_time_is_refuse
     cluster.later()
     before = cluster.put("configmaps/shop/last-second")
     cluster.delete("secrets/shop/db")
-    moment = Moment(time=datetime.fromtimestamp(cluster.clock.second_for(before), UTC))
+    moment = Moment(time=datetime.fromtimestamp(cluster.clock.whole_second_for_revision(before), UTC))
     assert OpenHistory(cluster.history).revision_at(moment, "") == before
     cluster.put("secrets/shop/brief")
     cluster.delete("secrets/shop/brief")
@@ -187,7 +187,7 @@ def test_the_printed_time_of_a_terminating_object_resolves_to_its_revision():
     cluster.later()
     before = cluster.put("configmaps/shop/last-second")
     cluster.put(CLAIM, terminating=True)
-    moment = Moment(time=datetime.fromtimestamp(cluster.clock.second_for(before), UTC))
+    moment = Moment(time=datetime.fromtimestamp(cluster.clock.whole_second_for_revision(before), UTC))
     assert OpenHistory(cluster.history).revision_at(moment, "") == before
 
 
@@ -195,4 +195,4 @@ def test_a_snapshot_is_advised_only_if_it_has_the_lost_keys():
     options, now = UndeleteOptions(Wanted("shop")), Story()
     before, during = Cluster("secrets/shop/db"), Cluster("secrets/shop/db")
     during.put("namespaces/shop", terminating=True)
-    assert [has_lost_keys(each.history, options, now) for each in (before, during, now)] == [True, False, False]
+    assert [has_keys_missing_from_cluster(each.history, options, now) for each in (before, during, now)] == [True, False, False]

@@ -11,16 +11,16 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.fencing import fence, fencing_order
-from fleetrecover.planning.instances import start_own_instance, temporary_instance
-from fleetrecover.planning.join import hand_over_stage, join_stage, joins_as_learner, prepare_joiner, select_joiners
-from fleetrecover.planning.methods.reset import correct_survivor_url
+from fleetrecover.planning.fencing import plan_fence, nodes_in_fencing_order
+from fleetrecover.planning.instances import plan_start_own_instance, temporary_instance_name
+from fleetrecover.planning.join import switch_to_own_instances_stage, join_stage, joins_as_learner, plan_joiner_preparation, select_joiners
+from fleetrecover.planning.methods.reset import update_survivor_url_stage
 from fleetrecover.planning.planner import build_plan, make_plan
 from fleetrecover.planning.repair import promotion_stage
-from fleetrecover.planning.run_record import close_stale_runs, discard_name, open_run
+from fleetrecover.planning.run_record import plan_close_stale_runs, unused_discard_dir_name, plan_open_run
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database, status
@@ -76,24 +76,24 @@ def test_existing_data_on_a_joiner_is_backed_up_first(
     state: str, data: bool, keep: dict[str, Any], part: str | None
 ) -> None:
     seen, node = third(own_container(state), has_member=data, keeps=(RunDir(RUN, PATHS.root, PIN, **keep),))
-    steps = prepare_joiner(plan_context(seen), node, seen.node("n1"))
+    steps = plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))
     assert [step.part for step in steps if isinstance(step, s.KeepData)] == ([part] if part else [])
     assert [type(step) for step in steps if not isinstance(step, s.KeepData)] == [s.EnsureImage, s.CheckFiles]
 
 
 def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None:
     """The image ID is checked only for the survivor's image, and files only if the container mounts any."""
-    spec = container_spec(own_container().spec)
+    spec = require_container_spec(own_container().spec)
     for image, image_id in ((spec.image, "sha256:etcd"), ("etcd:other", "")):
         seen, node = third(own_container(spec=replace(spec, image=image), image=image))
-        images, files = prepare_joiner(plan_context(seen), node, seen.node("n1"))
+        images, files = plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))
         assert isinstance(images, s.EnsureImage) and isinstance(files, s.CheckFiles)
         assert (images.image, images.image_id, images.source) == (image, image_id, "n1")
         assert files.files == ("/etc/kubernetes",)
     seen, node = third(
         own_container(spec=replace(spec, binds=tuple(bind for bind in spec.binds if bind.startswith(DATA))))
     )
-    assert [type(step) for step in prepare_joiner(plan_context(seen), node, seen.node("n1"))] == [s.EnsureImage]
+    assert [type(step) for step in plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))] == [s.EnsureImage]
 
 
 @pytest.mark.parametrize(
@@ -187,14 +187,14 @@ def test_a_joined_member_gets_its_original_container_or_keeps_the_joining_one(
     containers: tuple[Container, ...], joins: bool, steps: list[str]
 ) -> None:
     seen, node = third(*containers, has_member=True)
-    part = hand_over_stage(plan_context(seen), [(node, joins)], seen.node("n1"))
+    part = switch_to_own_instances_stage(plan_context(seen), [(node, joins)], seen.node("n1"))
     assert [type(step).__name__ for step in (part.steps if part else ())] == steps
 
 
 def test_a_joining_container_that_stays_is_reopened_with_its_own_spec() -> None:
-    spec = replace(container_spec(own_container().spec), command=("etcd", "--listen-client-urls=http://10.0.0.3:4001"))
+    spec = replace(require_container_spec(own_container().spec), command=("etcd", "--listen-client-urls=http://10.0.0.3:4001"))
     seen, node = third(ours(spec=spec), has_member=True)
-    part = hand_over_stage(plan_context(seen), [(node, False)], seen.node("n1"))
+    part = switch_to_own_instances_stage(plan_context(seen), [(node, False)], seen.node("n1"))
     assert part is not None
     [asked] = [step for step in part.steps if isinstance(step, s.Reopen)]
     assert asked.spec == spec
@@ -216,7 +216,7 @@ def test_a_run_records_every_container_except_those_it_created() -> None:
     there = (own_container(), ours(name="j"), ours("quarantine", name="q"), ours("joining", run=NEXT, name="x"))
     for fleet, more in ((BROKEN, ()), (degraded_fleet(3, 1).survey(), (f"quarantine of {RUN}",))):
         seen = with_node(fleet, "n3", containers=there, keeps=())
-        [opened] = open_run(plan_context(seen), seen.node("n3"), "n1")
+        [opened] = plan_open_run(plan_context(seen), seen.node("n3"), "n1")
         assert isinstance(opened, s.OpenRun)
         assert {*opened.containers} == {own_container().id, f"joining of {NEXT}", *more}
 
@@ -229,35 +229,35 @@ def test_a_run_is_recorded_again_when_a_reset_resumes_with_another_survivor() ->
     ):
         keep = RunDir(RUN, PATHS.root, PIN, containers=True)
         node = replace(seen.node("n3"), keeps=(keep,))
-        assert len(open_run(plan_context(seen), node, survivor)) == count
+        assert len(plan_open_run(plan_context(seen), node, survivor)) == count
 
 
 def test_closing_a_stale_run_restores_no_restart_policy_on_its_joining_container() -> None:
     pin = replace(PIN, run=NEXT)
     stale = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={"joining of x": "always"})
     seen, node = third(ours(run="x"), keeps=(stale,))
-    assert [type(step) for step in close_stale_runs(plan_context(seen), node)] == [s.CloseEarlier]
+    assert [type(step) for step in plan_close_stale_runs(plan_context(seen), node)] == [s.CloseEarlier]
 
 
 def test_a_member_running_without_data_is_fenced_first() -> None:
     """It would vote for any remaining member."""
     seen = with_node(BROKEN, "n1", containers=(own_container("running"),))
     seen = with_node(seen, "n3", containers=(own_container("running"),))
-    assert [node.name for node in fencing_order(plan_context(seen))] == ["n3", "n1", "n2"]
+    assert [node.name for node in nodes_in_fencing_order(plan_context(seen))] == ["n3", "n1", "n2"]
 
 
 def test_a_container_created_by_the_run_is_not_fenced() -> None:
     seen, node = third(own_container("running", name="other"), ours(restart_policy="always"))
-    [step] = fence(plan_context(seen), node)
+    [step] = plan_fence(plan_context(seen), node)
     assert isinstance(step, s.Fence) and [target.name for target in step.targets] == ["other"]
 
 
 def test_only_an_unsettled_container_of_this_run_is_temporary() -> None:
     for there, name in ((ours(), "etcd"), (ours(run=NEXT), None), (own_container("running"), None)):
         seen, node = third(there, *([] if there.role is None else [ASIDE]))
-        assert temporary_instance(plan_context(seen), node) == name
+        assert temporary_instance_name(plan_context(seen), node) == name
     seen, node = third(replace(ours("member"), settled=True))
-    assert temporary_instance(plan_context(seen), node) is None, "the run is over there, and it is the node's own now"
+    assert temporary_instance_name(plan_context(seen), node) is None, "the run is over there, and it is the node's own now"
 
 
 def test_a_rebuilt_container_does_not_get_the_originals_restart_policy_at_promotion() -> None:
@@ -301,7 +301,7 @@ def test_the_original_container_is_started_unless_it_runs_with_its_name_and_rest
         names={own_container().id: "etcd"},
     )
     seen, node = third(*containers, has_member=True, keeps=(kept,))
-    assert [type(step).__name__ for step in start_own_instance(plan_context(seen), node, waits_for="nothing")] == steps
+    assert [type(step).__name__ for step in plan_start_own_instance(plan_context(seen), node, waits_for="nothing")] == steps
 
 
 def test_a_running_rebuilt_container_is_awaited_until_it_is_healthy() -> None:
@@ -317,9 +317,9 @@ def test_a_running_rebuilt_container_is_awaited_until_it_is_healthy() -> None:
     seen, node = third(
         replace(ASIDE, forced=True), ours("member", restart_policy="always"), has_member=True, keeps=(kept,)
     )
-    assert not node.healthy
-    assert [type(step) for step in start_own_instance(plan_context(seen), node)] == [s.StartRebuilt]
-    assert start_own_instance(plan_context(seen), replace(node, status=status(3, healthy=True, leader=3))) == []
+    assert not node.is_healthy
+    assert [type(step) for step in plan_start_own_instance(plan_context(seen), node)] == [s.StartRebuilt]
+    assert plan_start_own_instance(plan_context(seen), replace(node, status=status(3, healthy=True, leader=3))) == []
 
 
 def test_discarded_data_gets_an_unused_directory_name() -> None:
@@ -330,7 +330,7 @@ def test_discarded_data_gets_an_unused_directory_name() -> None:
         (("discarded-1", "discarded-1-2"), "discarded-1-3"),
     ):
         kept = RunDir(RUN, PATHS.root, PIN, discarded=taken)
-        assert discard_name(plan_context(BROKEN), replace(node, keeps=(kept,))) == part
+        assert unused_discard_dir_name(plan_context(BROKEN), replace(node, keeps=(kept,))) == part
 
 
 # --- the survivor ---
@@ -343,9 +343,9 @@ def test_a_survivor_with_another_members_peer_url_is_updated_to_its_own() -> Non
     moved = tuple(replace(m, peer_urls=("https://10.0.0.2:2380",)) if m.id == 1 else m for m in known.members)
     there = replace(chief, log=replace(chief.log, configuration_at_end=replace(known, members=moved)))
     seen = with_node(BROKEN, "n1", log=there.log)
-    assert correct_survivor_url(plan_context(BROKEN), chief) is None
+    assert update_survivor_url_stage(plan_context(BROKEN), chief) is None
     plan = plan_for_survey(seen, RecoverOptions(method="reset"))
-    part = plan.stage("place")
+    part = plan.find_stage("place")
     assert part is not None
     [update] = part.steps
     assert isinstance(update, s.UpdateMember)
@@ -492,7 +492,7 @@ def test_without_learners_the_original_containers_take_over_in_the_last_stage() 
 def test_a_survivor_on_another_members_host_gets_that_hosts_peer_url() -> None:
     place = plan_for_survey(
         with_node(BROKEN, "n1", log=make_log(2, 3, 9)), RecoverOptions(frozenset({"etcd-n1"}))
-    ).stage("place")
+    ).find_stage("place")
     assert place is not None
     [step] = place.steps
     assert isinstance(step, s.UpdateMember) and step.peer_urls == ("https://10.0.0.1:2380",)

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember, peer_address
+from fleetrecover.cluster.members import ClusterMember, choose_peer_address
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.join import hand_over_learner, hand_over_stage, join_stage, prepare_joiner
+from fleetrecover.planning.join import plan_learner_container_switch, switch_to_own_instances_stage, join_stage, plan_joiner_preparation
 from fleetrecover.steps import AddMember, Join, KeepData, Promote, RestorePolicy, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_container
 from tests.fakes.recovery import planned
@@ -25,7 +25,7 @@ def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tu
         Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, seats, ()),
     )
     return (
-        PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=found, options=RecoverOptions()),
+        PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=found, options=RecoverOptions()),
         seen.node("n2"),
         seen.node("n1"),
     )
@@ -41,7 +41,7 @@ def ours(role: Role, number: int = 2) -> Container:
 def test_a_joiners_data_is_backed_up_unless_it_keeps_its_data_as_a_voter(seated: bool) -> None:
     ctx, joiner, chief = joining(make_container(2, 3))
     assert (
-        any(isinstance(step, KeepData) for step in prepare_joiner(ctx, joiner, chief, keeps_data=seated)) is not seated
+        any(isinstance(step, KeepData) for step in plan_joiner_preparation(ctx, joiner, chief, retains_data=seated)) is not seated
     )
 
 
@@ -52,7 +52,7 @@ def test_a_joiner_uses_a_members_peer_address_only_if_that_member_is_on_its_host
     ctx, joiner, _ = joining(
         ours(Role.JOINING, 8), seats=(ClusterMember(8, "", ("https://10.0.0.8:2380",), True, host),)
     )
-    assert peer_address(ctx.survey, ctx.members, joiner) == address
+    assert choose_peer_address(ctx.survey, ctx.members, joiner) == address
 
 
 @pytest.mark.parametrize(("name", "steps"), [("", [Join, Promote]), ("etcd-n2", [Promote])])
@@ -70,19 +70,19 @@ def test_a_kubelet_takes_a_new_manifest_over_before_the_learner_is_promoted(runt
     ctx = replace(ctx, survey=replace(ctx.survey, fleet=fleet))
     part = join_stage(ctx, joiner, chief, ClusterMember(8, "etcd-n2", ("https://10.0.0.2:2380",), True, "n2"))
     assert [type(step) for step in part.steps] == steps
-    assert (hand_over_stage(ctx, [(joiner, True)], chief) is None) is (runtime == "static-pod")
+    assert (switch_to_own_instances_stage(ctx, [(joiner, True)], chief) is None) is (runtime == "static-pod")
 
 
 @pytest.mark.parametrize("forced", [True, False])
 def test_a_container_with_the_force_flag_never_takes_over(forced: bool) -> None:
     ctx, joiner, _ = joining(replace(make_container(2, 3), forced=forced))
-    assert (hand_over_learner(ctx, joiner, joins=True) is None) is forced
+    assert (plan_learner_container_switch(ctx, joiner, joins=True) is None) is forced
 
 
 @pytest.mark.parametrize(("role", "left"), [(Role.JOINING, False), (Role.MEMBER, True)])
 def test_a_rebuilt_container_needs_no_handover_unlike_a_joining_one(role: Role, left: bool) -> None:
     ctx, joiner, chief = joining(ours(role))
-    assert (hand_over_stage(ctx, [(joiner, False)], chief) is None) is left
+    assert (switch_to_own_instances_stage(ctx, [(joiner, False)], chief) is None) is left
 
 
 def test_a_learner_that_is_promoted_first_counts_as_a_voter() -> None:

@@ -5,9 +5,9 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.obstacles import cannot_write, is_bystander
+from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands.paths import spare_root
+from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
@@ -44,7 +44,7 @@ def test_a_left_out_host_is_postponed_unless_it_is_declared_dead(dead, reason, p
     survey = with_node(with_node(healthy_survey(5), "n3", **UNREACHABLE_HOST), "n2", **NO_STATUS)
     made = plan(survey, dead=frozenset(dead))
     assert made.left_out_reasons["n3"] is reason
-    assert list(made.postponed) == postponed
+    assert list(made.postponed_hosts) == postponed
 
 
 def peer_certificate(**more):
@@ -145,7 +145,7 @@ def unmounted(survey, point="/var/lib/etcd", keep_root=None):
     """n3 has files below the mount point, which its etcd has written since the disk went away."""
     absent = AbsentDisk(point, "/etc/fstab")
     survey = with_data_dir(
-        survey, "n3", absent=absent, has_member=True, keep_root=keep_root or spare_root("/var/lib/etcd")
+        survey, "n3", absent=absent, has_member=True, keep_root=keep_root or runs_root_for_absent_disk("/var/lib/etcd")
     )
     return with_node(survey, "n3", log=None, db=None, log_problem=Problem(UNMOUNTED, "not there"))
 
@@ -156,7 +156,7 @@ def test_an_unmounted_disk_blocks_recovery_and_is_never_written_once_a_survivor_
         by_method(unmounted(lost()), method)
     steps = assert_fenced_and_left_out(by_method(unmounted(lost()), method, survivor="n1"), "not mounted")
     assert {type(step) for step in steps} == {s.OpenRun, s.Fence}
-    assert {step.paths.keep_root for step in steps} == {spare_root("/var/lib/etcd")}
+    assert {step.paths.backup_root for step in steps} == {runs_root_for_absent_disk("/var/lib/etcd")}
 
 
 @METHODS
@@ -223,7 +223,7 @@ def test_an_empty_host_with_a_full_disk_is_left_out_untouched_although_its_etcd_
     made = by_method(survey, method)
     assert (made.unable, "no space is left" in made.left_out["n3"]) == (("n3",), True)
     assert "n3" not in {step.node for step in (*made.steps, *made.closing.steps)}
-    assert cannot_write(survey.node("n3")), "the run would try to lock it"
+    assert cannot_write_run_files(survey.node("n3")), "the run would try to lock it"
 
 
 @METHODS
@@ -245,7 +245,7 @@ def test_a_full_disk_on_which_etcd_could_start_is_refused_before_the_prompt(meth
 def test_only_a_unit_that_may_start_etcd_keeps_a_full_host_from_being_left_untouched(unit, command, is_harmless):
     starter = replace(ETCD_SUPERVISOR, name=unit, commands=command)
     node = with_node(with_full_disk(lost()), "n3", containers=(), starters=(starter,)).node("n3")
-    assert is_bystander(node, "r1") is is_harmless
+    assert must_skip_idle_unwritable_host(node, "r1") is is_harmless
 
 
 def test_a_full_disk_with_data_is_not_passed_over():
@@ -319,7 +319,7 @@ def test_a_host_stays_left_out_after_the_fence_has_hidden_a_rejecting_firewall()
     confirmed = make_plan(running, diagnose(running, options), options, run="r1", started="")
     options = with_confirmed_choices(options, confirmed)
     again = make_plan(stopped, diagnose(stopped, options), options, run="r1", started="")
-    assert (again.method.name, again.unable) == (confirmed.method.name, confirmed.unable) == ("reset", ("n3",))
+    assert (again.method.name, again.hosts_unable_to_join) == (confirmed.method.name, confirmed.hosts_unable_to_join) == ("reset", ("n3",))
 
 
 def with_cluster_of(survey, node):

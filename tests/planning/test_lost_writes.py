@@ -6,9 +6,9 @@ import pytest
 
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.commands.history import StoredKey
-from fleetrecover.etcd.replay import replay
+from fleetrecover.etcd.replay import replay_wal
 from fleetrecover.etcd.requests import Grants
-from fleetrecover.etcd.salvage import LogFiles, unbroken_log
+from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
 from fleetrecover.flows._lost_writes import _last_safely_replayable_index
 from fleetrecover.planning._lost_writes import (
     LostWrites,
@@ -48,13 +48,13 @@ def wal_with(*payloads):
     for index, payload in enumerate(payloads, 4):
         writer.entry(2, index, payload)
     files = dict(writer.done())
-    return unbroken_log(LogFiles({name: len(data) for name, data in files.items()}, {}, files.__getitem__, None))
+    return read_unbroken_log(LogFiles({name: len(data) for name, data in files.items()}, {}, files.__getitem__, None))
 
 
 def logged(*payloads):
     """That WAL, and the history that its requests make."""
     wal, history = wal_with(*payloads), Story().history
-    replay(history, wal, wal.log.entries.last, lambda index: None)
+    replay_wal(history, wal, wal.log.entries.last, lambda index: None)
     return wal, history
 
 

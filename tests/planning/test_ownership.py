@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.planning.ownership import data_owner
+from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import FakeFleet
 
@@ -30,10 +30,10 @@ def nodes(*owners):
 )
 def test_the_data_owner_follows_the_container_user_and_the_existing_directories(user, own, survivors, expected):
     node, survivor = nodes(own, survivors)
-    assert data_owner(replace(node.containers[0].spec, user=user), node, [survivor]) == expected
+    assert choose_data_owner(replace(node.containers[0].spec, user=user), node, [survivor]) == expected
 
 
 def test_a_units_user_is_looked_up_on_its_own_host():
     """The package creates the user with the next free uid, which differs between hosts."""
     node, survivor = nodes("0:0", "104:109")
-    assert data_owner(UnitSpec("etcd", ("etcd",), user="etcd", group="etcd"), node, [survivor]) == "etcd"
+    assert choose_data_owner(UnitSpec("etcd", ("etcd",), user="etcd", group="etcd"), node, [survivor]) == "etcd"

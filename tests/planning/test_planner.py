@@ -8,27 +8,27 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.instances import leftovers, original_restart_policy
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.instances import find_leftover_containers, original_restart_policy
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun as UnderWay
-from fleetrecover.diagnosis.advice import model_for
+from fleetrecover.diagnosis.advice import choose_template_node
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Unsupported
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, Proof, Role, RunDir, RunManifest
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.fencing import fence
-from fleetrecover.planning.guards import check_plan
-from fleetrecover.planning.instances import fleet_restart_policy, require_definition
-from fleetrecover.planning.join import hand_over_stage, member_identity
+from fleetrecover.planning.fencing import plan_fence
+from fleetrecover.planning.guards import check_plan_invariants
+from fleetrecover.planning.instances import fleet_restart_policy, require_rewritable_definition
+from fleetrecover.planning.join import switch_to_own_instances_stage, member_name_and_peer_urls
 from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import definition_like
-from fleetrecover.planning.run_record import close_stale_runs, needs_closing, recovery_manifest
+from fleetrecover.planning.planner import derive_definition_from_node
+from fleetrecover.planning.run_record import plan_close_stale_runs, needs_run_closed, build_recovery_manifest
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.containers import Containers
@@ -57,13 +57,13 @@ def test_a_reset_outside_an_isolated_container_is_rejected() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     plan, known = plan_for_fleet(fleet), fleet.survey().fleet
     [good] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
-    check_plan(known, plan)
-    own = container_spec(good.spec)
+    check_plan_invariants(known, plan)
+    own = require_container_spec(good.spec)
     for spec in (replace(own, network="host"), replace(own, restart="always")):
         bad = replace(good, spec=spec)
         stages = (s.Stage("reset", "", ((bad,),)),)
         with pytest.raises(FleetRecoverError):
-            check_plan(known, replace(plan, stages=stages))
+            check_plan_invariants(known, replace(plan, stages=stages))
 
 
 def test_a_copy_before_the_backup_is_rejected() -> None:
@@ -78,17 +78,17 @@ def test_a_copy_before_the_backup_is_rejected() -> None:
     ]
     assert any(isinstance(step, s.CopyData) for step in plan.steps)
     with pytest.raises(FleetRecoverError, match="would be copied before it was backed up"):
-        check_plan(known, replace(plan, stages=tuple(bare)))
+        check_plan_invariants(known, replace(plan, stages=tuple(bare)))
 
 
 def test_a_joining_container_with_force_new_cluster_is_rejected() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     plan, known = plan_for_fleet(fleet), fleet.survey().fleet
     join = next(step for step in plan.steps if isinstance(step, s.Join))
-    own = container_spec(join.spec)
+    own = require_container_spec(join.spec)
     forced = replace(own, command=(*(own.command or ()), "--force-new-cluster"))
     with pytest.raises(FleetRecoverError):
-        check_plan(known, replace(plan, stages=(*plan.stages, s.Stage("x", "", ((replace(join, spec=forced),),)))))
+        check_plan_invariants(known, replace(plan, stages=(*plan.stages, s.Stage("x", "", ((replace(join, spec=forced),),)))))
 
 
 def test_only_the_survivor_whose_copy_is_in_place_is_left_unfenced() -> None:
@@ -109,9 +109,9 @@ def test_an_unfinished_copy_does_not_count_as_installed(part: str) -> None:
     proof = Proof(30, 7, 0, 1, CLUSTER, "3.4.23")
     keep = RunDir(RUN, PATHS.root, None, original=True, proof=proof)
     seen = with_node(fleet.survey(), "n1", keeps=(keep,))
-    assert adopted(seen.node("n1"), RUN)
+    assert is_reset_copy_installed(seen.node("n1"), RUN)
     more: dict[str, Any] = {part: True}
-    assert not adopted(with_node(seen, "n1", keeps=(replace(keep, **more),)).node("n1"), RUN)
+    assert not is_reset_copy_installed(with_node(seen, "n1", keeps=(replace(keep, **more),)).node("n1"), RUN)
 
 
 def test_only_this_runs_isolated_containers_are_removed_before_the_copy() -> None:
@@ -128,7 +128,7 @@ def test_only_this_runs_isolated_containers_are_removed_before_the_copy() -> Non
     fleet.nodes[0].others = [ours(*each) for each in made_before]
     [copy] = steps_of(plan_for_fleet(fleet), s.CopyData)
     assert isinstance(copy, s.CopyData)
-    assert copy.quarantine == (PATHS.quarantine_name("etcd"), "old-name")
+    assert copy.quarantine == (PATHS.isolated_container_name("etcd"), "old-name")
 
 
 def test_temporary_containers_of_an_earlier_run_are_leftovers() -> None:
@@ -145,14 +145,14 @@ def test_temporary_containers_of_an_earlier_run_are_leftovers() -> None:
     there = tuple(
         replace(own, id=str(n), labels={RUN_LABEL: run, ROLE_LABEL: role.value}) for n, (role, run) in enumerate(made)
     )
-    assert [each.id for each in leftovers(surveys.node(1, containers=(own, *there)), RUN)] == ["0", "1"]
+    assert [each.id for each in find_leftover_containers(surveys.node(1, containers=(own, *there)), RUN)] == ["0", "1"]
 
 
 def test_a_container_that_cannot_be_reproduced_is_refused_with_the_reason() -> None:
     seen = FakeFleet.broken(1).survey()
     [node] = seen.nodes
     [own] = node.containers
-    assert own.config is not None and require_definition(plan_context(seen), node, own) is own.spec
+    assert own.config is not None and require_rewritable_definition(plan_context(seen), node, own) is own.spec
     for change, said in (
         ({"spec": None, "spec_problem": "--gpus"}, "a setting that cannot be reproduced: --gpus"),
         ({"config": None, "spec_problem": "a script"}, "container etcd: a script"),
@@ -160,17 +160,17 @@ def test_a_container_that_cannot_be_reproduced_is_refused_with_the_reason() -> N
     ):
         odd: dict[str, Any] = dict(change)
         with pytest.raises(Unsupported, match=said):
-            require_definition(plan_context(seen), node, replace(own, **odd))
+            require_rewritable_definition(plan_context(seen), node, replace(own, **odd))
 
 
 def test_a_member_without_an_advertised_peer_url_cannot_be_added() -> None:
     seen = FakeFleet.broken(1).survey()
     [node] = seen.nodes
-    spec = container_spec(node.containers[0].spec)
-    assert member_identity(plan_context(seen), node, spec) == ("etcd-n1", ("https://10.0.0.1:2380",))
+    spec = require_container_spec(node.containers[0].spec)
+    assert member_name_and_peer_urls(plan_context(seen), node, spec) == ("etcd-n1", ("https://10.0.0.1:2380",))
     less = replace(spec, command=tuple(word for word in spec.command or () if "advertise-peer-urls" not in word))
     with pytest.raises(Unsupported, match="lacks --name or --initial-advertise-peer-urls"):
-        member_identity(plan_context(seen), node, less)
+        member_name_and_peer_urls(plan_context(seen), node, less)
 
 
 def test_the_default_restart_policy_is_that_of_the_first_container_that_restarts() -> None:
@@ -189,7 +189,7 @@ def test_a_stopped_container_without_a_restart_policy_is_fenced_only_if_it_has_t
     idle = replace(own, restart_policy="no")
     for there, fenced in (((idle,), ["etcd"]), ((own, replace(idle, id="x", name="other")), ["etcd"])):
         node = replace(seen.nodes[0], containers=there)
-        [step] = fence(plan_context(replace(seen, nodes=(node,))), node)
+        [step] = plan_fence(plan_context(replace(seen, nodes=(node,))), node)
         assert isinstance(step, s.Fence) and [target.name for target in step.targets] == fenced
 
 
@@ -197,9 +197,9 @@ def test_an_auto_remove_container_without_a_unit_is_not_fenced() -> None:
     """Stopping it would delete it, so an earlier check refuses the recovery."""
     seen = FakeFleet.broken(1).survey()
     [own] = seen.nodes[0].containers
-    leaving = replace(own, state="running", spec=replace(container_spec(own.spec), auto_remove=True))
+    leaving = replace(own, state="running", spec=replace(require_container_spec(own.spec), auto_remove=True))
     node = replace(seen.nodes[0], containers=(leaving,))
-    assert fence(plan_context(replace(seen, nodes=(node,))), node) == []
+    assert plan_fence(plan_context(replace(seen, nodes=(node,))), node) == []
 
 
 def test_a_joiner_is_reopened_with_its_own_command_and_not_that_of_a_leftover_container() -> None:
@@ -208,15 +208,15 @@ def test_a_joiner_is_reopened_with_its_own_command_and_not_that_of_a_leftover_co
     own = fleet.nodes[1].container
     assert own is not None
     labels = {RUN_LABEL: NEXT, ROLE_LABEL: Role.JOINING.value}
-    old = replace(container_spec(own.spec), command=("etcd", "--listen-client-urls=http://10.0.0.2:4001"))
+    old = replace(require_container_spec(own.spec), command=("etcd", "--listen-client-urls=http://10.0.0.2:4001"))
     left = replace(own, id="left", labels=labels, spec=old)
     fleet.nodes[1].container, fleet.nodes[1].others = None, [left]
     fleet.nodes[1].keeps[NEXT] = RunDir(NEXT, "/k", RunManifest(NEXT, "fake", "n1", "2026-01-01T00:00:00Z", "reset"))
     seen = fleet.survey()
-    part = hand_over_stage(plan_context(seen), [(seen.node("n2"), True)], seen.node("n1"))
+    part = switch_to_own_instances_stage(plan_context(seen), [(seen.node("n2"), True)], seen.node("n1"))
     assert part is not None
     [asked] = [step for step in part.steps if isinstance(step, s.Reopen)]
-    assert member_identity(plan_context(seen), seen.node("n2"), asked.spec) == ("etcd-n2", ("https://10.0.0.2:2380",))
+    assert member_name_and_peer_urls(plan_context(seen), seen.node("n2"), asked.spec) == ("etcd-n2", ("https://10.0.0.2:2380",))
 
 
 def test_closing_a_stale_run_restores_a_restart_policy_only_if_it_changed() -> None:
@@ -226,7 +226,7 @@ def test_closing_a_stale_run_restores_a_restart_policy_only_if_it_changed() -> N
     for policy, steps in (("always", [s.CloseEarlier]), ("no", [s.RestorePolicy, s.CloseEarlier])):
         keep = RunDir(NEXT, "/k", pin, finished=True, stale=True, policies={own.id: "always"})
         node = replace(seen.nodes[0], keeps=(keep,), containers=(replace(own, restart_policy=policy),))
-        assert [type(step) for step in close_stale_runs(plan_context(replace(seen, nodes=(node,))), node)] == steps
+        assert [type(step) for step in plan_close_stale_runs(plan_context(replace(seen, nodes=(node,))), node)] == steps
 
 
 def test_data_that_was_moved_to_a_backup_is_not_voter_data_to_start_on() -> None:
@@ -234,7 +234,7 @@ def test_data_that_was_moved_to_a_backup_is_not_voter_data_to_start_on() -> None
     there = fleet.survey()
     data = there.node("n2").data
     assert data is not None
-    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
+    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).members if seat.host == "n2")}
     moved = with_node(there, "n2", data=replace(data, has_member=False))
     assert holds_voter_data(plan_context(there), there.node("n2"), pending)
     assert not holds_voter_data(plan_context(there), moved.node("n2"), pending)
@@ -242,7 +242,7 @@ def test_data_that_was_moved_to_a_backup_is_not_voter_data_to_start_on() -> None
 
 def test_a_pending_voter_is_started_only_on_its_own_data() -> None:
     there = FakeFleet.broken(3).survey()
-    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).seats if seat.host == "n2")}
+    pending = {"n2": next(seat for seat in diagnose(there, RecoverOptions()).members if seat.host == "n2")}
     assert not holds_voter_data(plan_context(there), replace(there.node("n2"), log=make_log(3, 3, 18)), pending)
     assert not holds_voter_data(plan_context(there), there.node("n3"), pending)
 
@@ -297,8 +297,8 @@ def test_a_resumed_run_keeps_its_recorded_method_and_stays_a_reset_once_data_was
     ):
         under_way = UnderWay(run, "n1", kind, pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reseed")
         found = replace(there, open_run=under_way)
-        pin = recovery_manifest(
-            PlanContext.of(survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()), "n1"
+        pin = build_recovery_manifest(
+            PlanContext.from_diagnosis(survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()), "n1"
         )
         assert (pin.kind, pin.method) == kept
 
@@ -307,11 +307,11 @@ def test_a_run_is_closed_on_the_hosts_where_it_is_or_will_be_open() -> None:
     seen = FakeFleet.broken(3).survey()
     pin = RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset")
     opens = s.OpenRun("n1", PATHS, DATA, pin, ())
-    stages = [None, s.stage("fence", "", [[opens], [s.Fence("n2", PATHS, DATA, ())]])]
-    assert [needs_closing(plan_context(seen), node, stages) for node in seen.nodes] == [True, False, False]
+    stages = [None, s.build_stage("fence", "", [[opens], [s.Fence("n2", PATHS, DATA, ())]])]
+    assert [needs_run_closed(plan_context(seen), node, stages) for node in seen.nodes] == [True, False, False]
     for finished in (False, True):
         begun = replace(seen.node("n2"), keeps=(RunDir(RUN, PATHS.root, pin, finished=finished),))
-        assert needs_closing(plan_context(seen), begun, stages) is not finished
+        assert needs_run_closed(plan_context(seen), begun, stages) is not finished
 
 
 def test_the_space_check_for_the_copy_is_exact_to_the_byte() -> None:
@@ -382,7 +382,7 @@ def test_all_lost_members_are_removed_before_any_is_added(nodes: int, lost: int)
 
 def test_a_failed_preparation_blocks_only_its_own_node() -> None:
     plan = plan_for_fleet(degraded_fleet(5, 2))
-    part = plan.stage("prepare")
+    part = plan.find_stage("prepare")
     assert part is not None
     assert (len(part.lanes), part.essential) == (2, frozenset())
     removing = [step for step in plan.steps if isinstance(step, s.RemoveMember)]
@@ -438,7 +438,7 @@ def test_a_running_voter_is_not_stopped_while_quorum_may_depend_on_it() -> None:
 @pytest.mark.parametrize("keep", ["open", "finished"])
 def test_a_leftover_joining_container_is_replaced_by_the_original(running: bool, keep: str) -> None:
     fleet = fleet_with_failed_join(running=running, keep=keep)
-    own = fleet.survey().node("n3").original("etcd")
+    own = fleet.survey().node("n3").original_container("etcd")
     assert own is not None
     assert own.id == "own3"
     diagnosis, _ = planned(fleet, RecoverOptions())
@@ -460,7 +460,7 @@ def test_a_joining_container_counts_as_the_original_if_the_node_has_no_other() -
     fleet = fleet_with_failed_join(running=True, keep="finished")
     fleet.node("n3").container = None
     seen = fleet.survey().node("n3")
-    own = seen.original("etcd")
+    own = seen.original_container("etcd")
     assert own is not None
     assert own.id == "join9"
     assert diagnose(fleet.survey(), RecoverOptions()).verdict is Verdict.HEALTHY
@@ -509,7 +509,7 @@ def test_a_stale_runs_restart_policy_is_restored_before_the_run_is_closed() -> N
     )
     node.keeps[RUN] = closed
     fleet.node("n2").keeps[RUN] = replace(closed, finished=True)
-    seen = close_stale(fleet.survey(), RecoverOptions())
+    seen = mark_stale_runs_finished(fleet.survey(), RecoverOptions())
     plan = plan_for_survey(seen, run=NEXT)
     mine = [step for step in plan.steps if step.node == "n1"]
     assert [type(step) for step in mine[:3]] == [s.RestorePolicy, s.CloseEarlier, s.OpenRun]
@@ -560,9 +560,9 @@ def test_a_definition_copied_from_another_host_gets_this_hosts_name_and_addresse
     fleet = FakeFleet.broken(3, 1)
     fleet.node("n2").container = None
     seen = fleet.survey()
-    node, model = seen.node("n2"), model_for(seen, seen.node("n2"))
+    node, model = seen.node("n2"), choose_template_node(seen, seen.node("n2"))
     assert model is not None and model.name == "n1", "which has data"
-    config = Containers().config(definition_like(seen, node, model))
+    config = Containers().config(derive_definition_from_node(seen, node, model))
     assert (config.name, config.advertise_peer_urls) == ("etcd-n2", (f"https://{address(2)}:2380",))
 
 

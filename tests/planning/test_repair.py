@@ -8,13 +8,13 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.members import ClusterMember, peer_address
+from fleetrecover.cluster.members import ClusterMember, choose_peer_address
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.repair import needed_for_quorum, remove_dead
+from fleetrecover.planning.repair import why_needed_for_quorum, remove_dead_member_step
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
 from tests.fakes.recovery import NEXT, RUN
@@ -371,18 +371,18 @@ def test_a_running_voter_is_needed_for_quorum_while_too_few_others_are_healthy(
     seen = with_node(listed(healthy_survey(4), 4, is_learner=True), "n4", status=None)
     seen = with_node(seen, "n3", **NO_STATUS, containers=containers)
     found, wish = diagnose(seen, RecoverOptions()), RecoverOptions()
-    ctx = PlanContext.of(survey=seen, run=NEXT, started="", tool="", diagnosis=found, options=wish)
+    ctx = PlanContext.from_diagnosis(survey=seen, run=NEXT, started="", tool="", diagnosis=found, options=wish)
     if healthy == 1:
         ctx.survey = with_node(seen, "n2", **NO_STATUS)
     mine = replace(ClusterMember(3, "etcd-n3", (), False, "n3"), **seat)
-    assert (needed_for_quorum(ctx, seen.node("n3"), mine) is not None) is needed
-    assert needed_for_quorum(ctx, seen.node("n3"), None) is None
+    assert (why_needed_for_quorum(ctx, seen.node("n3"), mine) is not None) is needed
+    assert why_needed_for_quorum(ctx, seen.node("n3"), None) is None
 
 
 def test_refusing_to_remove_a_live_member_quotes_the_name_as_it_was_typed() -> None:
     seen = healthy_survey()
     words = frozenset({("one", "n1"), ("two", "n2")})
-    ctx = PlanContext.of(
+    ctx = PlanContext.from_diagnosis(
         survey=seen,
         run=NEXT,
         started="",
@@ -392,25 +392,25 @@ def test_refusing_to_remove_a_live_member_quotes_the_name_as_it_was_typed() -> N
     )
     seat = next(seat for seat in ctx.members if seat.host == "n2")
     with pytest.raises(Refused) as refused:
-        remove_dead(ctx, seat, seen.node("n1"))
+        remove_dead_member_step(ctx, seat, seen.node("n1"))
     assert refused.value.hint == "leave out --dead two"
 
 
 def test_a_member_without_peer_urls_gets_its_ssh_address() -> None:
     seen = listed(healthy_survey(), 2, peer_urls=())
-    ctx = PlanContext.of(
+    ctx = PlanContext.from_diagnosis(
         survey=seen, run=NEXT, started="", tool="", diagnosis=diagnose(seen, RecoverOptions()), options=RecoverOptions()
     )
     seats = tuple(replace(seat, peer_urls=(), host="n2") if seat.id == 2 else seat for seat in ctx.members)
     ctx.members = seats
-    assert peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(2)
+    assert choose_peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(2)
 
 
 def test_a_host_keeps_its_own_address_when_its_member_has_another_hosts_peer_url() -> None:
     """Peers reject an etcd that uses another host's address and certificate."""
     for named, given in ((3, 2), (77, 77)):
         seen = listed(healthy_survey(), 2, peer_urls=(f"https://{address(named)}:2380",))
-        ctx = PlanContext.of(
+        ctx = PlanContext.from_diagnosis(
             survey=seen,
             run=NEXT,
             started="",
@@ -418,7 +418,7 @@ def test_a_host_keeps_its_own_address_when_its_member_has_another_hosts_peer_url
             diagnosis=diagnose(seen, RecoverOptions()),
             options=RecoverOptions(),
         )
-        assert peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(given)
+        assert choose_peer_address(ctx.survey, ctx.members, seen.node("n2")) == address(given)
 
 
 def test_no_member_is_added_while_a_voter_may_be_on_an_unreachable_host() -> None:

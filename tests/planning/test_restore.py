@@ -13,8 +13,8 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.docker.argv import from_argv
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
@@ -160,7 +160,7 @@ def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() ->
         ("fence", [("Fence", "n1"), ("StopNeighbours", "n2"), ("Fence", "n3")]),
         ("fence-leader", [("Fence", "n2")]),
     ]
-    assert r.fingerprint(survey, led_by(2)) == r.fingerprint(survey, led_by(3)), "an election at the prompt is harmless"
+    assert r.fingerprint_restore_plan(survey, led_by(2)) == r.fingerprint_restore_plan(survey, led_by(3)), "an election at the prompt is harmless"
 
 
 def test_running_members_that_cannot_be_queried_block_a_restore() -> None:
@@ -261,7 +261,7 @@ def test_a_host_that_the_run_had_not_reached_gets_the_same_restore_record() -> N
     assert [(step.node, step.note) for step in plan.steps if isinstance(step, s.NoteRestore)] == [("n1", begun.note)]
     assert "TrialBoot" in kinds(plan, "n1"), "not all is ready yet"
     bare = replace(
-        survey, nodes=tuple(replace(n, keeps=(replace(n.keeps[0], containers=False),)) for n in survey.nodes)
+        survey, nodes=tuple(replace(n, keeps=(replace(n.run_dirs[0], containers=False),)) for n in survey.nodes)
     )
     again = plan_restore(bare, states={"n1": begun, "n2": begun})
     assert [step.node for step in again.steps if isinstance(step, s.OpenRun)] == ["n1", "n2"]
@@ -290,7 +290,7 @@ def test_a_resumed_restore_keeps_its_token_and_plans_only_the_missing_steps() ->
     assert plan.resumed
     assert plan.run == "r0"
     assert plan.token == "first"
-    assert not plan.needs_snapshot
+    assert not plan.needs_snapshot_upload
     assert "KeepData" not in kinds(plan, "n1")
     assert {"KeepData", "AdoptRestored", "StartOriginal"} <= set(kinds(plan, "n2"))
     assert "TrialBoot" not in kinds(plan, "n1")
@@ -299,7 +299,7 @@ def test_a_resumed_restore_keeps_its_token_and_plans_only_the_missing_steps() ->
 def test_a_resumed_restore_sends_the_snapshot_only_to_hosts_without_staged_data() -> None:
     survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=False)
     plan = plan_restore(survey, states={"n1": restore_state("restored"), "n2": restore_state()})
-    assert plan.needs_snapshot
+    assert plan.needs_snapshot_upload
     assert "RestoreData" not in kinds(plan, "n1")
     assert "RestoreData" in kinds(plan, "n2")
     assert plan.token == "first"
@@ -335,31 +335,31 @@ def test_stages_out_of_order_or_differing_checksums_break_an_invariant() -> None
     by_name = {stage.name: stage for stage in plan.stages}
     wrong = replace(plan, stages=(by_name["fence"], by_name["prepare"]))
     with pytest.raises(FleetRecoverError, match="invariant"):
-        r.check_restore(survey.fleet, wrong)
+        r.check_restore_invariants(survey.fleet, wrong)
     late = replace(plan, stages=(by_name["start"], by_name["fence"]))
     with pytest.raises(FleetRecoverError, match="invariant"):
-        r.check_restore(survey.fleet, late)
+        r.check_restore_invariants(survey.fleet, late)
     changed = [
         replace(step, sha256="c" * 64) if isinstance(step, s.SendSnapshot) and step.node == "n2" else step
         for step in by_name["prepare"].steps
     ]
     other = s.Stage("prepare", "", (tuple(changed),))
     with pytest.raises(FleetRecoverError, match="invariant"):
-        r.check_restore(survey.fleet, replace(plan, stages=(other,)))
+        r.check_restore_invariants(survey.fleet, replace(plan, stages=(other,)))
 
 
 @pytest.mark.parametrize("what", ["token", "cluster", "bump"])
 def test_a_token_cluster_or_bump_that_differs_between_nodes_breaks_an_invariant(what: str) -> None:
     survey = FakeFleet.broken(2).survey()
     plan = plan_restore(survey)
-    r.check_restore(survey.fleet, plan)
+    r.check_restore_invariants(survey.fleet, plan)
     steps = [step for step in plan.steps if isinstance(step, s.RestoreData)]
     other = replace(steps[1], bump=7)
     if what != "bump":
         value: Any = "other" if what == "token" else (("etcd-n9", ("https://10.0.0.9:2380",)),)
         other = replace(steps[1], identity=replace(steps[1].identity, **{what: value}))
     with pytest.raises(FleetRecoverError, match="invariant"):
-        r.check_restore(survey.fleet, replace(plan, stages=(s.Stage("prepare", "", ((steps[0], other),)),)))
+        r.check_restore_invariants(survey.fleet, replace(plan, stages=(s.Stage("prepare", "", ((steps[0], other),)),)))
 
 
 @pytest.mark.parametrize("policy", ["no", "always", "unless-stopped"])
@@ -399,8 +399,8 @@ def test_a_missing_run_record_is_written_again(name: str) -> None:
 
 @pytest.mark.parametrize("environment", [(), ("ETCD_UNSUPPORTED_ARCH=arm64",)])
 def test_the_trial_boot_inherits_etcd_unsupported_arch_from_the_member(environment: tuple[str, ...]) -> None:
-    argv = container_spec(THREE.nodes[0].containers[0].spec).argv
-    spec = from_argv(["docker", "run", *(f"--env={each}" for each in environment), "etcd", *argv])
+    argv = require_container_spec(THREE.nodes[0].containers[0].spec).argv
+    spec = parse_docker_run_argv(["docker", "run", *(f"--env={each}" for each in environment), "etcd", *argv])
     [trial] = [
         step for step in plan_restore(with_container(THREE, "n1", spec=spec)).steps if isinstance(step, s.TrialBoot)
     ]
@@ -420,7 +420,7 @@ def test_a_node_declared_dead_is_fenced_even_if_it_has_the_restored_data() -> No
 
 
 def test_a_second_discarded_directory_gets_the_next_number() -> None:
-    survey = with_node(OPEN, "n2", keeps=(replace(OPEN.node("n2").keeps[0], discarded=("discarded-1",)),))
+    survey = with_node(OPEN, "n2", keeps=(replace(OPEN.node("n2").run_dirs[0], discarded=("discarded-1",)),))
     plan = plan_restore(survey, states=HALF | {"n2": restore_state("original", "restored")})
     assert [step.part for step in plan.steps if isinstance(step, s.KeepData) and step.node == "n2"] == ["discarded-2"]
 
@@ -439,17 +439,17 @@ def test_the_original_container_replaces_only_a_container_that_a_run_created() -
 def test_no_new_container_carries_the_force_flag() -> None:
     plan = plan_restore(with_node(THREE, "n3", containers=()))
     [new] = [step for step in plan.steps if isinstance(step, s.StartNew)]
-    forced = replace(new, spec=from_argv(["docker", "run", "etcd", "etcd", "--force-new-cluster"]))
+    forced = replace(new, spec=parse_docker_run_argv(["docker", "run", "etcd", "etcd", "--force-new-cluster"]))
     with pytest.raises(FleetRecoverError, match="force-new-cluster"):
-        r.check_restore(THREE.fleet, replace(plan, stages=(s.Stage("start", "", ((forced,),)),)))
+        r.check_restore_invariants(THREE.fleet, replace(plan, stages=(s.Stage("start", "", ((forced,),)),)))
 
 
 def test_a_restore_with_different_steps_has_a_different_fingerprint() -> None:
     more = plan_restore(THREE, neighbours={"n2": ("kube-apiserver",)})
     assert (
-        r.fingerprint(THREE, plan_restore(THREE))
-        == r.fingerprint(THREE, plan_restore(THREE))
-        != r.fingerprint(THREE, more)
+        r.fingerprint_restore_plan(THREE, plan_restore(THREE))
+        == r.fingerprint_restore_plan(THREE, plan_restore(THREE))
+        != r.fingerprint_restore_plan(THREE, more)
     )
 
 
@@ -463,7 +463,7 @@ def test_a_restore_without_any_usable_host_is_refused_with_the_reason() -> None:
 
 
 def test_a_host_whose_etcd_settings_are_unreadable_is_fenced_and_left_out() -> None:
-    config = replace(EtcdConfig.of(container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it")
+    config = replace(EtcdConfig.from_spec(require_container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it")
     hidden = with_container(THREE, "n2", config=config, spec_problem="a script starts it")
     plan = plan_restore(hidden)
     assert (plan.targets, kinds(plan, "n2")) == (("n1", "n3"), ["OpenRun", "Fence", "KeepData"])
@@ -556,5 +556,5 @@ def test_a_snapshot_above_the_quota_gets_a_warning_or_a_new_container_with_a_lar
     empty = replace(roomy, nodes=tuple(replace(node, containers=()) for node in roomy.nodes))
     made = {node.name: (node.containers[0].spec, ()) for node in roomy.nodes}
     plan = plan_restore(empty, chosen=large, definitions=made)
-    quotas = {EtcdConfig.of(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)}
+    quotas = {EtcdConfig.from_spec(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)}
     assert quotas == {7 << 30} and not any("REJECT WRITES" in note for note in plan.notes)

@@ -11,13 +11,13 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.commands.restore import RestoreTool
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import KIND, is_from_other_cluster, under_way
+from fleetrecover.planning.restore_inputs import KIND, is_from_other_cluster, has_restore_moved_data
 from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -57,7 +57,7 @@ DONE, READY = ("original", "adopted"), ("restored",)
 def told(two: dict[str, Any], parts: tuple[str, ...], **keep: Any) -> list[str]:
     """Describe the steps for n2, given that n1 has its restored data."""
     seen = with_node(begun(), "n2", **two)
-    seen = with_node(seen, "n2", keeps=(replace(seen.node("n2").keeps[0], **keep),))
+    seen = with_node(seen, "n2", keeps=(replace(seen.node("n2").run_dirs[0], **keep),))
     steps = [
         step
         for step in plan_restore(seen, states={"n1": restore_state(*DONE), "n2": restore_state(*parts)}).steps
@@ -126,14 +126,14 @@ def test_the_trial_boot_is_skipped_once_data_is_staged_everywhere_or_was_moved(
     parts: tuple[str, ...], proves: bool
 ) -> None:
     assert (
-        plan_restore(begun(), states={name: restore_state(*parts) for name in ("n1", "n2")}).stage("prove") is not None
+        plan_restore(begun(), states={name: restore_state(*parts) for name in ("n1", "n2")}).find_stage("prove") is not None
     ) is proves
 
 
 def test_a_host_that_is_only_fenced_is_recorded_once() -> None:
     states = {name: restore_state("restored") for name in ("n1", "n2")}
     for recorded, steps in ((True, []), (False, ["n3"])):
-        keep = replace(begun(3).node("n3").keeps[0], containers=recorded)
+        keep = replace(begun(3).node("n3").run_dirs[0], containers=recorded)
         plan = plan_restore(with_node(begun(3), "n3", keeps=(keep,)), states=states, dead=("n3",))
         assert [step.node for step in plan.steps if isinstance(step, s.OpenRun)] == steps
 
@@ -141,9 +141,9 @@ def test_a_host_that_is_only_fenced_is_recorded_once() -> None:
 def test_the_fingerprint_changes_with_moved_data_containers_or_host_access() -> None:
     seen = FakeFleet.broken(2).survey()
     plan = plan_restore(seen)
-    assert r.fingerprint(seen, plan) == r.fingerprint(FakeFleet.broken(2).survey(), plan)
-    assert len(r.fingerprint(seen, plan)) == 16
-    assert r.fingerprint(begun(), plan) != r.fingerprint(with_open_run(seen, KIND, original=False), plan)
+    assert r.fingerprint_restore_plan(seen, plan) == r.fingerprint_restore_plan(FakeFleet.broken(2).survey(), plan)
+    assert len(r.fingerprint_restore_plan(seen, plan)) == 16
+    assert r.fingerprint_restore_plan(begun(), plan) != r.fingerprint_restore_plan(with_open_run(seen, KIND, original=False), plan)
     [own] = seen.node("n2").containers
     for change in (
         {"containers": (replace(own, id="new"),)},
@@ -151,7 +151,7 @@ def test_the_fingerprint_changes_with_moved_data_containers_or_host_access() -> 
         {"cli_version": None},
     ):
         more: dict[str, Any] = dict(change)
-        assert r.fingerprint(with_node(seen, "n2", **more), plan) != r.fingerprint(seen, plan)
+        assert r.fingerprint_restore_plan(with_node(seen, "n2", **more), plan) != r.fingerprint_restore_plan(seen, plan)
 
 
 @pytest.mark.parametrize(
@@ -172,7 +172,7 @@ def test_a_snapshot_belongs_to_this_cluster_if_any_member_id_or_address_matches(
             host = replace(host, address="10.7.7.7")
         case "its address for etcd":
             host = replace(host, etcd_address="10.7.7.7")
-    there = (own(config=EtcdConfig.read(from_argv(OWN_URL))),) if known == "its container's" else ()
+    there = (own(config=EtcdConfig.parse_for_reading(parse_docker_run_argv(OWN_URL))),) if known == "its container's" else ()
     here = replace(seen, nodes=(replace(node, host=host, containers=there),))
     assert not is_from_other_cluster(
         here, replace(restore_inputs(here, chosen=replace(SNAPSHOT, members=(member,))), seats=seats)
@@ -182,9 +182,9 @@ def test_a_snapshot_belongs_to_this_cluster_if_any_member_id_or_address_matches(
 def test_a_restore_is_under_way_once_data_was_backed_up_or_installed() -> None:
     """A host without data has no backup, so installed data is enough."""
     for parts, moved in ((("restored",), False), (("adopted",), True), (("original",), True)):
-        assert under_way(restore_inputs(begun(), states={"n1": restore_state(*parts)})) is moved
+        assert has_restore_moved_data(restore_inputs(begun(), states={"n1": restore_state(*parts)})) is moved
     noted = restore_state("original")
-    assert not under_way(restore_inputs(begun(), states={"n1": replace(noted, note=None)})), "nothing was restored yet"
+    assert not has_restore_moved_data(restore_inputs(begun(), states={"n1": replace(noted, note=None)})), "nothing was restored yet"
 
 
 def test_containers_that_could_restart_or_have_the_etcd_name_are_fenced() -> None:
@@ -272,7 +272,7 @@ def test_a_duplicate_member_name_or_a_missing_peer_url_is_refused(change: tuple[
     spec = replace(spec, command=tuple(filter(None, command)))
     assert spec != two.spec
     with pytest.raises((Refused, Unsupported), match=why):
-        plan_restore(with_node(seen, "n2", containers=(replace(two, spec=spec, config=EtcdConfig.of(spec)),)))
+        plan_restore(with_node(seen, "n2", containers=(replace(two, spec=spec, config=EtcdConfig.from_spec(spec)),)))
 
 
 @pytest.mark.parametrize(

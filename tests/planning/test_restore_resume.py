@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.planning.undo import make_undo
+from fleetrecover.planning.undo import make_undo_plan
 from tests.fakes.restore import RUN, broken
 from tests.fakes.undo import picture
 
@@ -58,6 +58,6 @@ def test_the_undo_of_a_restore_warns_about_the_revision_and_about_losing_quorum_
     states = {
         name: replace(state, note={**state.note, "available": not loses_quorum}) for name, state in fleet.states.items()
     }
-    said = " ".join(make_undo(fleet.survey(), RUN, states).warnings)
+    said = " ".join(make_undo_plan(fleet.survey(), RUN, states).warnings)
     assert "the revision goes back down" in said and "may have had no quorum" not in said
     assert ("will lose quorum again" in said) is loses_quorum

@@ -75,7 +75,7 @@ def test_units_are_held_first_and_released_one_at_a_time_before_kubernetes_start
     assert [part.name for part in plan.stages] == [
         *(HOLD, "open", "prove", "prepare", "fence", "switch", "start", "quorum", RELEASE, "kubernetes")
     ]
-    release = plan.stage(RELEASE)
+    release = plan.find_stage(RELEASE)
     assert release is not None and len(release.lanes) == 1
     for node in ("n1", "n2", "n3"):
         steps = kinds(plan, node)
@@ -121,6 +121,6 @@ def test_a_container_recreated_by_its_unit_does_not_change_the_fingerprint() -> 
     first = fleet.nodes[0]
     assert first.container is not None
     first.container = replace(first.container, id="anew")
-    assert r.fingerprint(fleet.survey(), fleet.plan(())) == r.fingerprint(survey, plan)
+    assert r.fingerprint_restore_plan(fleet.survey(), fleet.plan(())) == r.fingerprint_restore_plan(survey, plan)
     first.unit = None
-    assert r.fingerprint(fleet.survey(), fleet.plan(())) != r.fingerprint(survey, plan)
+    assert r.fingerprint_restore_plan(fleet.survey(), fleet.plan(())) != r.fingerprint_restore_plan(survey, plan)

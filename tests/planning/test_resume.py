@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
@@ -152,7 +152,7 @@ def test_an_added_voter_that_has_not_started_joins_first() -> None:
     assert plan is not None
     assert not [step for step in plan.steps if isinstance(step, KeepData) and step.node == "n2"]
     joiner.accessible = False
-    found = diagnose(close_stale(fleet.survey(), RecoverOptions()), RecoverOptions())
+    found = diagnose(mark_stale_runs_finished(fleet.survey(), RecoverOptions()), RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.UNDETERMINED, Remedy.BLOCKED)
     assert "n2, added as a voter after" in found.why
     assert any(finding.code == "unaccounted" and "--dead n2" in finding.advice for finding in found.findings)
@@ -170,10 +170,10 @@ def test_a_run_marked_finished_on_one_node_is_closed_on_all() -> None:
             RUN, f"/d/{RUN}", RunManifest(RUN, "fake", "n1", "2026-01-01T00:00:00Z", "reset"), finished=finished
         )
     seen = fleet.survey()
-    assert seen.node("n2").original("etcd") is None
-    closed = close_stale(seen, RecoverOptions()).node("n2")
-    assert closed.original("etcd") == closed.containers[0]
-    assert [keep.stale for keep in closed.keeps] == [True]
+    assert seen.node("n2").original_container("etcd") is None
+    closed = mark_stale_runs_finished(seen, RecoverOptions()).node("n2")
+    assert closed.original_container("etcd") == closed.containers[0]
+    assert [keep.stale for keep in closed.run_dirs] == [True]
     _, plan = planned(fleet, RecoverOptions())
     assert plan is not None
     assert [step.node for step in plan.steps if isinstance(step, CloseEarlier)] == ["n2"]
@@ -191,13 +191,13 @@ def test_a_container_rebuilt_by_a_repair_is_the_original_for_a_later_reset() -> 
     )
     pin = RunManifest(NEXT, "fake", "n1", "2026-01-02T00:00:00Z", "reset")
     fleet.nodes[0].keeps[NEXT] = RunDir(NEXT, f"/d/{NEXT}", pin, containers=True, original=True)
-    seen = close_stale(fleet.survey(), RecoverOptions()).node("n2")
-    assert seen.original("etcd") == seen.containers[0]
-    assert [keep.stale for keep in seen.keeps] == [True]
+    seen = mark_stale_runs_finished(fleet.survey(), RecoverOptions()).node("n2")
+    assert seen.original_container("etcd") == seen.containers[0]
+    assert [keep.stale for keep in seen.run_dirs] == [True]
     # one that has begun since, or resets too, is not over
     for later in (replace(pin, run=f"{NEXT}-since", kind="repair"), replace(pin, run=RUN)):
         node.keeps[RUN] = replace(node.keeps[RUN], run=later.run, pin=later)
-        assert not close_stale(fleet.survey(), RecoverOptions()).node("n2").keeps[0].stale
+        assert not mark_stale_runs_finished(fleet.survey(), RecoverOptions()).node("n2").run_dirs[0].stale
 
 
 def test_a_verified_reset_is_not_repeated_on_resume() -> None:

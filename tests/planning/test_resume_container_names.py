@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.instances import own_name
+from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.options import RecoverOptions
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, all_steps, finish, planned
@@ -69,7 +69,7 @@ def test_a_node_without_a_container_gets_one_named_after_the_pattern_of_the_othe
     fleet = renamed(kind, 3, 2, "3.4.23")
     fleet.nodes[2].container = None
     seen = fleet.survey()
-    assert own_name(seen, seen.node("n3")) == name
+    assert own_instance_name(seen, seen.node("n3")) == name
     finish(fleet, RecoverOptions())
     assert [c.name for c in fleet.nodes[2].containers] == [name]
-    assert [c.made_by for c in fleet.nodes[2].containers] == [RUN]
+    assert [c.created_by_run for c in fleet.nodes[2].containers] == [RUN]

@@ -14,10 +14,10 @@ from fleetrecover.facts import RESEED, RESET
 from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.undo import make_undo
+from fleetrecover.planning.undo import make_undo_plan
 from fleetrecover.records.documents import plan_document
-from fleetrecover.records.saved_plan import plan_text, read_plan
-from fleetrecover.report.confirmation import consequences
+from fleetrecover.records.saved_plan import format_plan_file, read_plan
+from fleetrecover.report.confirmation import build_consequence_rows
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, finish, planned
 from tests.fakes.undo import UndoFleet
@@ -48,7 +48,7 @@ def test_a_best_available_recovery_bumps_once_and_says_so(method: str, dead: tup
     fleet = lost(2 - len(dead), len(dead))
     diagnosis, plan = planned(fleet, RecoverOptions(frozenset(dead), method=method))
     assert (plan.revision, bumps(plan)) == (RAISED, [AMOUNT])
-    assert f"raised by {AMOUNT:,}" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
+    assert f"raised by {AMOUNT:,}" in dict(build_consequence_rows(fleet.survey(), diagnosis, plan))["Revision"][0]
 
 
 @METHODS
@@ -67,7 +67,7 @@ def test_keep_revision_plans_neither_a_bump_nor_a_restart_and_names_the_conseque
     diagnosis, plan = planned(fleet, RecoverOptions(method=method, keep_revision=True))
     assert (plan.revision.action, bumps(plan)) == (RevisionAction.KEEP, [])
     assert {type(step) for step in plan.closing.steps} == {s.FinishRun}
-    assert "watchers need a restart" in dict(consequences(fleet.survey(), diagnosis, plan))["Revision"][0]
+    assert "watchers need a restart" in dict(build_consequence_rows(fleet.survey(), diagnosis, plan))["Revision"][0]
     _, bumping = planned(fleet, RecoverOptions(method=method))
     assert fingerprint(fleet.survey(), plan) != fingerprint(fleet.survey(), bumping)
 
@@ -98,7 +98,7 @@ def test_clients_are_restarted_when_data_without_a_bump_is_in_place(method: str)
 def test_undo_restarts_clients_only_if_it_lowers_the_revision_and_counts_no_bump_as_loss(keep: bool) -> None:
     fleet = lost()
     finish(fleet, RecoverOptions(method=RESET, keep_revision=keep))
-    plan = make_undo(fleet.survey(), RUN)
+    plan = make_undo_plan(fleet.survey(), RUN)
     stops = [step for part in plan.stages for step in part.steps if isinstance(step, s.StopNeighbours)]
     assert [set(CLIENTS) <= set(step.names) for step in stops] == ([] if keep else [True] * 3)
     assert any("the revision goes back down" in warning for warning in plan.warnings) is not keep
@@ -125,7 +125,7 @@ def test_a_saved_plan_remembers_that_it_has_no_bump(keep: bool, older: bool, tmp
     document = plan_document(fleet.survey(), *planned(fleet, RecoverOptions(keep_revision=keep)))
     if older:
         del document["revision"]
-    (tmp_path / "plan.json").write_text(plan_text(document))
+    (tmp_path / "plan.json").write_text(format_plan_file(document))
     assert read_plan(tmp_path / "plan.json").keep_revision is keep
 
 
@@ -133,7 +133,7 @@ def test_a_saved_plan_remembers_that_it_has_no_bump(keep: bool, older: bool, tmp
 def test_a_saved_plan_keeps_its_amount(amount: int, tmp_path) -> None:
     fleet = lost()
     document = plan_document(fleet.survey(), *planned(fleet, RecoverOptions()))
-    (tmp_path / "plan.json").write_text(plan_text(document | {"revision": {"action": "raised", "bump": amount}}))
+    (tmp_path / "plan.json").write_text(format_plan_file(document | {"revision": {"action": "raised", "bump": amount}}))
     options = RecoverOptions(saved_bump=read_plan(tmp_path / "plan.json").bump)
     assert bumps(planned(fleet, options)[1]) == [amount]
 
@@ -159,4 +159,4 @@ def test_a_reset_raises_the_term_above_every_known_one():
 def test_the_undo_of_a_raised_term_names_the_clients_to_restart():
     fleet = lost()
     finish(fleet, RecoverOptions(method=RESEED))
-    assert any("the Raft term goes back down" in each for each in make_undo(fleet.survey(), RUN).warnings)
+    assert any("the Raft term goes back down" in each for each in make_undo_plan(fleet.survey(), RUN).warnings)

@@ -16,12 +16,12 @@ from fleetrecover.planning.data_layout import require_movable_data
 from fleetrecover.planning.space import (
     JOIN_MARGIN,
     SPACE_MARGIN,
-    back_up_to_work_dir,
-    copy_size,
-    extra_wal_space,
-    lacks_space,
-    probe_reflink,
-    uses_work_dir,
+    work_dir_backup_step,
+    size_working_copy,
+    extra_bytes_for_wal_copy,
+    why_no_space_to_join,
+    plan_reflink_probe,
+    needs_work_dir_backup,
 )
 from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
@@ -34,7 +34,7 @@ PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
 
 def room(*nodes: NodeFacts, work: WorkDir | None = None) -> PlanContext:
     seen, wish = survey(*nodes), RecoverOptions()
-    return PlanContext.of(
+    return PlanContext.from_diagnosis(
         survey=seen, run=RUN, started="t", tool="", diagnosis=diagnose(seen, wish), options=wish, work_dir=work
     )
 
@@ -87,9 +87,9 @@ def test_a_copy_needs_its_size_plus_a_wal_segment_minus_any_earlier_copy(
     least: int, keep: RunDir | None, data: dict[str, Any], size: int
 ) -> None:
     enough, short = disk(least, keep, **data), disk(least - 1, keep, **data)
-    assert copy_size(room(enough), enough) == (size, False)
+    assert size_working_copy(room(enough), enough) == (size, False)
     with pytest.raises(Refused, match="the copy of its data needs") as caught:
-        copy_size(room(short), short)
+        size_working_copy(room(short), short)
     assert ("`fleetrecover undo` first" in (caught.value.hint or "")) is (keep is not None and keep.original)
 
 
@@ -97,16 +97,16 @@ def test_the_refusal_states_the_space_needed_and_the_space_free() -> None:
     for data, need in (({}, "1,067"), (SHARED, "1,167")):
         there = disk(10**8, **data)
         with pytest.raises(Refused, match=f"needs {need} MB, only 100 MB are free") as caught:
-            copy_size(room(there), there)
+            size_working_copy(room(there), there)
         assert f"with {need} MB free: --work-dir" in (caught.value.hint or "")
 
 
 def test_an_installed_wal_needs_no_more_space() -> None:
     full = APART | {"wal_free": 0}
     done, begun = disk(0, its(original=True, proof=PROOF), **full), disk(0, its(original=True), **full)
-    assert extra_wal_space(room(done), done) == 0
+    assert extra_bytes_for_wal_copy(room(done), done) == 0
     with pytest.raises(Refused, match="the copy of its WAL needs 167 MB"):
-        extra_wal_space(room(begun), begun)
+        extra_bytes_for_wal_copy(room(begun), begun)
 
 
 @pytest.mark.parametrize(
@@ -155,10 +155,10 @@ def test_a_reflink_copy_needs_two_segments_plus_the_parts_that_cannot_be_reflink
     """Data on another filesystem cannot be reflinked."""
     enough, short = disk(least, keep, filesystem="xfs", **data), disk(least - 1, keep, filesystem="xfs", **data)
     shares = keep is None or keep.elsewhere is None
-    assert copy_size(room(enough), enough) == (SIZE, shares)
-    assert [type(step).__name__ for step in probe_reflink(room(enough), enough)] == ["ProbeReflink"] * shares
+    assert size_working_copy(room(enough), enough) == (SIZE, shares)
+    assert [type(step).__name__ for step in plan_reflink_probe(room(enough), enough)] == ["ProbeReflink"] * shares
     with pytest.raises(Refused):
-        copy_size(room(short), short)
+        size_working_copy(room(short), short)
 
 
 @pytest.mark.parametrize(
@@ -178,10 +178,10 @@ def test_reflink_support_is_probed_only_while_space_is_short_and_the_copy_is_pen
     keep: RunDir | None, asks: bool
 ) -> None:
     short = disk(2 * M, keep, filesystem="btrfs")
-    assert bool(probe_reflink(room(short), short)) is asks
-    assert probe_reflink(room(short, work=WORK), short) == [], "nothing is copied there"
+    assert bool(plan_reflink_probe(room(short), short)) is asks
+    assert plan_reflink_probe(room(short, work=WORK), short) == [], "nothing is copied there"
     enough = disk(SIZE + M, keep, filesystem="btrfs")
-    assert probe_reflink(room(enough), enough) == []
+    assert plan_reflink_probe(room(enough), enough) == []
 
 
 @pytest.mark.parametrize(
@@ -202,11 +202,11 @@ def test_reflink_support_is_probed_only_while_space_is_short_and_the_copy_is_pen
 def test_the_work_directory_is_used_until_the_copy_exists(keep: RunDir | None, without: bool, named: bool) -> None:
     """A run that began with --work-dir keeps using it, and an existing backup is not moved."""
     there, bare = disk(0, keep), disk(0, keep, has_member=False)
-    assert (uses_work_dir(room(there), there, keep), uses_work_dir(room(there, work=WORK), there, keep)) == (
+    assert (needs_work_dir_backup(room(there), there, keep), needs_work_dir_backup(room(there, work=WORK), there, keep)) == (
         without,
         named,
     )
-    assert not uses_work_dir(room(bare, work=WORK), bare, keep)
+    assert not needs_work_dir_backup(room(bare, work=WORK), bare, keep)
 
 
 @pytest.mark.parametrize(
@@ -223,10 +223,10 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
     chief = node(2, log(2, [(2, 20)]), db=replace(database(9), size=SIZE))
     enough, short = disk(0, None, **(data | {at: least})), disk(0, None, **(data | {at: least - 1}))
     site = room(enough, chief)
-    assert lacks_space(site, enough, chief) is None
-    assert "the new data needs" in (lacks_space(site, short, chief) or "")
-    assert lacks_space(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
-    assert lacks_space(site, disk(0, None, has_member=False, **(data | {at: least - 1})), chief), "an empty host too"
+    assert why_no_space_to_join(site, enough, chief) is None
+    assert "the new data needs" in (why_no_space_to_join(site, short, chief) or "")
+    assert why_no_space_to_join(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
+    assert why_no_space_to_join(site, disk(0, None, has_member=False, **(data | {at: least - 1})), chief), "an empty host too"
 
 
 @pytest.mark.parametrize(
@@ -247,16 +247,16 @@ def test_a_work_directory_must_fit_the_data_and_the_data_disk_still_needs_a_free
     site = room(there, work=work)
     if why:
         with pytest.raises(Refused, match=why):
-            back_up_to_work_dir(site, there, None, site.paths(there), "/var/lib/etcd")
+            work_dir_backup_step(site, there, None, site.run_paths(there), "/var/lib/etcd")
         return
-    step = back_up_to_work_dir(site, there, None, site.paths(there), "/var/lib/etcd")
+    step = work_dir_backup_step(site, there, None, site.run_paths(there), "/var/lib/etcd")
     assert (step.work, step.need) == (work.real, SIZE)
-    begun = back_up_to_work_dir(
-        site, there, its(elsewhere=f"/other/{RUN}/original"), site.paths(there), "/var/lib/etcd"
+    begun = work_dir_backup_step(
+        site, there, its(elsewhere=f"/other/{RUN}/original"), site.run_paths(there), "/var/lib/etcd"
     )
     assert begun.work == "/other", "the run has chosen its place"
 
 
 def test_an_empty_wal_directory_takes_no_space() -> None:
     one = disk(SIZE + M, wal="/w", wal_shared=True)
-    assert copy_size(room(one), one) == (SIZE, False)
+    assert size_working_copy(room(one), one) == (SIZE, False)

@@ -49,4 +49,4 @@ def test_a_member_that_runs_without_data_is_still_stopped():
 @pytest.mark.parametrize(("state", "title"), [("running", "Wait for etcd on n3"), ("exited", "Start etcd on n3")])
 def test_a_repair_says_that_it_only_waits_for_a_member_that_runs(state, title):
     plan = plan_for_survey(with_container(with_node(healthy_survey(3), "n3", **NO_STATUS), "n3", state=state))
-    assert plan.stage("start-n3").title.startswith(title)
+    assert plan.find_stage("start-n3").title.startswith(title)

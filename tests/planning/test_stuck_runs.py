@@ -6,14 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.declared_dead import resolved
-from fleetrecover.cluster.histories import SeenRevision, ahead_of_cluster, possibly_ahead
-from fleetrecover.cluster.instances import leftovers
-from fleetrecover.cluster.members import ClusterMember, live_seats
+from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.histories import SeenRevision, find_nodes_ahead_of_cluster, positions_of_nodes_maybe_ahead
+from fleetrecover.cluster.instances import find_leftover_containers
+from fleetrecover.cluster.members import ClusterMember, live_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.placement import displaced
+from fleetrecover.cluster.placement import find_displaced_members
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.verification import best_seen
+from fleetrecover.diagnosis.verification import highest_retained_revision
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -91,7 +91,7 @@ def test_a_dead_name_given_to_an_open_run_is_recorded_with_its_member_id() -> No
     again = make_plan(noted, diagnose(noted, wish), wish, run="r", started="")
     assert not [step for step in again.steps if isinstance(step, OpenRun)], "once"
     other = RecoverOptions(frozenset({hex(2)[2:]}))
-    assert resolved(noted, other).dead == {"etcd2"}
+    assert resolve_dead_arguments(noted, other).dead == {"etcd2"}
 
 
 # --- undo of a run that only started members ---
@@ -105,16 +105,16 @@ def after(own: Container, **kept: object) -> NodeFacts:
 
 def test_undo_stops_a_container_that_the_run_started() -> None:
     def stops(own: Container, **kept: object) -> bool:
-        plan = u.make_undo(survey(after(own, **kept)), RUN)
+        plan = u.make_undo_plan(survey(after(own, **kept)), RUN)
         return any(isinstance(step, Fence) for part in plan.stages for step in part.steps)
 
     own = container()
     assert stops(own)
     assert not stops(own, ran=frozenset({own.id}))
     assert not stops(container("exited"))
-    assert u.remains(survey(after(own)), RUN) == ["etcd1: container etcd is running, but was not before the run"]
-    assert u.remains(survey(after(own, ran=frozenset({own.id}))), RUN) == []
-    assert u.remains(survey(after(container("exited"))), RUN) == []
+    assert u.describe_undo_leftovers(survey(after(own)), RUN) == ["etcd1: container etcd is running, but was not before the run"]
+    assert u.describe_undo_leftovers(survey(after(own, ran=frozenset({own.id}))), RUN) == []
+    assert u.describe_undo_leftovers(survey(after(container("exited"))), RUN) == []
 
 
 # --- undo does not start what carries the force flag ---
@@ -125,7 +125,7 @@ def test_undo_starts_a_container_with_the_force_flag_only_if_it_is_the_sole_vote
         own = container("exited", name=f"etcd.fleetrecover-{RUN}", restart_policy="no", **{"forced": True, **more})
         recorded = keep(names={own.id: "etcd"}, policies={own.id: "always"}, ran=frozenset({own.id}))
         seen = survey(node(1, log(1, [(2, 20)], voters=voters), containers=(own,), keeps=(recorded,)))
-        plan = u.make_undo(seen, RUN)
+        plan = u.make_undo_plan(seen, RUN)
         steps = [step for part in plan.stages for step in part.steps if isinstance(step, PutContainerBack)]
         assert [(step.start, step.restart_policy) for step in steps] == [
             (False, "no") if plan.held_back else (True, "always")
@@ -144,9 +144,9 @@ def test_a_joining_container_is_a_leftover_for_every_run_but_its_own() -> None:
     labels = {RUN_LABEL: "r20251231T000000Z-0ld1", ROLE_LABEL: Role.JOINING.value}
     joiner = container("exited", id="j" * 64, labels=labels)
     one = node(1, containers=(joiner,))
-    assert leftovers(one, RUN) == (joiner,)
-    assert leftovers(one, None) == (joiner,)
-    assert leftovers(one, "r20251231T000000Z-0ld1") == ()
+    assert find_leftover_containers(one, RUN) == (joiner,)
+    assert find_leftover_containers(one, None) == (joiner,)
+    assert find_leftover_containers(one, "r20251231T000000Z-0ld1") == ()
 
 
 # --- a displaced member ---
@@ -156,7 +156,7 @@ def test_a_member_whose_peer_url_another_serves_is_removed_if_every_disk_is_iden
     listed = (*members(1, 2), replace(members(2)[0], id=7, name="etcd7"))
     one, two = (node(n, log(n, [(2, 20)]), status=status(n, healthy=True, leader=1), members=listed) for n in (1, 2))
     seats = seats_in(one, two)
-    assert [seat.id for seat in displaced(survey(one, two), seats)] == [7]
+    assert [seat.id for seat in find_displaced_members(survey(one, two), seats)] == [7]
     found = diagnose(survey(one, two), RecoverOptions())
     [gone] = [each for each in found.findings if each.code == "member-gone"]
     assert (gone.waits, gone.advice) == (False, "`fleetrecover recover` removes it")
@@ -166,17 +166,17 @@ def test_a_member_whose_peer_url_another_serves_is_removed_if_every_disk_is_iden
         replace(two, status=status(2)),
         replace(two, status=status(7, healthy=True, leader=1)),
     ):
-        assert displaced(survey(one, odd), seats) == ()
+        assert find_displaced_members(survey(one, odd), seats) == ()
     assert two.data is not None
     unread = node(3, data=replace(two.data, has_member=True))
-    assert displaced(survey(one, two, unread), seats) == (), "it may be what that disk holds"
-    assert displaced(survey(one, two, node(3)), seats) != ()
-    assert displaced(survey(one, two, unread), seats, frozenset({"etcd3"})) != (), "that one is gone for good"
-    assert displaced(survey(one, two), seats, frozenset({"etcd7"})) == (), "declared dead itself"
+    assert find_displaced_members(survey(one, two, unread), seats) == (), "it may be what that disk holds"
+    assert find_displaced_members(survey(one, two, node(3)), seats) != ()
+    assert find_displaced_members(survey(one, two, unread), seats, frozenset({"etcd3"})) != (), "that one is gone for good"
+    assert find_displaced_members(survey(one, two), seats, frozenset({"etcd7"})) == (), "declared dead itself"
 
 
 def seats_in(*nodes: NodeFacts) -> tuple[ClusterMember, ...]:
-    return live_seats(survey(*nodes), nodes)
+    return live_members(survey(*nodes), nodes)
 
 
 # --- an etcd that crashes on its data ---
@@ -198,7 +198,7 @@ def test_a_member_that_crashed_after_the_run_started_it_is_replaced(state: str) 
         return [step.member_id for step in plan_for_fleet(fleet).steps if isinstance(step, RemoveMember)]
 
     assert removed() == [], "first it is started"
-    recorded = keep(run="run", containers=True, pin=replace(keep().pin, run="run"))  # type: ignore[type-var]
+    recorded = keep(run="run", containers=True, pin=replace(keep().manifest, run="run"))  # type: ignore[type-var]
     third.keeps = {"run": recorded}
     assert removed() == [own]
     assert removed(0) == []
@@ -220,13 +220,13 @@ def test_a_returning_disk_with_more_committed_data_blocks_the_run_until_a_surviv
     assert (found.remedy, found.cause.code if found.cause else "") == (Remedy.BLOCKED, "richer-disk")
     assert found.cause is not None
     assert found.cause.advice.endswith("to discard that data: --survivor etcd1")
-    assert best_seen(
+    assert highest_retained_revision(
         seen, replace(found, choice=Choice("etcd1", "", ProofKind.BEST, 0, 0, 0, (), (), overridden=True)), wish
     ) == SeenRevision(25, "etcd2")
     named = replace(wish, survivor="etcd1")
     said = diagnose(seen, named)
     assert said.remedy is Remedy.RESET
-    assert best_seen(seen, said, named) == SeenRevision(15, "etcd1")
+    assert highest_retained_revision(seen, said, named) == SeenRevision(15, "etcd1")
     level = survey(chief, replace(back, log=log(2, [(2, 30)], commit=20)), seen.nodes[2])
     assert diagnose(level, wish).remedy is Remedy.RESET, "what is not decided is no loss"
 
@@ -259,12 +259,12 @@ def test_a_running_member_is_ahead_only_by_a_commit_index_read_before_the_cluste
     ]
     other = node(3, log(3, [(2, 25)], commit=24), status=status(3, leader=1))
     seen = survey(*live, other)
-    assert possibly_ahead(seen) == {"etcd3": (24, 0)}
-    assert ahead_of_cluster(seen) == (), "it may have moved on while we looked"
-    assert ahead_of_cluster(replace(seen, decided={"etcd3": (24, 0)})) == (other,)
-    assert ahead_of_cluster(replace(seen, decided={"etcd3": (20, 0)})) == ()
-    assert possibly_ahead(survey(*live, replace(other, containers=(container("exited"),)))) == {}
-    assert possibly_ahead(survey(*live, replace(other, status=status(3, healthy=True, leader=1)))) == {}
+    assert positions_of_nodes_maybe_ahead(seen) == {"etcd3": (24, 0)}
+    assert find_nodes_ahead_of_cluster(seen) == (), "it may have moved on while we looked"
+    assert find_nodes_ahead_of_cluster(replace(seen, decided={"etcd3": (24, 0)})) == (other,)
+    assert find_nodes_ahead_of_cluster(replace(seen, decided={"etcd3": (20, 0)})) == ()
+    assert positions_of_nodes_maybe_ahead(survey(*live, replace(other, containers=(container("exited"),)))) == {}
+    assert positions_of_nodes_maybe_ahead(survey(*live, replace(other, status=status(3, healthy=True, leader=1)))) == {}
 
 
 def test_a_member_with_writes_is_ahead_of_an_empty_live_cluster() -> None:
@@ -278,7 +278,7 @@ def test_a_member_with_writes_is_ahead_of_an_empty_live_cluster() -> None:
         for n in (1, 2)
     ]
     other = node(3, log(3, [(2, 25)], commit=24), status=status(3, leader=1))
-    assert ahead_of_cluster(survey(*live, other)) == (other,)
+    assert find_nodes_ahead_of_cluster(survey(*live, other)) == (other,)
     assert (
-        ahead_of_cluster(survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))) == ()
+        find_nodes_ahead_of_cluster(survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))) == ()
     )

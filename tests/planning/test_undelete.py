@@ -4,29 +4,29 @@ import json
 
 import pytest
 
-from fleetrecover.cluster.deletions import Scope, deletions, deletions_in
-from fleetrecover.cluster.objects import ObjectName, metadata
+from fleetrecover.cluster.deletions import Scope, list_deletions, list_deletions_in_scope
+from fleetrecover.cluster.objects import ObjectName, parse_object_metadata
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.protobuf import bytes_field, number_field
-from fleetrecover.planning.history_listing import list_deletions
-from fleetrecover.planning.undelete import Wanted, key_name, last_deletion, plan_undelete
-from fleetrecover.planning.undelete_order import transactions
+from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
+from fleetrecover.planning.history_listing import build_deletion_listing
+from fleetrecover.planning.undelete import Wanted, format_key_name, find_last_deletion_revision, plan_undelete
+from fleetrecover.planning.undelete_order import split_into_transactions
 from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
 
 SHOP = Wanted("shop")
 
 
 def planned(story, wanted=SHOP, at=None, missing_key=lambda value: "", **options):
-    revision = at or last_deletion(story.history, wanted) - 1
+    revision = at or find_last_deletion_revision(story.history, wanted) - 1
     return plan_undelete(story.history, wanted, revision, story, missing_key, **options)
 
 
 def names(plan):
-    return [key_name(each.key) for each in plan.writes]
+    return [format_key_name(each.key) for each in plan.writes]
 
 
 def left_out(plan):
-    return {obstacle.code: [key_name(key) for key in keys] for obstacle, keys in plan.left_out.items()}
+    return {obstacle.code: [format_key_name(key) for key in keys] for obstacle, keys in plan.left_out.items()}
 
 
 @pytest.fixture
@@ -96,12 +96,12 @@ def test_objects_without_their_definition_or_encryption_key_are_left_out(story):
 
 
 def test_lost_volumes_and_taken_ports_and_addresses_are_reported(story):
-    service = bytes_field(1, number_field(5, 30080)) + bytes_field(3, b"10.43.0.9")
+    service = encode_bytes_field(1, encode_number_field(5, 30080)) + encode_bytes_field(3, b"10.43.0.9")
     story.put("services/specs/shop/web", spec=service)
     story.put("services/endpoints/shop/web")
     for name, policy in (("deleted", b"Delete"), ("retained", b"Retain")):
-        story.put(f"persistentvolumes/{name}", spec=bytes_field(5, policy))
-        story.put(f"persistentvolumeclaims/shop/{name}", spec=bytes_field(3, name.encode()))
+        story.put(f"persistentvolumes/{name}", spec=encode_bytes_field(5, policy))
+        story.put(f"persistentvolumeclaims/shop/{name}", spec=encode_bytes_field(3, name.encode()))
     claims = [f"persistentvolumeclaims/shop/{name}" for name in ("deleted", "retained")]
     story.delete_namespace("shop", "services/specs/shop/web", "services/endpoints/shop/web", *claims)
     story.put("services/specs/shop-2/taker", spec=service)
@@ -113,7 +113,7 @@ def test_lost_volumes_and_taken_ports_and_addresses_are_reported(story):
 
 
 def conflicts(plan):
-    return {key_name(each.earlier.key): (each.state, bool(each.protected)) for each in plan.conflicts}
+    return {format_key_name(each.earlier.key): (each.state, bool(each.protected)) for each in plan.conflicts}
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_data_is_restored_before_workloads_and_without_a_pause_after_its_owner(s
     objects = {
         "lab.test/widgets/shop/w": {},
         "statefulsets/shop/sts": {},
-        "persistentvolumes/doomed": {"spec": bytes_field(5, b"Delete")},
+        "persistentvolumes/doomed": {"spec": encode_bytes_field(5, b"Delete")},
         "secrets/shop/db": {},
         "secrets/shop/tls": {"controller": "lab.test/widgets/shop/w"},
         "persistentvolumeclaims/shop/owned": {"controller": "statefulsets/shop/sts"},
@@ -143,7 +143,7 @@ def test_no_transaction_ends_between_an_owner_and_its_claims(story):
         story.put(name)
     story.put("persistentvolumeclaims/shop/data", controller=lost[-1])
     story.delete_namespace("shop", *lost, "persistentvolumeclaims/shop/data")
-    assert [len(each) for each in transactions(story.history, planned(story).writes)] == [99, 2]
+    assert [len(each) for each in split_into_transactions(story.history, planned(story).writes)] == [99, 2]
 
 
 def test_recreated_or_edited_objects_conflict_but_status_changes_and_defaults_do_not(story):
@@ -164,12 +164,12 @@ def test_replace_spares_a_bound_claim_and_keeps_the_uids_of_its_owners(story):
     widget, sts, claim = "lab.test/widgets/shop/w", "statefulsets/shop/s", "persistentvolumeclaims/shop/data"
     for name in (widget, sts, "persistentvolumes/old"):
         story.put(name)
-    at = story.put(claim, spec=bytes_field(3, b"old"))
+    at = story.put(claim, spec=encode_bytes_field(3, b"old"))
     story.put(widget, uid="new/w", spec=b"other")
     story.put(sts, uid="new/s", controller="new/w")
-    story.put(claim, uid="new", controller="new/s", spec=bytes_field(3, b"new"))
+    story.put(claim, uid="new", controller="new/s", spec=encode_bytes_field(3, b"new"))
     plan = planned(story, at=at, replace=True)
-    assert [metadata(plan.value(story.history, each)).uid for each in plan.writes] == ["new/s", "new/w"]
+    assert [parse_object_metadata(plan.value(story.history, each)).uid for each in plan.writes] == ["new/s", "new/w"]
     assert conflicts(plan) == {claim: ("made-again", True)}
     assert "kubectl patch pv old new" in plan.conflicts[0].steps[0]
 
@@ -193,8 +193,8 @@ def test_each_namespace_is_restored_from_its_own_revision(story):
 
 @pytest.mark.parametrize("policy", [b"Delete", b"Retain"])
 def test_a_terminating_namespace_gets_advice_to_retain_a_volume_with_the_delete_policy_first(story, policy):
-    story.put("persistentvolumes/v", spec=bytes_field(5, policy))
-    at = story.put("persistentvolumeclaims/shop/data", spec=bytes_field(3, b"v"))
+    story.put("persistentvolumes/v", spec=encode_bytes_field(5, policy))
+    at = story.put("persistentvolumeclaims/shop/data", spec=encode_bytes_field(3, b"v"))
     story.put("namespaces/shop", terminating=True)
     with pytest.raises(Refused) as refused:
         planned(story, at=at)
@@ -207,7 +207,7 @@ def test_an_automanaged_api_service_is_left_to_the_api_server(story):
     at = story.put(service, labels={"kube-aggregator.kubernetes.io/automanaged": "true"})
     story.delete(WIDGETS)
     story.delete(service)
-    [row] = deletions(story.history, story.clock)
+    [row] = list_deletions(story.history, story.clock)
     plan = planned(story, Wanted(prefix=b"/registry/"), at)
     assert row.keys == {each.key for each in plan.writes} == {key_of(WIDGETS)} and not plan.is_partial
 
@@ -228,22 +228,22 @@ def test_the_row_of_a_wiped_prefix_brings_every_object_also_after_an_earlier_res
     story.tick(200)
     wiped = {key for key in story.keys_under(b"/") if b"/leases/" not in key}
     story.delete(*sorted(key.decode() for key in wiped))
-    row = deletions(story.history, story.clock)[0]
-    assert {each.key for each in planned(story, Wanted(keys=row.keys), row.before).writes} == wiped
+    row = list_deletions(story.history, story.clock)[0]
+    assert {each.key for each in planned(story, Wanted(keys=row.keys), row.revision_before).writes} == wiped
 
 
 def test_a_claim_that_was_made_again_gets_the_steps_to_its_deleted_retain_volume(story):
     claim, volume = "persistentvolumeclaims/shop/data", "persistentvolumes/old"
-    story.put(volume, spec=bytes_field(5, b"Retain"))
-    at = story.put(claim, spec=bytes_field(3, b"old"))
+    story.put(volume, spec=encode_bytes_field(5, b"Retain"))
+    at = story.put(claim, spec=encode_bytes_field(3, b"old"))
     story.delete(claim)
     story.delete(volume)
-    story.put(claim, uid="new", spec=bytes_field(3, b"new"))
+    story.put(claim, uid="new", spec=encode_bytes_field(3, b"new"))
 
     [with_volume] = planned(story, Wanted(prefix=b"/registry/"), at).conflicts
     assert "kubectl patch pv old new " in with_volume.steps[0] and with_volume.steps[2].endswith(f"--at {at}`")
     [alone] = planned(story, at=at).conflicts
     assert "kubectl patch pv new " in alone.steps[0] and alone.steps[2].endswith(f"--include {volume}`")
     scope = Scope(("shop",))
-    listing = list_deletions(story.history, deletions_in(story.history, story.clock, scope), (), scope)
+    listing = build_deletion_listing(story.history, list_deletions_in_scope(story.history, story.clock, scope), (), scope)
     assert listing.command.arguments[-2:] == ("--include", volume)

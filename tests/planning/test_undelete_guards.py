@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
-from fleetrecover.etcd.protobuf import number_field
+from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows._undelete_advice import with_created_objects_caution, with_replace_commands
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete_selection import UndeleteOptions
@@ -128,7 +128,7 @@ def test_a_definition_is_replaced_only_by_name_and_records_its_storage_version(s
     at = story.put(WIDGETS, definition("v1beta1", "v1"))
     story.put(WIDGETS, definition("v1", "v1beta1"))
     [conflict] = planned(story, EVERYTHING, at, replace=True).conflicts
-    assert f"--object {objects.name_of(key_of(WIDGETS))} --at {at} --replace`" in conflict.steps[0]
+    assert f"--object {objects.object_name_of(key_of(WIDGETS))} --at {at} --replace`" in conflict.steps[0]
     assert "can lose the fields" in screen(rescue(story, only(WIDGETS), at, replace=True))
     assert json.loads(live(story, WIDGETS))["status"]["storedVersions"] == ["v1", "v1beta1"]
 
@@ -143,7 +143,7 @@ def test_a_plan_that_replaces_an_object_says_that_the_api_server_checks_nothing(
 def service(address, *node_ports, chosen=(), kind="NodePort", managed=True, **meta):
     """Its ports are 80, 81 and so on. `chosen` are the fields that a client set."""
     ports = [
-        nested(1, nested(1, f"p{number}") + nested(2, "TCP") + number_field(3, number) + number_field(5, port))
+        nested(1, nested(1, f"p{number}") + nested(2, "TCP") + encode_number_field(3, number) + encode_number_field(5, port))
         for number, port in enumerate(node_ports, 80)
     ]
     value = stored(address, spec=b"".join(ports) + nested(3, address) + nested(4, kind) + nested(18, address), **meta)
@@ -230,18 +230,18 @@ def test_no_deletion_is_advised_for_an_encrypted_object(story):
 @pytest.mark.parametrize(("now", "written"), [(6, 6), (2, 2), (0, 2)])
 def test_replace_never_lowers_the_number_of_replicas(story, now, written):
     story.put(WIDGET, widget(replicas=2, image="right"))
-    at = story.put(WEB, spec=number_field(1, 2) + nested(3, "right"))
-    story.put(WEB, spec=number_field(1, now) + nested(3, "wrong"))
+    at = story.put(WEB, spec=encode_number_field(1, 2) + nested(3, "right"))
+    story.put(WEB, spec=encode_number_field(1, now) + nested(3, "wrong"))
     story.put(WIDGET, widget(replicas=now, image="wrong"))
     plan = rescue(story, at=at, replace=True)
-    assert object_fields_at(live(story, WEB), 2) == [number_field(1, written) + nested(3, "right")]
+    assert object_fields_at(live(story, WEB), 2) == [encode_number_field(1, written) + nested(3, "right")]
     assert json.loads(live(story, WIDGET))["spec"] == {"replicas": written, "image": "right"}
     assert screen(plan).count("replicas: 6, not 2") == 2 * (now == 6) and not planned(story, at=at).is_partial
 
 
 def test_putting_back_a_nodes_label_keeps_its_cordon(story):
-    at = story.put(NODE, labels={"role": "db"}, spec=number_field(4, 0))
-    story.put(NODE, spec=number_field(4, 1))
+    at = story.put(NODE, labels={"role": "db"}, spec=encode_number_field(4, 0))
+    story.put(NODE, spec=encode_number_field(4, 1))
     plan = rescue(story, only(NODE), at, replace=True)
     assert plan.replaces[key_of(NODE)].parts == ("labels",) and "nodes/worker (cordon)" in screen(plan)
     assert object_fields_at(live(story, NODE), 2, 4) == [b"1"]

@@ -3,10 +3,10 @@
 import pytest
 
 from fleetrecover.cluster.objects import ObjectName
-from fleetrecover.diagnosis.terminating import retain_command, terminating
+from fleetrecover.diagnosis.terminating import format_retain_volumes_command, list_terminating_objects
 from fleetrecover.errors import Refused
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.planning.undelete import Wanted, key_name, plan_undelete
+from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
 from fleetrecover.report.history import history_document, print_history
 from tests.fakes.history import Story, nested, printed
 
@@ -46,7 +46,7 @@ class Shop(Story):
 
     def screen(self):
         opened = OpenHistory(self.history, "nightly", "etcd1", replayed=True)
-        text = printed(print_history, "prod", opened, [], whole=False, begun=terminating(self.history))
+        text = printed(print_history, "prod", opened, [], whole=False, begun=list_terminating_objects(self.history))
         return " ".join(text.split())
 
 
@@ -56,10 +56,10 @@ def test_a_terminating_volume_is_let_go_only_if_the_history_has_it_from_before(i
     began = shop.volume(terminating=True)
     shop.history.first = began - 1 if is_in_reach else began
     screen = shop.screen()
-    assert retain_command(["disk-0"]) in screen
+    assert format_retain_volumes_command(["disk-0"]) in screen
     assert ("finalizers" in screen, "prints the command that brings it back" in screen) == (is_in_reach, is_in_reach)
     assert ("could not bring it back" in screen) != is_in_reach
-    document = history_document("prod", OpenHistory(shop.history, "nightly"), [], terminating(shop.history))
+    document = history_document("prod", OpenHistory(shop.history, "nightly"), [], list_terminating_objects(shop.history))
     assert bool(document["cautions"]) != is_in_reach
 
 
@@ -70,7 +70,7 @@ def test_a_namespace_gets_the_step_for_a_finalizer_only_if_the_held_object_can_c
     began = shop.put(WIDGET, finalizer="lab.test/cleanup", terminating=True)
     shop.history.first = began - 1 if is_in_reach else began
     shop.put("namespaces/shop", terminating=True)
-    [row] = terminating(shop.history)
+    [row] = list_terminating_objects(shop.history)
     assert any("finalizers" in step for step in row.steps) == is_in_reach
     assert ("widgets.lab.test/shop/main" in row.caution) != is_in_reach
 
@@ -80,7 +80,7 @@ def test_a_namespace_whose_deletion_began_before_the_history_gets_no_step_for_a_
     shop.put(WIDGET, finalizer="lab.test/cleanup")
     shop.history.first = shop.put("namespaces/shop", terminating=True)
     shop.put(WIDGET, finalizer="lab.test/cleanup", terminating=True)
-    [row] = terminating(shop.history)
+    [row] = list_terminating_objects(shop.history)
     assert not row.steps and "namespaces/shop began before" in row.caution
 
 
@@ -88,7 +88,7 @@ def test_the_step_for_a_finalizer_names_its_cost_before_its_command():
     shop = Shop()
     shop.put(WIDGET, finalizer="lab.test/cleanup")
     shop.put(WIDGET, finalizer="lab.test/cleanup", terminating=True)
-    [(step,)] = (row.steps for row in terminating(shop.history))
+    [(step,)] = (row.steps for row in list_terminating_objects(shop.history))
     cost, command = step.split("`kubectl patch")
     assert "all that it owns" in cost and "pods are down" in cost and "finalizers" in command
 
@@ -98,9 +98,9 @@ def test_the_only_step_for_a_mounted_claim_keeps_every_volume_that_scaling_could
     shop = Shop(policy)
     shop.put("pods/shop/db-0", spec=nested(1, 2, 10, 1, "data-0"))
     shop.claim(terminating=True)
-    [row] = terminating(shop.history)
+    [row] = list_terminating_objects(shop.history)
     assert row.waits_for == ("pods/shop/db-0",)
-    assert [step.split("`")[1] for step in row.steps] == ([retain_command(volumes)] if volumes else [])
+    assert [step.split("`")[1] for step in row.steps] == ([format_retain_volumes_command(volumes)] if volumes else [])
 
 
 def test_the_steps_that_swap_a_claim_keep_the_volumes_of_the_other_replicas_too():
@@ -108,7 +108,7 @@ def test_the_steps_that_swap_a_claim_keep_the_volumes_of_the_other_replicas_too(
     shop.lose_claim()
     shop.put(CLAIM, uid="new", spec=nested(3, "new"), status=BOUND)
     [conflict] = shop.plan(Wanted("shop")).conflicts
-    assert retain_command(["disk-0", "new", "disk-1", "disk-2"]) in conflict.steps[0]
+    assert format_retain_volumes_command(["disk-0", "new", "disk-1", "disk-2"]) in conflict.steps[0]
 
 
 def test_a_claim_is_not_swapped_if_encryption_hides_the_other_volumes():
@@ -137,7 +137,7 @@ def test_undelete_refuses_a_claim_or_a_workload_until_the_released_volume_is_ret
     shop.lose_claim(phase)
     with pytest.raises(Refused, match="volume disk-0 has lost its claim") as refused:
         shop.plan(Wanted(namespace))
-    assert refused.value.hint.endswith(f"`{retain_command(['disk-0'])}`")
+    assert refused.value.hint.endswith(f"`{format_retain_volumes_command(['disk-0'])}`")
     shop.policy = "Retain"
     shop.volume(phase=phase)
     plan = shop.plan(Wanted(namespace))
@@ -148,7 +148,7 @@ def test_a_claim_whose_volume_is_still_bound_comes_back_without_a_warning():
     shop = Shop()
     shop.lose_claim("Bound")
     plan = shop.plan(Wanted("shop"))
-    assert [key_name(each.key) for each in plan.writes] == [CLAIM] and not plan.cautions
+    assert [format_key_name(each.key) for each in plan.writes] == [CLAIM] and not plan.cautions
 
 
 def test_a_claim_whose_volume_is_gone_comes_back_with_a_warning():
@@ -156,7 +156,7 @@ def test_a_claim_whose_volume_is_gone_comes_back_with_a_warning():
     shop.lose_claim()
     shop.delete(VOLUME)
     plan = shop.plan(Wanted("shop"))
-    assert {key_name(each.key) for each in plan.writes} == {CLAIM, VOLUME} and plan.lacks_data
+    assert {format_key_name(each.key) for each in plan.writes} == {CLAIM, VOLUME} and plan.lacks_data
 
 
 def test_a_released_volume_does_not_hold_up_what_had_no_part_in_its_wait():

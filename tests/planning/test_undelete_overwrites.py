@@ -7,12 +7,12 @@ import pytest
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
-from fleetrecover.cluster.objects import ObjectName, metadata, name_of
-from fleetrecover.etcd.protobuf import number_field
+from fleetrecover.cluster.objects import ObjectName, parse_object_metadata, object_name_of
+from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows._late_changes import with_late_change_cautions
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, has_lost_keys, revision_in_snapshot
+from fleetrecover.flows.undelete_selection import UndeleteOptions, has_keys_missing_from_cluster, revision_in_snapshot
 from fleetrecover.planning.undelete import Wanted
 from fleetrecover.report.history import print_undelete_plan
 from fleetrecover.util.moments import Moment
@@ -34,7 +34,7 @@ def story():
 
 
 def only(name):
-    return Wanted(object=name_of(key_of(name)))
+    return Wanted(object=object_name_of(key_of(name)))
 
 
 def rescue(story, *arguments, **options):
@@ -54,15 +54,15 @@ def screen(plan):
 
 def test_a_replaced_deployment_keeps_its_uid_and_status_and_rolls_to_its_old_replica_set(story):
     story.put(WEB, spec=nested(3, "old"), status=b"old")
-    story.put("replicasets/shop/old", controller=WEB, spec=number_field(1, 2), status=number_field(1, 2))
+    story.put("replicasets/shop/old", controller=WEB, spec=encode_number_field(1, 2), status=encode_number_field(1, 2))
     at = story.put("pods/shop/old-1", controller="replicasets/shop/old")
     story.delete(WEB, "replicasets/shop/old", "pods/shop/old-1")
     story.put(WEB, replace_object_fields(stored("new/web", spec=nested(3, "new"), status=b"new"), (1, 7), [4]))
     plan = rescue(story, at=at, replace=True)
     web, replica_set = live(story, WEB), live(story, "replicasets/shop/old")
-    assert metadata(web).uid == metadata(replica_set).controller == "new/web"
+    assert parse_object_metadata(web).uid == parse_object_metadata(replica_set).controller == "new/web"
     assert [object_fields_at(web, *path) for path in ((2, 3), (3,), (1, 7))] == [[b"old"], [b"new"], [b"5"]]
-    assert (object_fields_at(replica_set, 2), object_fields_at(replica_set, 3)) == ([number_field(1, 0)], [b""])
+    assert (object_fields_at(replica_set, 2), object_fields_at(replica_set, 3)) == ([encode_number_field(1, 0)], [b""])
     assert left_out(plan) == {"controlled": ["pods/shop/old-1"]} and not plan.is_partial
     assert f"the pods of {WEB} roll" in screen(plan) and not planned(story, at=at, replace=True).writes
 
@@ -90,7 +90,7 @@ def test_a_custom_resource_is_updated_and_its_restored_dependent_names_the_live_
     rescue(story, at=at, replace=True)
     widget = json.loads(live(story, WIDGET))
     assert (widget["spec"], widget["status"], widget["metadata"]["generation"]) == ({"size": 1}, {"of": "new"}, 2)
-    assert metadata(live(story, "lab.test/widgets/shop/part")).owners == (widget["metadata"]["uid"],) == ("new",)
+    assert parse_object_metadata(live(story, "lab.test/widgets/shop/part")).owners == (widget["metadata"]["uid"],) == ("new",)
 
 
 def test_an_object_made_again_with_the_same_content_needs_no_replace_and_gets_its_dependents(story):
@@ -99,7 +99,7 @@ def test_an_object_made_again_with_the_same_content_needs_no_replace_and_gets_it
     story.delete(WIDGET, SECRET)
     story.put(WIDGET, uid="new/main")
     plan = rescue(story, at=at)
-    assert names(plan) == [SECRET] and not plan.is_partial and metadata(live(story, SECRET)).owners == ("new/main",)
+    assert names(plan) == [SECRET] and not plan.is_partial and parse_object_metadata(live(story, SECRET)).owners == ("new/main",)
 
 
 def test_a_live_object_is_not_given_an_owner_that_is_gone(story):
@@ -157,7 +157,7 @@ def test_a_claims_labels_come_back_on_its_live_volume_but_its_size_does_not(stor
     at = story.put(CLAIM, labels={"backup": "daily"}, spec=nested(2, "1Gi"))
     story.put(CLAIM, spec=nested(2, "1Gi") + nested(3, "disk"), finalizer="kubernetes.io/pvc-protection")
     assert not rescue(story, at=at, replace=True).is_partial
-    assert objects.volume_of(live(story, CLAIM)) == "disk" and metadata(live(story, CLAIM)).finalizers
+    assert objects.bound_volume_name(live(story, CLAIM)) == "disk" and parse_object_metadata(live(story, CLAIM)).finalizers
     story.put(CLAIM, spec=nested(2, "2Gi") + nested(3, "disk"))
     [conflict] = planned(story, at=at, replace=True).conflicts
     assert conflict.protected and "kubectl delete" not in "".join(conflict.steps)
@@ -168,7 +168,7 @@ def test_a_reclaim_policy_is_put_back_only_to_retain_and_named_otherwise(story, 
     at = story.put(VOLUME, spec=volume_spec(CLAIM, then))
     story.put(VOLUME, spec=volume_spec(CLAIM, now))
     plan = rescue(story, only(VOLUME), at, replace=True)
-    assert not objects.loses_its_data(live(story, VOLUME)) and plan.is_partial == (then == "Delete")
+    assert not objects.is_erased_with_claim(live(story, VOLUME)) and plan.is_partial == (then == "Delete")
 
 
 @pytest.mark.parametrize("now", ["Delete", "Retain"])
@@ -176,13 +176,13 @@ def test_putting_back_a_volumes_label_leaves_its_live_reclaim_policy(story, now)
     at = story.put(VOLUME, spec=volume_spec(CLAIM, "Delete"), labels={"backup": "daily"})
     story.put(VOLUME, spec=volume_spec(CLAIM, now))
     assert names(rescue(story, only(VOLUME), at, replace=True)) == [VOLUME]
-    assert objects.loses_its_data(live(story, VOLUME)) == (now == "Delete")
+    assert objects.is_erased_with_claim(live(story, VOLUME)) == (now == "Delete")
 
 
 def test_a_replica_set_that_differs_is_named_only_if_it_was_asked_for_by_name(story):
     story.put(WEB)
-    at = story.put("replicasets/shop/r", controller=WEB, spec=number_field(1, 2))
-    story.put("replicasets/shop/r", controller=WEB, spec=number_field(1, 0))
+    at = story.put("replicasets/shop/r", controller=WEB, spec=encode_number_field(1, 2))
+    story.put("replicasets/shop/r", controller=WEB, spec=encode_number_field(1, 0))
     assert not planned(story, at=at, replace=True).is_partial
     named = planned(story, only("replicasets/shop/r"), at, replace=True)
     assert conflicts(named) == {"replicasets/shop/r": ("overwritten", True)}
@@ -341,8 +341,8 @@ def test_each_late_change_gets_a_moment_at_which_its_object_had_the_content_befo
 
 @pytest.mark.parametrize(("replicas", "is_named"), [(5, False), (0, True)])
 def test_scaling_before_the_deletion_is_named_only_if_it_left_no_replica(story, replicas, is_named):
-    story.put(WEB, spec=number_field(1, 2))
-    at = story.put(WEB, spec=number_field(1, replicas))
+    story.put(WEB, spec=encode_number_field(1, 2))
+    at = story.put(WEB, spec=encode_number_field(1, replicas))
     story.delete(WEB)
     assert bool(late_cautions(story, at)) == is_named
 
@@ -356,7 +356,7 @@ def test_a_snapshot_is_advised_for_an_overwrite_as_of_the_moment(story):
     for cluster in (snapshot, story):
         cluster.put(SECRET, spec=b"new")
     options, keys = UndeleteOptions(Wanted("shop")), snapshot.history
-    assert has_lost_keys(keys, options, story, at=good) and not has_lost_keys(keys, options, story)
+    assert has_keys_missing_from_cluster(keys, options, story, at=good) and not has_keys_missing_from_cluster(keys, options, story)
 
     moments = (
         Moment(good),

@@ -11,17 +11,17 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from fleetrecover.apply.undelete import read_back
+from fleetrecover.apply.undelete import find_vanished_and_changed_keys
 from fleetrecover.cli.subcommands.history import _parse_object_names, _parse_undelete_selectors
-from fleetrecover.cluster.deletions import Scope, deletions_in
+from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.protobuf import bytes_field, fields, number_field
+from fleetrecover.etcd.protobuf import encode_bytes_field, iter_fields, encode_number_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, select, with_rest_of_rows
-from fleetrecover.planning.history_listing import list_deletions
-from fleetrecover.planning.undelete import key_name, plan_undelete
-from fleetrecover.report.history import print_undelete_plan, print_undeleted
+from fleetrecover.flows.undelete_selection import UndeleteOptions, resolve_selection, note_unselected_deletions
+from fleetrecover.planning.history_listing import build_deletion_listing
+from fleetrecover.planning.undelete import format_key_name, plan_undelete
+from fleetrecover.report.history import print_undelete_plan, print_undelete_result
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import Story, key_of, nested, printed, stored
 
@@ -45,12 +45,12 @@ class Object:
 def volume_spec(claim, policy):
     __, namespace, name = claim.split("/")
     reference = nested(2, namespace) + nested(3, name) + nested(4, claim)
-    return nested(3, "ReadWriteOnce") + nested(3, "ReadOnlyMany") + bytes_field(4, reference) + nested(5, policy)
+    return nested(3, "ReadWriteOnce") + nested(3, "ReadOnlyMany") + encode_bytes_field(4, reference) + nested(5, policy)
 
 
 def service(address, port):
     return Object(
-        {"spec": bytes_field(1, number_field(5, port)) + nested(3, address)}, holds=frozenset((address, port))
+        {"spec": encode_bytes_field(1, encode_number_field(5, port)) + nested(3, address)}, holds=frozenset((address, port))
     )
 
 
@@ -70,7 +70,7 @@ def application(namespace, number, draw):
             {"spec": volume_spec(claim, policy)}, needs=(claim,), claim=claim, policy=policy
         ),
         f"persistentvolumes/sealed-{namespace}": Object({"value": ENCRYPTED}, policy="unknown"),
-        f"statefulsets/{namespace}/db": Object({"spec": number_field(1, 1) + nested(4, 1, 1, "data")}, needs=(claim,)),
+        f"statefulsets/{namespace}/db": Object({"spec": encode_number_field(1, 1) + nested(4, 1, 1, "data")}, needs=(claim,)),
         f"deployments/{namespace}/web": Object({"spec": nested(3, 2, pod)}, needs=(secret, config, uploads)),
         f"services/specs/{namespace}/web": service(f"10.43.0.{number}", 30000 + number),
         f"rolebindings/{namespace}/admin": Object(grants=True),
@@ -80,7 +80,7 @@ def application(namespace, number, draw):
 
 
 def at_path(data, *path):
-    found = [each.data for each in fields(data) if each.number == path[0]]
+    found = [each.data for each in iter_fields(data) if each.number == path[0]]
     return [inner for each in found for inner in at_path(each, *path[1:])] if path[1:] else found
 
 
@@ -176,7 +176,7 @@ class World:
 
     def orphans(self):
         history = self.story.history
-        live = {write.key: decoded(history.value(write)) for write in history.under(b"/registry/")}
+        live = {write.key: decoded(history.read_value(write)) for write in history.keys_with_prefix(b"/registry/")}
         uids = {uid for uid, __, __ in live.values()}
         return {key for key, (__, owners, __) in live.items() if not uids.issuperset(owners)}
 
@@ -187,15 +187,15 @@ class World:
         self.write(plan)
         assert self.orphans() <= orphans, f"{command} leaves an object whose owner does not exist"
         written = {write.key for write in plan.writes}
-        assert read_back(self.story, history, plan.writes, written, plan=plan) == ([], [])
-        result = printed(print_undeleted, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        assert find_vanished_and_changed_keys(self.story, history, plan.writes, written, plan=plan) == ([], [])
+        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
         conflicts = {each.earlier.key: each for each in plan.conflicts}
         met = set() if plan.is_partial else {"all equal"}
         for write in requested:
-            key, (old_uid, old_owners, wanted) = write.key, decoded(history.value(write))
+            key, (old_uid, old_owners, wanted) = write.key, decoded(history.read_value(write))
             uid, owners, content = decoded(history.value_at(key))
             if content != wanted:
-                assert plan.is_partial and key_name(key) in result, f"{command} is silent about {key}"
+                assert plan.is_partial and format_key_name(key) in result, f"{command} is silent about {key}"
                 assert key not in conflicts or conflicts[key].protected or "--replace" not in command
                 met.add("differs")
                 continue
@@ -220,14 +220,14 @@ class World:
         yield f"--prefix /registry/{draw.choice(('', 'persistentvolumes/', 'secrets/', 's'))} --at {at}", ""
         gone = [name for name in self.objects if not self.exists(name)]
         for name in (*draw.sample(gone, min(1, len(gone))), *(each for each in gone if self.objects[each].claim)):
-            yield f"--object {key_name(key_of(name))}", ""
-        if rows := deletions_in(history, clock, Scope()):
+            yield f"--object {format_key_name(key_of(name))}", ""
+        if rows := list_deletions_in_scope(history, clock, Scope()):
             chosen = draw.sample(rows, draw.randint(1, len(rows)))
-            yield " ".join(f"--deletion {row.before}" for row in chosen), ""
+            yield " ".join(f"--deletion {row.revision_before}" for row in chosen), ""
         for place in ("", namespace):
             scope = Scope((place,) if place else ())
-            found = deletions_in(history, clock, scope)
-            if command := list_deletions(history, found, (), scope).command:
+            found = list_deletions_in_scope(history, clock, scope)
+            if command := build_deletion_listing(history, found, (), scope).command:
                 assert not place or "--deletion" not in command.arguments or place in command.arguments, command
                 yield shlex.join(command.arguments[1:]), place
             for row in found[:1]:
@@ -255,7 +255,7 @@ class World:
             without_dependencies=typed.without_dependencies,
         )
         history = OpenHistory(self.story.history)
-        selection = select(history, options, self.story)
+        selection = resolve_selection(history, options, self.story)
         (wanted, revision), *more = selection.parts
         plan = plan_undelete(
             self.story.history,
@@ -267,9 +267,9 @@ class World:
             replace=options.replace,
             include=selection.include,
             without_dependencies=options.without_dependencies,
-            command=options.command(revision),
+            command=options.build_rerun_command(revision),
         )
-        return with_rest_of_rows(plan, history, options, selection, self.story)
+        return note_unselected_deletions(plan, history, options, selection, self.story)
 
     def stays_missing(self, plan, command):
         """Return the objects that went in a row with one of the writes, match the request, and are not written."""
@@ -280,16 +280,16 @@ class World:
         }.get(option, lambda name: False)  # a row or an object is selected whole
         ends = {(write.key, end.revision) for write in plan.writes if (end := history.next_deletion(write))}
         went = set()
-        for row in deletions_in(history, self.story.clock, Scope()):
+        for row in list_deletions_in_scope(history, self.story.clock, Scope()):
             if any(key in row.keys and row.began <= revision <= row.ended for key, revision in ends):
                 went |= row.keys
         went -= {write.key for write in plan.writes}
         return [name for name in self.objects if key_of(name) in went and matches(name) and not self.exists(name)]
 
     def judge_accounting(self, plan, command):
-        result = printed(print_undeleted, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
         for name in self.stays_missing(plan, command):
-            assert plan.is_partial and key_name(key_of(name)) in result, f"{command} is silent about {name}"
+            assert plan.is_partial and format_key_name(key_of(name)) in result, f"{command} is silent about {name}"
 
     def judge(self, plan, command, namespace):
         """Assert the rules, and return which of them had something to decide."""
@@ -312,7 +312,7 @@ class World:
                     assert not each.holds & live.holds, f"{name} takes the traffic of {other}"
             if each.grants:
                 assert any(
-                    line.startswith("Access:") and key_name(key_of(name)) in line for line in screen.splitlines()
+                    line.startswith("Access:") and format_key_name(key_of(name)) in line for line in screen.splitlines()
                 )
                 assert not namespace or f"/{namespace}/" in name, f"{name} is outside the request"
                 met.add("narrowed grant" if namespace else "grant")
@@ -393,7 +393,7 @@ def test_after_overwrites_and_recreations_every_difference_is_named_and_no_objec
         history, namespace = world.story.history, world.draw.choice(NAMESPACES)
         one = world.draw.choice([name for name in world.objects if history.get(key_of(name), world.start)])
         requests = {
-            f"--object {key_name(key_of(one))}": [one],
+            f"--object {format_key_name(key_of(one))}": [one],
             f"--namespace {namespace}": [name for name in world.objects if f"/{namespace}/" in name],
             "--prefix /registry/": list(world.objects),
         }

@@ -8,12 +8,12 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.runs import find_run
+from fleetrecover.cluster.runs import find_run_id_on_nodes
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Problem, Role, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import make_clean
+from fleetrecover.planning.clean import make_clean_plan
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import NEXT, RUN, all_steps, finish, planned
 from tests.fakes.undo import UndoFleet, picture, put_back, recovered
@@ -43,7 +43,7 @@ def test_undo_restores_the_original_state_wherever_recover_or_undo_was_interrupt
                 if not any(node.keeps for node in fleet.nodes):
                     continue
                 tried += 1
-                stages = u.make_undo(fleet.survey(), RUN).stages
+                stages = u.make_undo_plan(fleet.survey(), RUN).stages
                 total = sum(1 for part in stages for one in part.steps for _ in fleet.copy().effects(one))
                 for stop in range(total + 1):
                     again = fleet.copy()
@@ -52,17 +52,17 @@ def test_undo_restores_the_original_state_wherever_recover_or_undo_was_interrupt
                         do()
                     put_back(again)
                     assert picture(again) == before, (type(step).__name__, stop)
-                    assert u.make_undo(again.survey(), RUN).stages == ()
+                    assert u.make_undo_plan(again.survey(), RUN).stages == ()
     assert tried > 0
 
 
 def test_undo_reports_the_revisions_written_since_the_recovery_as_lost() -> None:
     fleet = recovered()
-    plan = u.make_undo(fleet.survey(), RUN)
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     assert (plan.written_since, plan.finished) == (0, True)
     survey = fleet.survey()
     nodes = tuple(replace(n, status=replace(n.status, revision=40)) if n.status else n for n in survey.nodes)
-    plan = u.make_undo(Survey(survey.fleet, nodes, survey.taken_at), RUN)
+    plan = u.make_undo_plan(Survey(survey.fleet, nodes, survey.taken_at), RUN)
     assert plan.written_since == 10
     assert "LOSES" in plan.warnings[0]
 
@@ -70,7 +70,7 @@ def test_undo_reports_the_revisions_written_since_the_recovery_as_lost() -> None
 def test_an_unreachable_node_is_reported_and_the_others_are_undone() -> None:
     fleet = recovered()
     fleet.node("n3").accessible = False
-    plan = u.make_undo(fleet.survey(), RUN)
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     assert list(plan.away) == ["n3"]
     assert plan.silent == ("n3",)
     assert plan.nodes == ("n1", "n2")
@@ -79,13 +79,13 @@ def test_an_unreachable_node_is_reported_and_the_others_are_undone() -> None:
 def test_a_host_with_an_unresponsive_runtime_is_left_out() -> None:
     seen = recovered().survey()
     mute = replace(seen.node("n3"), cli_version=None, cli_problem=Problem("cli", "docker does not answer"))
-    plan = u.make_undo(replace(seen, nodes=(*seen.nodes[:2], mute)), RUN)
+    plan = u.make_undo_plan(replace(seen, nodes=(*seen.nodes[:2], mute)), RUN)
     assert (plan.nodes, dict(plan.away), plan.silent) == (("n1", "n2"), {"n3": "docker does not answer"}, ())
 
 
 def test_everything_is_stopped_before_data_is_moved_and_moved_before_anything_starts() -> None:
     """Old data never runs beside the recovered cluster."""
-    kinds = [part.name for part in u.make_undo(recovered().survey(), RUN).stages]
+    kinds = [part.name for part in u.make_undo_plan(recovered().survey(), RUN).stages]
     assert kinds == ["stop", "stop-leader", "data", "containers", "neighbours", "undone"]
 
 
@@ -96,7 +96,7 @@ def test_an_undo_is_refused_until_a_later_run_is_undone() -> None:
     for node in fleet.nodes:
         node.keeps[younger] = replace(node.keeps[RUN], run=younger)
     with pytest.raises(Refused, match="came after"):
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
 
 
 def test_a_repair_is_not_undone_while_the_cluster_serves() -> None:
@@ -104,13 +104,13 @@ def test_a_repair_is_not_undone_while_the_cluster_serves() -> None:
     fleet = recovered()
     for node in fleet.nodes:
         keep = node.keeps[RUN]
-        assert keep.pin is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.pin, kind="repair"))
+        assert keep.manifest is not None
+        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair"))
     with pytest.raises(Refused, match="changed its membership"):
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
     fleet.nodes[0].keeps[RUN] = replace(fleet.nodes[0].keeps[RUN], undone=True)
     with pytest.raises(Refused, match="changed its membership"):
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
 
 
 def test_an_interrupted_undo_of_a_repair_can_be_finished() -> None:
@@ -118,16 +118,16 @@ def test_an_interrupted_undo_of_a_repair_can_be_finished() -> None:
     fleet = recovered()
     for node in fleet.nodes:
         keep = node.keeps[RUN]
-        assert keep.pin is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.pin, kind="repair"), undoing=True)
-    assert u.make_undo(fleet.survey(), RUN).stages
+        assert keep.manifest is not None
+        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair"), undoing=True)
+    assert u.make_undo_plan(fleet.survey(), RUN).stages
 
 
 def test_an_undo_finished_on_one_host_counts_as_confirmed() -> None:
     fleet = recovered()
-    assert not u.make_undo(fleet.survey(), RUN).agreed
+    assert not u.make_undo_plan(fleet.survey(), RUN).agreed
     fleet.nodes[1].keeps[RUN] = replace(fleet.nodes[1].keeps[RUN], undone=True)
-    assert u.make_undo(fleet.survey(), RUN).agreed
+    assert u.make_undo_plan(fleet.survey(), RUN).agreed
 
 
 def test_the_undo_of_a_run_that_only_started_members_is_refused_for_lack_of_backups() -> None:
@@ -136,12 +136,12 @@ def test_the_undo_of_a_run_that_only_started_members_is_refused_for_lack_of_back
     assert plan is not None and plan.remedy is Remedy.START
     finish(fleet, RecoverOptions())
     with pytest.raises(Refused, match="made no backups"):
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
     own = fleet.nodes[0].container
     assert own is not None
     fleet.nodes[0].others.append(replace(own, id="x", name=f"etcd.fleetrecover-{NEXT}", state="exited"))
     with pytest.raises(Refused, match="made no backups"):  # another run has
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
 
 
 def test_members_that_must_not_run_are_fenced_even_if_their_data_was_not_moved() -> None:
@@ -153,7 +153,7 @@ def test_members_that_must_not_run_are_fenced_even_if_their_data_was_not_moved()
     _, plan = planned(fleet, RecoverOptions(survivor="n1"))
     assert plan is not None
     fleet.do([step for step in plan.steps if isinstance(step, s.OpenRun)])
-    steps = [step for part in u.make_undo(fleet.survey(), RUN).stages for step in part.steps]
+    steps = [step for part in u.make_undo_plan(fleet.survey(), RUN).stages for step in part.steps]
     assert [step.node for step in steps if isinstance(step, s.Fence)] == ["n2", "n3"]
 
 
@@ -164,7 +164,7 @@ def test_undo_keeps_the_containers_of_another_run() -> None:
     for run in (RUN, NEXT):
         labels = {RUN_LABEL: run, ROLE_LABEL: Role.MEMBER.value}
         fleet.nodes[0].others.append(replace(own, id=run, name=f"of {run}", labels=labels, state="exited"))
-    removed = [step for part in u.make_undo(fleet.survey(), RUN).stages for step in part.steps]
+    removed = [step for part in u.make_undo_plan(fleet.survey(), RUN).stages for step in part.steps]
     assert [step.names for step in removed if isinstance(step, s.RemoveOurs)] == [(f"of {RUN}",)]
 
 
@@ -173,35 +173,35 @@ def restoring() -> UndoFleet:
     fleet = recovered()
     for node in fleet.nodes:
         keep = node.keeps[RUN]
-        assert keep.pin is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.pin, kind="restore"), proof=None, original=True, no_data=False)
+        assert keep.manifest is not None
+        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="restore"), proof=None, original=True, no_data=False)
     return fleet
 
 
 def test_the_undo_of_a_restore_stops_kubernetes_before_the_data_is_rolled_back() -> None:
     """Kubernetes must not see the revision decrease, and is started again at the end."""
-    plan = u.make_undo(restoring().survey(), RUN, {})
+    plan = u.make_undo_plan(restoring().survey(), RUN, {})
     [stop] = [part for part in plan.stages if part.name == "stop"]
     for lane in stop.lanes:
         assert isinstance(lane[0], s.BeginUndo)
         assert isinstance(lane[1], s.StopNeighbours)
         assert "kube-apiserver" in lane[1].names
     assert any(isinstance(step, s.StartStopped) for part in plan.stages for step in part.steps)
-    unbumped = u.make_undo(recovered(keep_revision=True).survey(), RUN)
+    unbumped = u.make_undo_plan(recovered(keep_revision=True).survey(), RUN)
     assert not any(isinstance(step, s.StopNeighbours) for part in unbumped.stages for step in part.steps)
 
 
 def test_the_undo_of_a_restore_counts_lost_revisions_from_the_snapshot_and_its_bump() -> None:
     survey = restoring().survey()
     state = RestoreState({"revision": 12, "bump": 8}, frozenset({"original", "adopted"}))
-    plan = u.make_undo(survey, RUN, {node.name: state for node in survey.nodes})
+    plan = u.make_undo_plan(survey, RUN, {node.name: state for node in survey.nodes})
     assert plan.written_since == 10
     assert "since the restore" in plan.warnings[0]
     for note, since in (({"revision": 22, "bump": 8}, 0), ({"revision": 20}, 10), ({"bump": 20}, 10)):
         states = {node.name: replace(state, note=note) for node in survey.nodes}
-        assert u.make_undo(survey, RUN, states).written_since == since
+        assert u.make_undo_plan(survey, RUN, states).written_since == since
     unknown = {node.name: replace(state, note=None) for node in survey.nodes}
-    assert u.make_undo(survey, RUN, unknown).written_since is None, "nobody knows with which revision it began"
+    assert u.make_undo_plan(survey, RUN, unknown).written_since is None, "nobody knows with which revision it began"
     assert not any("will lose quorum" in text for text in plan.warnings)
     states = {node.name: replace(state, note={"revision": n, "bump": 8}) for n, node in enumerate(survey.nodes, 10)}
     ahead = survey.node("n2").status
@@ -209,11 +209,11 @@ def test_the_undo_of_a_restore_counts_lost_revisions_from_the_snapshot_and_its_b
     further = replace(
         survey, nodes=(survey.nodes[0], replace(survey.nodes[1], status=replace(ahead, revision=33)), survey.nodes[2])
     )
-    assert u.make_undo(further, RUN, states).written_since == 33 - 20, (
+    assert u.make_undo_plan(further, RUN, states).written_since == 33 - 20, (
         "the one that is furthest, since the last that came"
     )
     not_yet = replace(state, parts=frozenset({"original"}))
-    assert u.make_undo(survey, RUN, {node.name: not_yet for node in survey.nodes}).written_since == 0
+    assert u.make_undo_plan(survey, RUN, {node.name: not_yet for node in survey.nodes}).written_since == 0
 
 
 def test_the_undo_of_a_restore_reports_how_far_the_backup_is_ahead_of_the_live_cluster() -> None:
@@ -224,12 +224,12 @@ def test_the_undo_of_a_restore_reports_how_far_the_backup_is_ahead_of_the_live_c
             None if revision is None or n.status is None else replace(n.status, revision=revision) for n in seen.nodes
         ]
         nodes = tuple(replace(n, status=each) for n, each in zip(seen.nodes, said, strict=True))
-        assert u.make_undo(replace(seen, nodes=nodes), RUN, {}).gains == gains
+        assert u.make_undo_plan(replace(seen, nodes=nodes), RUN, {}).gains == gains
 
 
 def test_clean_removes_the_directories_of_a_closed_run() -> None:
     fleet = recovered()
-    plan = make_clean(fleet.survey(), RUN)
+    plan = make_clean_plan(fleet.survey(), RUN)
     for part in plan.stages:
         for step in part.steps:
             for effect in fleet.effects(step):
@@ -246,7 +246,7 @@ def test_clean_removes_only_the_containers_that_this_run_fenced() -> None:
         fleet.nodes[0].others.append(
             replace(own, id=run, name=f"etcd.fleetrecover-{run}", state="exited", restart_policy="no")
         )
-    steps = [step for part in make_clean(fleet.survey(), RUN).stages for step in part.steps]
+    steps = [step for part in make_clean_plan(fleet.survey(), RUN).stages for step in part.steps]
     assert [step.containers for step in steps if isinstance(step, s.RemoveKept)] == [
         ((RUN, f"etcd.fleetrecover-{RUN}"),)
     ]
@@ -258,12 +258,12 @@ def test_clean_refuses_an_open_run() -> None:
     for node in fleet.nodes:
         node.keeps[RUN] = replace(node.keeps[RUN], finished=False)
     with pytest.raises(Refused, match="neither finished nor undone") as refused:
-        make_clean(fleet.survey(), RUN)
+        make_clean_plan(fleet.survey(), RUN)
     assert refused.value.hint == "finish it with `fleetrecover recover`, or roll it back with `fleetrecover undo`"
 
 
 def test_a_run_is_found_by_an_id_prefix_and_an_unknown_id_is_an_input_error() -> None:
     survey = recovered().survey()
-    assert find_run(survey, RUN[:6]) == RUN
+    assert find_run_id_on_nodes(survey, RUN[:6]) == RUN
     with pytest.raises(InputError):
-        find_run(survey, "r1999")
+        find_run_id_on_nodes(survey, "r1999")

@@ -6,9 +6,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import close_stale
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.run_data import adopted
+from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
@@ -42,9 +42,9 @@ def test_after_any_interrupted_undo_recover_finishes_or_asks_for_the_undo(
     for stopped in after_each_step(fleet, wish):
         for half in after_each_undo_effect(stopped):
             tried += 1
-            survey = close_stale(half.survey(), wish)
+            survey = mark_stale_runs_finished(half.survey(), wish)
             for node in survey.nodes:
-                if adopted(node, RUN) and node.log is not None:
+                if is_reset_copy_installed(node, RUN) and node.log is not None:
                     assert node.log.configuration_at_end.voters <= {node.log.node_id}, "the original for the reset copy"
             refused += assert_recovers_or_undoes(half, wish, before)
     assert tried > 100
@@ -54,7 +54,7 @@ def test_after_any_interrupted_undo_recover_finishes_or_asks_for_the_undo(
 def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> None:
     fleet = recovered()
     assert interrupted_undo_finding(fleet.survey()) is None
-    fleet.do([step for step in u.make_undo(fleet.survey(), RUN).stages[0].steps if isinstance(step, BeginUndo)][:1])
+    fleet.do([step for step in u.make_undo_plan(fleet.survey(), RUN).stages[0].steps if isinstance(step, BeginUndo)][:1])
     finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
@@ -80,7 +80,7 @@ def missed(until: type, survivor_away: bool = True) -> UndoFleet:
     away = fleet.nodes[:1] if survivor_away else fleet.nodes[1:]
     for node in away:
         node.accessible = False
-    for part in u.make_undo(fleet.survey(), RUN).stages:
+    for part in u.make_undo_plan(fleet.survey(), RUN).stages:
         fleet.do(part.steps)
     for node in away:
         node.accessible = True
@@ -96,9 +96,9 @@ def test_after_an_undo_that_missed_nodes_either_recover_or_undo_finishes(until: 
     end, survivors = finish(fleet, RecoverOptions())
     assert_whole(fleet, end, RecoverOptions())
     assert set(survivors) <= {"n1"}
-    for part in u.make_undo(again.survey(), RUN).stages:
+    for part in u.make_undo_plan(again.survey(), RUN).stages:
         again.do(part.steps)
-    assert u.remains(again.survey(), RUN) == []
+    assert u.describe_undo_leftovers(again.survey(), RUN) == []
     assert all(keep.undone for node in again.nodes for keep in node.keeps.values())
 
 
@@ -122,8 +122,8 @@ def test_a_run_undone_on_the_serving_members_is_stale_on_a_node_that_returns() -
         node.keeps[RUN] = replace(node.keeps[RUN], undone=True, finished=False)
     fleet.nodes[2].keeps[RUN] = replace(fleet.nodes[2].keeps[RUN], finished=False)
     assert find_open_run(fleet.survey()) is None
-    closed = close_stale(fleet.survey(), RecoverOptions())
-    assert [keep.stale for keep in closed.node("n3").keeps] == [True]
+    closed = mark_stale_runs_finished(fleet.survey(), RecoverOptions())
+    assert [keep.stale for keep in closed.node("n3").run_dirs] == [True]
 
 
 # --- a run of another name, and a run that changes its kind --------------------------------------------------------------
@@ -138,9 +138,9 @@ def test_a_run_begun_under_another_cluster_name_is_refused_with_that_name() -> N
     survey = replace(survey, fleet=replace(survey.fleet, cluster="etcd"))
     found = diagnose(survey, RecoverOptions())
     assert found.open_run is not None
-    assert found.refusal is not None
-    assert (found.refusal.code, 'cluster = "fake"' in found.refusal.advice) == ("other-name", True)
-    assert diagnose(fleet.survey(), RecoverOptions()).refusal is None
+    assert found.forbidding_finding is not None
+    assert (found.forbidding_finding.code, 'cluster = "fake"' in found.forbidding_finding.advice) == ("other-name", True)
+    assert diagnose(fleet.survey(), RecoverOptions()).forbidding_finding is None
 
 
 def pinned(fleet: UndoFleet, kind: str, survivor: str = "") -> None:
@@ -154,9 +154,9 @@ def test_a_run_that_has_become_a_reset_on_any_node_is_undone_as_one() -> None:
     """The run began by starting members, and some nodes still record it as a repair."""
     fleet = recovered()
     keep = fleet.nodes[1].keeps[RUN]
-    assert keep.pin is not None
-    fleet.nodes[1].keeps[RUN] = replace(keep, pin=replace(keep.pin, kind="repair", survivor=""))
-    plan = u.make_undo(fleet.survey(), RUN)
+    assert keep.manifest is not None
+    fleet.nodes[1].keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="repair", survivor=""))
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     assert (plan.kind, plan.survivor, plan.written_since) == ("reset", "n1", 0)
     run = find_open_run(replace_finished(fleet).survey())
     assert run is not None

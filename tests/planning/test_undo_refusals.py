@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.runs import closed_runs, kind_of, run_of
+from fleetrecover.cluster.runs import closed_run_ids, run_kind_of, run_by_id
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.facts import (
@@ -24,7 +24,7 @@ from fleetrecover.facts import (
     RunManifest,
 )
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import make_clean
+from fleetrecover.planning.clean import make_clean_plan
 from tests.cluster.builders import reset_survivor as survivor, seeded_node, staged_node, wiped_survivor
 from tests.fakes.logs import log
 from tests.fakes.recovery import NEXT, RUN
@@ -63,10 +63,10 @@ def test_clean_refuses_a_reset_while_an_older_finished_run_has_backups(
     seen = survey(serving(1, recorded_run(**older), last), serving(2, recorded_run(NEXT, "repair", finished=True)))
     if refused:
         with pytest.raises(Refused, match=f"run {RUN} also has backups"):
-            make_clean(seen, NEXT)
+            make_clean_plan(seen, NEXT)
     else:
-        assert make_clean(seen, NEXT).stages
-    assert make_clean(
+        assert make_clean_plan(seen, NEXT).stages
+    assert make_clean_plan(
         survey(serving(1, replace(last, run=RUN), recorded_run(NEXT, finished=True, original=True))), RUN
     ).stages
 
@@ -74,8 +74,8 @@ def test_clean_refuses_a_reset_while_an_older_finished_run_has_backups(
 def test_clean_refuses_a_run_whose_undo_is_unfinished() -> None:
     undone, begun = recorded_run(undone=True), recorded_run(undoing=True)
     with pytest.raises(Refused, match=r"the undo of run .* is not finished on etcd2"):
-        make_clean(survey(serving(1, undone), serving(2, begun)), RUN)
-    assert make_clean(survey(serving(1, undone), serving(2, undone)), RUN).stages
+        make_clean_plan(survey(serving(1, undone), serving(2, begun)), RUN)
+    assert make_clean_plan(survey(serving(1, undone), serving(2, undone)), RUN).stages
 
 
 def test_clean_suggests_undo_for_an_open_run_unless_it_repairs_a_live_cluster() -> None:
@@ -91,14 +91,14 @@ def test_clean_suggests_undo_for_an_open_run_unless_it_repairs_a_live_cluster() 
         ),
     ):
         with pytest.raises(Refused) as refused:
-            make_clean(survey(*nodes), RUN)
+            make_clean_plan(survey(*nodes), RUN)
         assert refused.value.hint == hint
 
 
 def test_clean_reports_the_space_freed_and_the_hosts_that_it_cannot_reach() -> None:
     one = recorded_run(finished=True, bytes=100, elsewhere_bytes=11)
-    plan = make_clean(survey(serving(1, one), serving(2, recorded_run(bytes=5)), AWAY), RUN)
-    assert (dict(plan.frees), plan.bytes) == ({"etcd1": 111, "etcd2": 5}, 116)
+    plan = make_clean_plan(survey(serving(1, one), serving(2, recorded_run(bytes=5)), AWAY), RUN)
+    assert (dict(plan.frees), plan.freed_bytes) == ({"etcd1": 111, "etcd2": 5}, 116)
     assert plan.notes == (
         "etcd2: the run is marked as finished on the other nodes, but not here",
         "etcd3 cannot be inspected, so its backups stay: no answer",
@@ -110,7 +110,7 @@ def test_clean_keeps_a_container_that_only_has_the_runs_label() -> None:
     copied = container("exited", id="copy", name="etcd-copy", labels={RUN_LABEL: RUN})
     aside = container("exited", id="aside", name=f"etcd.fleetrecover-{RUN}", restart_policy="no")
     seen = survey(serving(1, recorded_run(finished=True), containers=(RUNNING_ETCD, copied, aside)))
-    [removed] = [x for part in make_clean(seen, RUN).stages for x in part.steps if isinstance(x, s.RemoveKept)]
+    [removed] = [x for part in make_clean_plan(seen, RUN).stages for x in part.steps if isinstance(x, s.RemoveKept)]
     assert [identifier for identifier, _ in removed.containers] == ["aside"]
 
 
@@ -141,18 +141,18 @@ def test_clean_keeps_a_container_that_only_has_the_runs_label() -> None:
 def test_a_run_recorded_with_different_kinds_is_a_reset_only_if_the_reset_moved_data(
     keeps: list[RunDir], kind: str
 ) -> None:
-    assert kind_of(keeps) == kind
+    assert run_kind_of(keeps) == kind
 
 
 def test_a_run_is_names_only_if_every_node_records_it_so() -> None:
     def named(only: bool) -> RunDir:
         there = recorded_run(kind="repair")
-        assert there.pin is not None
-        return replace(there, pin=replace(there.pin, names_only=only))
+        assert there.manifest is not None
+        return replace(there, pin=replace(there.manifest, names_only=only))
 
     for keeps, names in (((), False), ((True,), True), ((True, False), False), ((False, False), False)):
         nodes = [serving(number, named(only)) for number, only in enumerate(keeps, 1)]
-        assert run_of(survey(*nodes, node(9)), RUN).names_only is names
+        assert run_by_id(survey(*nodes, node(9)), RUN).only_restores_names is names
 
 
 def test_closed_runs_are_the_finished_or_undone_ones_with_a_manifest() -> None:
@@ -162,7 +162,7 @@ def test_closed_runs_are_the_finished_or_undone_ones_with_a_manifest() -> None:
         serving(2, recorded_run(NEXT, undone=True)),
         serving(3, recorded_run("r3")),
     )
-    assert closed_runs(seen) == (RUN, NEXT)
+    assert closed_run_ids(seen) == (RUN, NEXT)
 
 
 # --- undo ---
@@ -176,7 +176,7 @@ def test_undo_is_refused_while_a_member_that_joined_later_would_run_beside_the_o
         with pytest.raises(
             Refused, match=f"etcd2 joined after run {RUN}, and would keep running alongside the old data of etcd1"
         ) as no:
-            u.make_undo(survey(moved, other), RUN)
+            u.make_undo_plan(survey(moved, other), RUN)
         assert "To return every member to the data that etcd1 had before that run" in (no.value.hint or "")
     for other in (
         serving(2, back),
@@ -184,7 +184,7 @@ def test_undo_is_refused_while_a_member_that_joined_later_would_run_beside_the_o
         node(2),
         replace(serving(2), cli_version=None),
     ):
-        assert u.make_undo(survey(moved, other), RUN).stages
+        assert u.make_undo_plan(survey(moved, other), RUN).stages
 
 
 def test_a_later_run_that_changed_nothing_or_is_undone_does_not_block_an_undo() -> None:
@@ -197,14 +197,14 @@ def test_a_later_run_that_changed_nothing_or_is_undone_does_not_block_an_undo() 
         seen = survey(node(1, log(1, [(2, 9)]), keeps=(first, younger)))
         if refused:
             with pytest.raises(Refused, match=f"run {NEXT} came after {RUN} on the same nodes"):
-                u.make_undo(seen, RUN)
+                u.make_undo_plan(seen, RUN)
         else:
-            assert u.make_undo(seen, RUN).stages
+            assert u.make_undo_plan(seen, RUN).stages
 
 
 def put_back(*there: Container, **more: Any) -> dict[str, tuple[str, str, bool]]:
     """Return the name, restart policy and start flag of each restored container by ID, on a host with a backup."""
-    plan = u.make_undo(
+    plan = u.make_undo_plan(
         survey(node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True, **more),), containers=there)), RUN
     )
     steps = [step for part in plan.stages for step in part.steps if isinstance(step, s.PutContainerBack)]
@@ -226,9 +226,9 @@ def test_a_recreated_container_takes_the_place_of_the_missing_original() -> None
 
 def test_a_missing_container_is_reported_unless_it_was_recreated() -> None:
     there = node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True),), containers=())
-    assert u.make_undo(survey(there), RUN).gone == ("etcd1: container etcd",)
-    assert u.make_undo(survey(replace(there, containers=(RUNNING_ETCD,))), RUN).gone == ()
-    assert u.make_undo(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), "RKE recreated it"
+    assert u.make_undo_plan(survey(there), RUN).gone == ("etcd1: container etcd",)
+    assert u.make_undo_plan(survey(replace(there, containers=(RUNNING_ETCD,))), RUN).gone == ()
+    assert u.make_undo_plan(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), "RKE recreated it"
 
 
 def test_undo_warns_when_reseeded_members_hold_the_last_copy_of_the_survivors_data() -> None:
@@ -237,28 +237,28 @@ def test_undo_warns_when_reseeded_members_hold_the_last_copy_of_the_survivors_da
         (wiped_survivor(original=True), False),
         (survivor(method=RESEED, original=False, proof=None), False),
     ):
-        plan = u.make_undo(survey(first, staged_node(2), seeded_node(3)), RUN)
+        plan = u.make_undo_plan(survey(first, staged_node(2), seeded_node(3)), RUN)
         assert (plan.hides == "etcd2, etcd3 have the last reachable copy of the data of etcd1") is hidden
         assert bool(plan.instead) is hidden
-    assert not u.make_undo(survey(wiped_survivor(), node(2)), RUN).hides
+    assert not u.make_undo_plan(survey(wiped_survivor(), node(2)), RUN).hides
 
 
 def test_an_unreachable_host_is_reported_as_silent_only_if_another_has_a_wal() -> None:
     moved = node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True),))
-    assert u.make_undo(survey(moved, AWAY), RUN).silent == ("etcd3",)
-    assert u.make_undo(survey(replace(moved, log=None), AWAY), RUN).silent == ()
+    assert u.make_undo_plan(survey(moved, AWAY), RUN).silent == ("etcd3",)
+    assert u.make_undo_plan(survey(replace(moved, log=None), AWAY), RUN).silent == ()
 
 
 def test_the_warning_that_the_cluster_is_available_appears_only_if_it_is() -> None:
     first = recorded_run(finished=True, original=True)
     for there, told in ((serving(1, first), True), (node(1, log(1, [(2, 9)]), keeps=(first,)), False)):
-        warnings = u.make_undo(survey(there), RUN).warnings
+        warnings = u.make_undo_plan(survey(there), RUN).warnings
         assert any("is available now" in text for text in warnings) is told
 
 
 def test_a_run_that_became_a_reset_is_undone_as_one_despite_an_outdated_record() -> None:
     early = replace(recorded_run(), pin=RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
-    plan = u.make_undo(survey(node(2, keeps=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN)
+    plan = u.make_undo_plan(survey(node(2, keeps=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN)
     assert (plan.kind, plan.survivor, plan.finished) == ("reset", "etcd1", True)
 
 
@@ -267,14 +267,14 @@ def test_the_unreachable_survivor_of_another_open_run_causes_no_last_copy_warnin
         recorded_run(NEXT, containers=False), pin=RunManifest(NEXT, "prod", "etcd3", "2026-01-02T00:00:00Z", "reset")
     )
     first = node(1, log(1, [(2, 9)]), keeps=(recorded_run(finished=True, original=True), younger))
-    assert u.make_undo(survey(first, seeded_node(2), AWAY), RUN).hides == ""
+    assert u.make_undo_plan(survey(first, seeded_node(2), AWAY), RUN).hides == ""
 
 
 @pytest.mark.parametrize(("original", "old", "best"), [(True, "etcd1, etcd2", "etcd1"), (False, "etcd2", "etcd2")])
 def test_the_refusal_suggests_the_survivors_backup_if_it_exists(original: bool, old: str, best: str) -> None:
     seen = survey(serving(2, recorded_run(original=True)), serving(1, recorded_run(original=original)), serving(3))
     with pytest.raises(Refused, match=f"alongside the old data of {old};") as refused:
-        u.make_undo(seen, RUN)
+        u.make_undo_plan(seen, RUN)
     assert f"to the data that {best} had" in (refused.value.hint or "")
 
 
@@ -287,7 +287,7 @@ def test_the_refusal_suggests_the_survivors_backup_if_it_exists(original: bool, 
     ids=["it is in the run still", "an older run brought it in"],
 )
 def test_a_member_of_this_or_an_older_run_does_not_count_as_joined_later(keeps: tuple[RunDir, ...]) -> None:
-    assert "etcd1" in u.make_undo(survey(serving(1, recorded_run(original=True)), serving(2, *keeps)), RUN).nodes
+    assert "etcd1" in u.make_undo_plan(survey(serving(1, recorded_run(original=True)), serving(2, *keeps)), RUN).nodes
 
 
 # --- undo of a repair, and of a restore ---
@@ -295,11 +295,11 @@ def test_a_member_of_this_or_an_older_run_does_not_count_as_joined_later(keeps: 
 
 def test_the_undo_of_a_repair_that_was_begun_is_not_refused() -> None:
     rest = serving(2, recorded_run(kind="repair", original=True))
-    assert u.make_undo(survey(serving(1, recorded_run(kind="repair", undoing=True)), rest), RUN).nodes == (
+    assert u.make_undo_plan(survey(serving(1, recorded_run(kind="repair", undoing=True)), rest), RUN).nodes == (
         "etcd1",
         "etcd2",
     )
-    plan = u.make_undo(
+    plan = u.make_undo_plan(
         survey(serving(1, recorded_run(kind="repair", undone=True)), replace(rest, cli_version=None)), RUN
     )
     assert (plan.nodes, list(plan.away)) == ((), ["etcd2"])
@@ -327,13 +327,13 @@ def test_the_reason_for_refusing_to_undo_a_repair_depends_on_its_backups(
 ) -> None:
     second = node(2, keeps=(recorded_run(kind="repair", **more),), containers=(there,))
     with pytest.raises(Refused, match=why) as refused:
-        u.make_undo(survey(serving(1, recorded_run(kind="repair", finished=finished)), second), RUN)
+        u.make_undo_plan(survey(serving(1, recorded_run(kind="repair", finished=finished)), second), RUN)
     assert str(refused.value.hint).startswith(hint), "a run that is finished on any node is finished"
 
 
 def test_the_gain_of_undoing_a_restore_counts_only_the_backup_that_is_restored() -> None:
     there = recorded_run(kind="restore", original=True, kept=(KeptData("/k/original", 13), FAILED))
-    assert u.make_undo(survey(serving(1, there)), RUN).gains == 3
+    assert u.make_undo_plan(survey(serving(1, there)), RUN).gains == 3
 
 
 @pytest.mark.parametrize(
@@ -348,7 +348,7 @@ def test_the_gain_of_undoing_a_restore_counts_only_the_backup_that_is_restored()
 )
 def test_writes_since_a_restore_are_counted_from_the_restored_data(there: NodeFacts, written: int | None) -> None:
     states = {"etcd1": RestoreState({"revision": 4}, frozenset({"adopted"}))}
-    assert u.make_undo(survey(there), RUN, states).written_since == written
+    assert u.make_undo_plan(survey(there), RUN, states).written_since == written
 
 
 # --- what remains ---
@@ -356,7 +356,7 @@ def test_writes_since_a_restore_are_counted_from_the_restored_data(there: NodeFa
 
 def remains(*there: Container, has_member: bool = True, **more: Any) -> list[str]:
     found = log(1, [(2, 9)]) if has_member else None
-    return u.remains(
+    return u.describe_undo_leftovers(
         survey(node(1, found, keeps=(recorded_run(undone=True, **more),), containers=there or (RUNNING_ETCD,))), RUN
     )
 
@@ -380,10 +380,10 @@ def test_every_difference_that_remains_after_an_undo_is_reported() -> None:
     assert remains(idle, has_member=False, **empty) == []
     assert remains(no_data=True) == [], "its etcd ran there, and has begun anew by itself"
     away = replace(node(1, keeps=(recorded_run(original=True),)), cli_version=None)
-    assert u.remains(survey(away), RUN) == []
+    assert u.describe_undo_leftovers(survey(away), RUN) == []
 
 
 def test_a_repair_can_be_undone_if_its_backup_is_ahead_of_the_live_cluster() -> None:
     second = node(2, keeps=(recorded_run(kind="repair", original=True, kept=(KeptData("/k/original", 99),)),))
-    plan = u.make_undo(survey(serving(1, recorded_run(kind="repair")), second), RUN)
+    plan = u.make_undo_plan(survey(serving(1, recorded_run(kind="repair")), second), RUN)
     assert [step.node for part in plan.stages for step in part.steps if isinstance(step, s.PutDataBack)] == ["etcd2"]

@@ -7,14 +7,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import BackupLead, UndoChange, ahead_of_serving, undo_change
-from fleetrecover.cluster.run_data import moves
+from fleetrecover.cluster.lineage import BackupLead, UndoChange, compare_backups_with_cluster, estimate_undo_loss_and_gain
+from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import AcceptedLoss, check_all_kept, check_kept, make_clean
-from fleetrecover.planning.undo_start_order import StartOrder, who_starts
+from fleetrecover.planning.clean import AcceptedLoss, refuse_any_unaccepted_loss, refuse_unaccepted_loss, make_clean_plan
+from fleetrecover.planning.undo_start_order import StartOrder, decide_start_order
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -29,7 +29,7 @@ PATH = f"/var/lib/etcd.fleetrecover/{RUN}"
 def kept(survey: Survey, name: str, **parts: object) -> Survey:
     """Return the survey with these changes to the run's directory on one node."""
     node = survey.node(name)
-    keeps = tuple(replace(k, **parts) if k.run == RUN else k for k in node.keeps)  # type: ignore[arg-type]
+    keeps = tuple(replace(k, **parts) if k.run == RUN else k for k in node.run_dirs)  # type: ignore[arg-type]
     return with_node(survey, name, keeps=keeps)
 
 
@@ -52,22 +52,22 @@ def test_with_the_survivor_unreachable_the_writes_since_the_run_are_unknown() ->
     """An unknown number is reported as None, never as 0."""
     fleet = recovered()
     fleet.node("n1").accessible = False
-    plan = u.make_undo(fleet.survey(), RUN)
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     assert plan.written_since is None
-    assert plan.blind
+    assert plan.discards_unknown_writes
     assert any("cannot tell what clients have written" in text for text in plan.warnings)
 
 
 def test_without_the_survivors_run_record_the_writes_since_the_run_are_unknown() -> None:
     seen = recovered().survey()
-    assert undo_change(with_node(seen, "n1", keeps=()), RUN, "reset", seen.nodes).revisions is None
-    assert u.make_undo(seen, RUN).written_since is not None
+    assert estimate_undo_loss_and_gain(with_node(seen, "n1", keeps=()), RUN, "reset", seen.nodes).revisions is None
+    assert u.make_undo_plan(seen, RUN).written_since is not None
 
 
 def test_without_the_backup_the_number_of_lost_entries_is_unknown() -> None:
     seen = recovered().survey()
-    there = undo_change(kept(seen, "n1", kept=(original(9),)), RUN, "reset", seen.nodes)
-    gone = undo_change(kept(seen, "n1", kept=()), RUN, "reset", seen.nodes)
+    there = estimate_undo_loss_and_gain(kept(seen, "n1", kept=(original(9),)), RUN, "reset", seen.nodes)
+    gone = estimate_undo_loss_and_gain(kept(seen, "n1", kept=()), RUN, "reset", seen.nodes)
     assert there.entries is not None
     assert (gone.revisions, gone.entries) == (there.revisions, None)
 
@@ -75,8 +75,8 @@ def test_without_the_backup_the_number_of_lost_entries_is_unknown() -> None:
 def test_a_resumed_undo_does_not_ask_again_to_accept_an_unknown_loss() -> None:
     """An interrupted undo has already moved the proof away."""
     survey = kept(recovered().survey(), "n1", proof=None, undoing=True)
-    plan = u.make_undo(survey, RUN)
-    assert (plan.written_since, plan.blind) == (None, False)
+    plan = u.make_undo_plan(survey, RUN)
+    assert (plan.written_since, plan.discards_unknown_writes) == (None, False)
 
 
 def test_a_backup_is_compared_with_the_most_advanced_member() -> None:
@@ -84,20 +84,20 @@ def test_a_backup_is_compared_with_the_most_advanced_member() -> None:
     last = seen.node("n3").status
     assert last is not None
     seen = with_node(seen, "n3", status=replace(last, revision=40, commit=22))
-    found = ahead_of_serving(seen, RUN)
+    found = compare_backups_with_cluster(seen, RUN)
     assert (found.revisions, found.entries) == (5, 1)
 
 
 @pytest.mark.parametrize("parts", [{"original": True}, {"discarded": ("d",)}, {"withdrawn": ("w",)}])
 def test_an_uninspected_backup_counts_as_unknown(parts: dict[str, Any]) -> None:
     keep = RunDir(RUN, PATH, None, **parts)
-    assert ahead_of_serving(survey(surveys.node(1, keeps=(keep,))), RUN).unknown
-    assert not ahead_of_serving(survey(surveys.node(1, keeps=(RunDir(RUN, PATH, None),))), RUN).unknown
+    assert compare_backups_with_cluster(survey(surveys.node(1, keeps=(keep,))), RUN).unknown
+    assert not compare_backups_with_cluster(survey(surveys.node(1, keeps=(RunDir(RUN, PATH, None),))), RUN).unknown
 
 
 def test_a_run_that_never_served_loses_nothing() -> None:
     survey = kept(recovered().survey(), "n1", proof=None)
-    assert u.make_undo(survey, RUN).written_since == 0
+    assert u.make_undo_plan(survey, RUN).written_since == 0
 
 
 def test_only_members_of_the_recovered_cluster_count_as_what_was_written_since() -> None:
@@ -107,7 +107,7 @@ def test_only_members_of_the_recovered_cluster_count_as_what_was_written_since()
         survey.node("n3"), status=None, db=database_at(76), keeps=(), members=None, log=replace_id(survey.node("n3"), 3)
     )
     survey = replace(survey, nodes=(*survey.nodes[:2], back))
-    plan = u.make_undo(survey, RUN)
+    plan = u.make_undo_plan(survey, RUN)
     assert (plan.written_since, plan.gains) == (0, 46)
     assert not any("LOSES" in text for text in plan.warnings)
     assert any("46 revisions ahead" in text and "recovers those writes" in text for text in plan.warnings)
@@ -123,9 +123,9 @@ def test_without_a_live_cluster_only_the_disks_of_the_recovered_members_count() 
     survey = recovered().survey()
     for name, revision in (("n1", 35), ("n2", 90), ("n3", 90)):
         survey = with_node(survey, name, status=None, db=database_at(revision))
-    assert u.make_undo(survey, RUN).written_since == 5, "n2 and n3 are not in n1's log"
+    assert u.make_undo_plan(survey, RUN).written_since == 5, "n2 and n3 are not in n1's log"
     survey = with_node(survey, "n1", db=None)
-    assert u.make_undo(survey, RUN).written_since is None
+    assert u.make_undo_plan(survey, RUN).written_since is None
 
 
 def test_writes_since_the_run_are_counted_on_the_most_advanced_member() -> None:
@@ -133,12 +133,12 @@ def test_writes_since_the_run_are_counted_on_the_most_advanced_member() -> None:
     lags = survey.node("n2").status
     assert lags is not None
     survey = with_node(survey, "n2", status=replace(lags, revision=31))
-    assert u.make_undo(survey, RUN).written_since == 10
+    assert u.make_undo_plan(survey, RUN).written_since == 10
 
 
 def test_lease_user_and_role_changes_count_as_lost_entries() -> None:
     """They have no revision, and show only in the WAL."""
-    plan = u.make_undo(serving(recovered().survey(), 30, commit=60), RUN)
+    plan = u.make_undo_plan(serving(recovered().survey(), 30, commit=60), RUN)
     assert plan.written_since == 0
     assert plan.entries_since == 60 - 22
     assert any("leases, users and roles" in text for text in plan.warnings)
@@ -148,18 +148,18 @@ def repaired(revision: int) -> Survey:
     """A repair that exchanged n1 while the others served at revision 30; its original is at that revision."""
     survey = recovered(keep_revision=True).survey()
     for name in ("n1", "n2", "n3"):
-        keep = survey.node(name).keep(RUN)
+        keep = survey.node(name).run_dir(RUN)
         assert keep is not None
-        assert keep.pin is not None
-        survey = kept(survey, name, pin=replace(keep.pin, kind="repair"), proof=None, no_data=False)
+        assert keep.manifest is not None
+        survey = kept(survey, name, pin=replace(keep.manifest, kind="repair"), proof=None, no_data=False)
     return kept(survey, "n1", kept=(original(revision),))
 
 
 def test_a_repair_is_undone_only_if_its_backup_is_ahead_of_the_live_cluster() -> None:
     """A wiped quorum may have replaced the only member with the data."""
     with pytest.raises(Refused, match="changed its membership"):
-        u.make_undo(repaired(30), RUN)
-    plan = u.make_undo(repaired(61), RUN)
+        u.make_undo_plan(repaired(30), RUN)
+    plan = u.make_undo_plan(repaired(61), RUN)
     assert (plan.written_since, plan.gains) == (0, 31)
     assert "n1" in plan.nodes
 
@@ -171,15 +171,15 @@ def test_without_quorum_a_repairs_backup_is_compared_with_the_data_on_disk() -> 
         survey = with_node(survey, name, status=None, db=database_at(40))
     survey = with_node(survey, "n2", db=database_at(12))
     survey = with_node(survey, "n3", db=database_at(12))
-    assert u.make_undo(survey, RUN).written_since == 10
-    assert u.make_undo(with_node(survey, "n1", db=None), RUN).written_since is None
+    assert u.make_undo_plan(survey, RUN).written_since == 10
+    assert u.make_undo_plan(with_node(survey, "n1", db=None), RUN).written_since is None
 
 
 def test_the_undo_of_a_run_that_moved_no_data_loses_nothing() -> None:
     survey = kept(repaired(30), "n1", original=False, kept=())
     for name in ("n1", "n2", "n3"):
         survey = with_node(survey, name, status=None)
-    assert u.make_undo(survey, RUN).written_since == 0
+    assert u.make_undo_plan(survey, RUN).written_since == 0
 
 
 def test_the_undo_of_a_run_that_made_backups_but_installed_no_data_loses_nothing() -> None:
@@ -189,8 +189,8 @@ def test_the_undo_of_a_run_that_made_backups_but_installed_no_data_loses_nothing
         assert there is not None
         empty = replace(there, has_member=False)
         survey = with_node(kept(survey, name, original=True), name, status=None, db=None, data=empty)
-    assert u.make_undo(survey, RUN).written_since == 0
-    assert u.make_undo(with_node(survey, "n2", data=None), RUN).written_since is None, "who knows what lies there?"
+    assert u.make_undo_plan(survey, RUN).written_since == 0
+    assert u.make_undo_plan(with_node(survey, "n2", data=None), RUN).written_since is None, "who knows what lies there?"
 
 
 def test_an_undo_that_is_already_done_plans_no_steps() -> None:
@@ -198,7 +198,7 @@ def test_an_undo_that_is_already_done_plans_no_steps() -> None:
     survey = repaired(30)
     for name in ("n1", "n2", "n3"):
         survey = kept(survey, name, undone=True)
-    assert u.make_undo(survey, RUN).stages == ()
+    assert u.make_undo_plan(survey, RUN).stages == ()
 
 
 # --- which members start -------------------------------------------------------------------------------------------------
@@ -221,7 +221,7 @@ def running_before(fleet: UndoFleet) -> UndoFleet:
 
 def test_empty_members_are_not_started_by_an_undo() -> None:
     """They would form an empty quorum without the member that has the data, so they get no restart policy either."""
-    plan = u.make_undo(running_before(recovered()).survey(), RUN)
+    plan = u.make_undo_plan(running_before(recovered()).survey(), RUN)
     assert started(plan) == [["n1"]]
     assert {s.node: s.restart_policy for p in plan.stages for s in p.steps if isinstance(s, PutContainerBack)} == {
         "n1": "always",
@@ -234,11 +234,11 @@ def test_empty_members_are_not_started_by_an_undo() -> None:
 
 def test_held_back_containers_are_not_reported_as_remaining_differences() -> None:
     fleet = running_before(recovered())
-    plan = u.make_undo(fleet.survey(), RUN)
+    plan = u.make_undo_plan(fleet.survey(), RUN)
     for part in plan.stages:
         fleet.do(part.steps)
-    assert u.remains(fleet.survey(), RUN, plan.held_back) == []
-    assert u.remains(fleet.survey(), RUN) != []
+    assert u.describe_undo_leftovers(fleet.survey(), RUN, plan.held_back) == []
+    assert u.describe_undo_leftovers(fleet.survey(), RUN) != []
 
 
 def three_originals(*commits: int) -> Survey:
@@ -251,7 +251,7 @@ def three_originals(*commits: int) -> Survey:
 
 def test_the_member_with_the_most_data_is_started_first_and_awaited() -> None:
     """The others follow, where they are too few to be a quorum without it."""
-    plan = u.make_undo(three_originals(20, 23, 23), RUN)
+    plan = u.make_undo_plan(three_originals(20, 23, 23), RUN)
     assert plan.held_back == {}
     assert started(plan) == [["n2"], ["n1", "n3"]]
     first = [s for p in plan.stages for s in p.steps if isinstance(s, PutContainerBack) and s.wait]
@@ -261,12 +261,12 @@ def test_the_member_with_the_most_data_is_started_first_and_awaited() -> None:
 def test_with_equal_commit_indexes_the_higher_revision_is_started_first() -> None:
     seen = three_originals(23, 23, 23)
     seen = kept(seen, "n3", original=True, no_data=False, kept=(original(31, 23, member_id=3),))
-    assert who_starts(seen, RUN, seen.nodes).first == "n3"
+    assert decide_start_order(seen, RUN, seen.nodes).first == "n3"
 
 
 def test_a_quorum_that_lacks_committed_entries_is_not_started() -> None:
     """Two of three WALs end before the third's commit index, so one of them has lost entries."""
-    plan = u.make_undo(three_originals(4, 5, 23), RUN)
+    plan = u.make_undo_plan(three_originals(4, 5, 23), RUN)
     assert started(plan) == [["n3"]]
     assert {node for node, _ in plan.held_back} == {"n1", "n2"}
 
@@ -275,16 +275,16 @@ def test_a_newly_bootstrapped_quorum_is_not_started_despite_a_higher_commit_inde
     seen = three_originals(23, 23, 23)
     for name, number in (("n1", 1), ("n2", 2)):
         seen = kept(seen, name, original=True, no_data=False, kept=(original(1, 99, member_id=number),))
-    plan = u.make_undo(seen, RUN)
+    plan = u.make_undo_plan(seen, RUN)
     assert started(plan) == [["n3"]]
     assert {node for node, _ in plan.held_back} == {"n1", "n2"}
 
 
 def test_an_unreadable_disk_is_not_taken_for_an_empty_one() -> None:
     survey = kept(three_originals(20, 23, 23), "n1", kept=(KeptData(f"{PATH}/original", problem="corrupt"),))
-    assert u.make_undo(survey, RUN).held_back == {}
+    assert u.make_undo_plan(survey, RUN).held_back == {}
     survey = with_node(recovered().survey(), "n2", data=None, keeps=())
-    assert "n2" not in who_starts(survey, RUN, survey.nodes).not_these
+    assert "n2" not in decide_start_order(survey, RUN, survey.nodes).not_these
 
 
 # --- clean ---------------------------------------------------------------------------------------------------------------
@@ -293,25 +293,25 @@ def test_an_unreadable_disk_is_not_taken_for_an_empty_one() -> None:
 def test_clean_refuses_a_backup_ahead_of_the_live_cluster_unless_the_loss_is_accepted() -> None:
     survey = kept(recovered().survey(), "n1", kept=(original(61),))
     with pytest.raises(Refused, match="31 revisions ahead") as told:
-        check_kept(survey, RUN, AcceptedLoss())
+        refuse_unaccepted_loss(survey, RUN, AcceptedLoss())
     assert "--accept-loss 31" in (told.value.hint or "")
     with pytest.raises(Refused):
-        check_kept(survey, RUN, AcceptedLoss(30))
+        refuse_unaccepted_loss(survey, RUN, AcceptedLoss(30))
     with pytest.raises(Refused):
-        check_kept(survey, RUN, AcceptedLoss(unknown=True))
-    check_kept(survey, RUN, AcceptedLoss(31))
+        refuse_unaccepted_loss(survey, RUN, AcceptedLoss(unknown=True))
+    refuse_unaccepted_loss(survey, RUN, AcceptedLoss(31))
 
 
 def test_clean_counts_data_withdrawn_by_an_undo_and_entries_without_a_revision() -> None:
     withdrawn = replace(original(30, commit=57), part=f"{PATH}/withdrawn")
     survey = kept(recovered().survey(), "n1", kept=(original(30), withdrawn))
-    found = ahead_of_serving(survey, RUN)
-    assert (found.revisions, found.entries, found.told) == (0, 7, "7 log entries")
-    assert ahead_of_serving(survey, RUN, originals_only=True).count == 0
-    told = [BackupLead(1, 9).told, BackupLead(2, 1).told, BackupLead(0, 1).told]
+    found = compare_backups_with_cluster(survey, RUN)
+    assert (found.revisions, found.entries, found.count_with_unit) == (0, 7, "7 log entries")
+    assert compare_backups_with_cluster(survey, RUN, originals_only=True).count == 0
+    told = [BackupLead(1, 9).count_with_unit, BackupLead(2, 1).count_with_unit, BackupLead(0, 1).count_with_unit]
     assert told == ["1 revision", "2 revisions", "1 log entry"]
     other = replace(withdrawn, cluster_id=0xC2)
-    assert ahead_of_serving(kept(survey, "n1", kept=(other,)), RUN).count == 0, "indexes of another cluster"
+    assert compare_backups_with_cluster(kept(survey, "n1", kept=(other,)), RUN).count == 0, "indexes of another cluster"
 
 
 def test_clean_refuses_an_unreadable_backup_unless_an_unknown_loss_is_accepted() -> None:
@@ -320,42 +320,42 @@ def test_clean_refuses_an_unreadable_backup_unless_an_unknown_loss_is_accepted()
     blind = kept(survey, "n1", kept=(KeptData(f"{PATH}/original", problem="not a WAL"),))
     for seen in (blind, kept(survey, "n1", kept=None)):
         with pytest.raises(Refused, match="cannot tell whether the backups") as told:
-            check_kept(seen, RUN, AcceptedLoss(99))
+            refuse_unaccepted_loss(seen, RUN, AcceptedLoss(99))
         assert "--accept-loss unknown" in (told.value.hint or "")
-        check_kept(seen, RUN, AcceptedLoss(unknown=True))
-    check_kept(kept(survey, "n1", kept=(original(30, None, index=None),)), RUN, AcceptedLoss())
+        refuse_unaccepted_loss(seen, RUN, AcceptedLoss(unknown=True))
+    refuse_unaccepted_loss(kept(survey, "n1", kept=(original(30, None, index=None),)), RUN, AcceptedLoss())
 
 
 def test_cleaning_several_runs_is_refused_beforehand_with_a_value_that_covers_them_all() -> None:
     survey = kept(recovered().survey(), "n1", kept=(original(45),))
-    [first] = survey.node("n1").keeps
+    [first] = survey.node("n1").run_dirs
     blind = KeptData(f"{PATH}/discarded-1", problem="not a WAL")
     survey = with_node(survey, "n1", keeps=(first, replace(first, run="r9", kept=(original(61), blind))))
     with pytest.raises(Refused, match=r"run r9: .* 31 revisions ahead") as told:
-        check_all_kept(survey, (RUN, "r9"), AcceptedLoss(15))
+        refuse_any_unaccepted_loss(survey, (RUN, "r9"), AcceptedLoss(15))
     assert (told.value.hint or "").endswith("fleetrecover clean --finished --accept-loss 31,unknown`")
-    check_all_kept(survey, (RUN, "r9"), AcceptedLoss(31, unknown=True))
+    refuse_any_unaccepted_loss(survey, (RUN, "r9"), AcceptedLoss(31, unknown=True))
     with pytest.raises(
         Refused, match=rf"run {RUN}: .* 15 revisions ahead.*run r9: .* 31 revisions.*run r9: .*not a WAL"
     ):
-        check_all_kept(survey, (RUN, "r9"), AcceptedLoss())
+        refuse_any_unaccepted_loss(survey, (RUN, "r9"), AcceptedLoss())
 
 
 def test_clean_does_not_advise_to_restore_what_an_undo_took_out() -> None:
     withdrawn = replace(original(30, commit=57), part=f"{PATH}/withdrawn")
     with pytest.raises(Refused) as told:
-        check_kept(kept(recovered().survey(), "n1", kept=(original(30), withdrawn)), RUN, AcceptedLoss())
+        refuse_unaccepted_loss(kept(recovered().survey(), "n1", kept=(original(30), withdrawn)), RUN, AcceptedLoss())
     assert told.value.hint == f"to accept the loss: `fleetrecover clean {RUN} --accept-loss 7`"
 
 
 def test_clean_notes_a_node_where_the_run_is_open_and_refuses_an_unfinished_undo() -> None:
     survey = recovered().survey()
     open_there = kept(survey, "n2", finished=False)
-    assert any("n2" in note for note in make_clean(open_there, RUN).notes)
-    assert make_clean(survey, RUN).notes == ()
+    assert any("n2" in note for note in make_clean_plan(open_there, RUN).notes)
+    assert make_clean_plan(survey, RUN).notes == ()
     for begun in ({"undone": True}, {"undoing": True, "finished": False}):
         with pytest.raises(Refused, match="n2") as told:
-            make_clean(kept(open_there, "n3", **begun), RUN)
+            make_clean_plan(kept(open_there, "n3", **begun), RUN)
         assert f"undo {RUN}" in (told.value.hint or "")
 
 
@@ -365,9 +365,9 @@ def test_undo_and_clean_both_advise_recover_for_an_unfinished_repair() -> None:
     for name in ("n1", "n2", "n3"):
         survey = kept(survey, name, finished=False)
     with pytest.raises(Refused) as undo:
-        u.make_undo(survey, RUN)
+        u.make_undo_plan(survey, RUN)
     with pytest.raises(Refused) as clean:
-        make_clean(survey, RUN)
+        make_clean_plan(survey, RUN)
     assert "recover" in (undo.value.hint or "") and "clean" not in (undo.value.hint or "")
     assert "recover" in (clean.value.hint or "") and "undo" not in (clean.value.hint or "")
 
@@ -380,24 +380,24 @@ def test_a_later_run_that_is_undone_does_not_block_an_undo() -> None:
     younger = "r20270101T000000Z-ffff"
     for node in fleet.nodes:
         node.keeps[younger] = replace(node.keeps[RUN], run=younger, undone=True, original=False)
-    assert u.make_undo(fleet.survey(), RUN).nodes == ("n1", "n2", "n3")
+    assert u.make_undo_plan(fleet.survey(), RUN).nodes == ("n1", "n2", "n3")
     seen = kept(fleet.survey(), "n2", no_data=False)  # it only had its container exchanged
-    before = replace(seen.node("n2").keeps[0], run="r20250101T000000Z-0000", names={}, finished=True)
-    after = with_node(seen, "n2", keeps=(before, *seen.node("n2").keeps))
-    assert u.make_undo(after, RUN).stages == u.make_undo(seen, RUN).stages
+    before = replace(seen.node("n2").run_dirs[0], run="r20250101T000000Z-0000", names={}, finished=True)
+    after = with_node(seen, "n2", keeps=(before, *seen.node("n2").run_dirs))
+    assert u.make_undo_plan(after, RUN).stages == u.make_undo_plan(seen, RUN).stages
 
 
 def test_a_later_run_on_nodes_where_this_one_is_undone_need_not_be_undone_first() -> None:
     """The undo missed a node that was off, and another run has since recovered the others."""
     fleet = recovered()
-    younger = RunDir("r20270101T000000Z-ffff", "/x", fleet.nodes[0].keeps[RUN].pin, containers=True)
+    younger = RunDir("r20270101T000000Z-ffff", "/x", fleet.nodes[0].keeps[RUN].manifest, containers=True)
     for node in fleet.nodes[1:]:
         node.keeps[RUN] = replace(node.keeps[RUN], undone=True)
         node.keeps[younger.run] = younger
     with pytest.raises(Refused, match="n2, n3 joined after run"):
-        u.make_undo(fleet.survey(), RUN)
+        u.make_undo_plan(fleet.survey(), RUN)
     back = with_node(fleet.survey(), "n1", status=None, members=None)
-    assert u.make_undo(back, RUN).nodes == ("n1",)
+    assert u.make_undo_plan(back, RUN).nodes == ("n1",)
 
 
 # --- surveys built from values, without a simulated run --------------------------------------------------------------------
@@ -446,25 +446,25 @@ def test_undo_moves_data_if_there_is_a_backup_or_an_empty_host_has_gained_data(
     keep: RunDir, to_move: tuple[bool, bool]
 ) -> None:
     there = disk(1, 30, keep=keep)
-    assert (moves(there, keep), moves(bare(there), keep)) == to_move
-    assert moves(replace(there, data=None), keep) is to_move[1]
+    assert (has_data_for_undo_to_move(there, keep), has_data_for_undo_to_move(bare(there), keep)) == to_move
+    assert has_data_for_undo_to_move(replace(there, data=None), keep) is to_move[1]
 
 
 def test_undoing_a_repair_while_others_serve_loses_nothing_and_gains_the_backups_lead() -> None:
     """The backup is compared with the members that stay, not with the data that is withdrawn."""
     out = serves(1, 50, keep=its(original=True, kept=(part("withdrawn", 99), part("original", 45))))
     seen = survey(out, serves(2, 40), disk(3, 41))
-    assert undo_change(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
-    assert undo_change(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
-    assert undo_change(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
-    assert undo_change(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
-    assert undo_change(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
+    assert estimate_undo_loss_and_gain(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
+    assert estimate_undo_loss_and_gain(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
+    assert estimate_undo_loss_and_gain(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
+    assert estimate_undo_loss_and_gain(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
+    assert estimate_undo_loss_and_gain(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
     down = disk(1, 44, keep=its(original=True, kept=(part("original", 45),)))
     aside = bare(disk(2, 99, keep=its(original=True)))
     for todo in ([down, aside], [down]):
-        assert undo_change(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
+        assert estimate_undo_loss_and_gain(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
     gone = replace(out, keeps=(its(),))
-    assert undo_change(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
+    assert estimate_undo_loss_and_gain(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
 
 
 PROOF = Proof(30, 7, 0, 1, 9, "3.4.23")
@@ -478,7 +478,7 @@ UNSURE = replace(surveys.status(1, commit=21), revision=31)
     ("chief", "others", "change"),
     [
         (CHIEF, [bare(disk(2, 1))], UndoChange(5, 6)),
-        (disk(1, 30, 20, keep=CHIEF.keeps[0]), [], UndoChange(0, 0)),
+        (disk(1, 30, 20, keep=CHIEF.run_dirs[0]), [], UndoChange(0, 0)),
         (replace(CHIEF, status=UNSURE), [], UndoChange(5, 6)),
         (CHIEF, [disk(2, 37, 28, keep=its(no_data=True))], UndoChange(7, 8)),
         (CHIEF, [bare(disk(2, 37, 28, keep=its(original=True)))], UndoChange(5, 6)),
@@ -516,26 +516,26 @@ def test_writes_since_a_reset_are_counted_on_the_members_that_it_created(
 ) -> None:
     """The reset was verified at revision 30, and the backed-up WAL ends at index 20."""
     seen = survey(chief, *others)
-    assert undo_change(seen, RUN, "reset", seen.nodes) == change
+    assert estimate_undo_loss_and_gain(seen, RUN, "reset", seen.nodes) == change
 
 
 def test_a_reset_copy_that_is_not_installed_yet_has_no_writes_to_lose() -> None:
     """An etcd that bootstrapped in the survivor's empty directory is not a member of the reset cluster."""
     chief = disk(1, 1, keep=its(original=True, proof=PROOF, reset=True))
-    assert undo_change(survey(chief), RUN, "reset", [chief]) == UndoChange(0)
+    assert estimate_undo_loss_and_gain(survey(chief), RUN, "reset", [chief]) == UndoChange(0)
 
 
 def test_a_repair_that_became_a_reset_takes_its_survivor_from_the_reset_record() -> None:
     """A node that has been unreachable since the repair records no survivor."""
     early = bare(disk(2, 1, keep=replace(its(original=True), pin=RunManifest(RUN, "prod", "", "2026-01-01", "repair"))))
-    assert undo_change(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
+    assert estimate_undo_loss_and_gain(survey(early, CHIEF), RUN, "reset", [early, CHIEF]) == UndoChange(5, 6)
 
 
 def test_after_a_partial_undo_the_writes_since_the_run_are_unknown() -> None:
     """The proof is gone, and a member that the undo has not reached may hold new writes."""
     for parts, lost in (({}, 0), ({"undoing": True}, None), ({"undone": True}, None)):
         seen = survey(disk(1, 30, keep=its(original=True, **parts)), disk(2, 37, keep=its(no_data=True)))
-        assert undo_change(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
+        assert estimate_undo_loss_and_gain(seen, RUN, "reset", seen.nodes) == UndoChange(lost)
 
 
 BEHIND, BARE, EMPTY = "its WAL ends before", "it has no writes", "it had no data"
@@ -578,7 +578,7 @@ def test_members_that_could_form_a_quorum_without_committed_data_are_held_back(
     disks: list[NodeFacts], first: int | None, held: dict[int, str]
 ) -> None:
     seen = survey(*disks)
-    found = who_starts(seen, RUN, [node for node in disks if node.accessible])
+    found = decide_start_order(seen, RUN, [node for node in disks if node.is_accessible])
     assert found.first == (f"etcd{first}" if first else None)
     assert found.not_these.keys() == {f"etcd{number}" for number in held}
     assert all(found.not_these[f"etcd{number}"].startswith(why) for number, why in held.items())
@@ -588,14 +588,14 @@ def test_members_that_could_form_a_quorum_without_committed_data_are_held_back(
 def test_a_wal_without_entries_is_behind_any_wal_with_one(entries: int, first: str, held: list[str]) -> None:
     """A joiner that has received nothing yet has such a WAL."""
     seen = survey(disk(1, 1, 0), disk(2, 1, 0), disk(3, 1, entries))
-    found = who_starts(seen, RUN, seen.nodes)
+    found = decide_start_order(seen, RUN, seen.nodes)
     assert (found.first, list(found.not_these)) == (first, held)
 
 
 def test_no_member_is_held_back_if_the_best_wal_lists_no_voters() -> None:
     best = replace(part("original", 30, 40), voters=frozenset())
     seen = survey(disk(1, 30, keep=its(original=True, kept=(part("booted", 50, 50), best))), disk(2, 30), disk(3, 30))
-    assert who_starts(seen, RUN, seen.nodes) == StartOrder("etcd1")
+    assert decide_start_order(seen, RUN, seen.nodes) == StartOrder("etcd1")
 
 
 @pytest.mark.parametrize("keep", [None, its(undone=True)], ids=["no part in it", "put back already"])
@@ -603,12 +603,12 @@ def test_a_restored_member_is_not_started_beside_members_that_serve_without_its_
     """A member that is down, or whose data the undo also restores, does not count as serving."""
     ahead = disk(1, 30, keep=its(original=True, kept=(part("original", 60, 60),)))
     behind = serves(2, 30, keep=keep)
-    found = who_starts(survey(ahead, behind, disk(3, 30, 60)), RUN, [ahead])
+    found = decide_start_order(survey(ahead, behind, disk(3, 30, 60)), RUN, [ahead])
     assert found.first is None
     assert found.not_these["etcd1"].startswith("etcd2 would keep serving without the writes of etcd1")
     moved = replace(behind, keeps=(its(original=True, kept=(part("original", 30, 20),)),))
     for other in (moved, disk(2, 30, keep=keep)):
-        assert who_starts(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == StartOrder("etcd1")
+        assert decide_start_order(survey(ahead, other, disk(3, 30, 60)), RUN, [ahead]) == StartOrder("etcd1")
 
 
 FORCED = surveys.container("exited", id="f", forced=True)
@@ -634,5 +634,5 @@ def test_a_container_whose_force_flag_would_remove_other_members_is_not_started(
     """--force-new-cluster is harmless on a sole member and on a host without data."""
     aside = {"original": True, "kept": (kept,)} if kept else {"no_data": True}
     node = disk(1, 30, keep=its(ran=frozenset(ran), **aside), containers=containers)
-    found = who_starts(survey(node), RUN, [node]).not_these
+    found = decide_start_order(survey(node), RUN, [node]).not_these
     assert any("would remove every other member" in why for why in found.values()) is held

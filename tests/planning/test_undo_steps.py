@@ -10,7 +10,7 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Supervisor
-from fleetrecover.planning.undo import UndoPlan, make_undo
+from fleetrecover.planning.undo import UndoPlan, make_undo_plan
 from tests.fakes.logs import log
 from tests.fakes.nodes import Unit
 from tests.fakes.recovery import NEXT, RUN
@@ -51,7 +51,7 @@ def empty(*there: Container, **more: Any) -> NodeFacts:
 
 
 def undo(*nodes: NodeFacts) -> UndoPlan:
-    return make_undo(survey(*nodes), RUN)
+    return make_undo_plan(survey(*nodes), RUN)
 
 
 def steps(plan: UndoPlan, kind: type[S]) -> list[S]:
@@ -83,7 +83,7 @@ def back(plan: UndoPlan) -> list[tuple[str, str, bool]]:
 def test_a_container_that_could_run_on_the_moved_data_is_fenced(
     own: Container, targets: list[tuple[str, bool]]
 ) -> None:
-    plan = undo(moved(own, units=(RECREATING_SUPERVISOR,) if own.vanishes else ()))
+    plan = undo(moved(own, units=(RECREATING_SUPERVISOR,) if own.is_removed_on_stop else ()))
     assert [(target.keep_as, target.paused) for target in fenced(plan)] == targets
 
 

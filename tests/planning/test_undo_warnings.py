@@ -49,4 +49,4 @@ def test_each_warning_appears_only_when_it_applies(more: dict[str, object], told
 def test_an_unknown_loss_needs_consent_unless_already_confirmed_or_nothing_is_planned(
     more: dict[str, object], blind: bool
 ) -> None:
-    assert replace(PLAN, **({"written_since": None} | more)).blind is blind  # type: ignore[arg-type]
+    assert replace(PLAN, **({"written_since": None} | more)).discards_unknown_writes is blind  # type: ignore[arg-type]

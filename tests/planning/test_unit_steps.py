@@ -9,12 +9,12 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts
-from fleetrecover.planning.units import Units, unheld
+from fleetrecover.planning.units import Units, find_unblocked_units
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import node, survey
 from tests.planning.builders import AUTO_REMOVE_ETCD, FENCED_NAME, RECREATING_SUPERVISOR, RUNNING_ETCD, STOPPED_ETCD
 
-WHERE = (RunPaths.of(node(1).data, RUN), "/var/lib/etcd")
+WHERE = (RunPaths.from_data_dir(node(1).data, RUN), "/var/lib/etcd")
 ONE, TWO = (node(number, starters=(RECREATING_SUPERVISOR,)) for number in (1, 2))
 FENCE = s.Fence("etcd1", *WHERE, ())
 
@@ -24,8 +24,8 @@ def units(*nodes: NodeFacts) -> Units:
 
 
 def around(*lane: s.Step, second: NodeFacts = TWO, spared: str = "", alone: str = "") -> list[s.Step]:
-    stages = units(ONE, second).around(
-        [s.stage("x", "X", [lane])], spared=frozenset(spared.split()), alone=frozenset(alone.split()), release=True
+    stages = units(ONE, second).add_unit_steps(
+        [s.build_stage("x", "X", [lane])], spared=frozenset(spared.split()), alone=frozenset(alone.split()), release=True
     )
     return [step for part in stages if part is not None for step in part.steps]
 
@@ -49,7 +49,7 @@ def test_units_of_reachable_hosts_are_held_and_released_if_any_etcd_is_touched(
 
 def test_a_unit_that_could_not_be_held_is_not_released() -> None:
     shut = node(1, starters=(replace(RECREATING_SUPERVISOR, settings=False),))
-    assert units(shut).release(shut, waits=True, held={"etcd1"}) == []
+    assert units(shut).plan_unblock(shut, waits=True, held={"etcd1"}) == []
 
 
 @pytest.mark.parametrize(("active", "alone"), [(True, "etcd2"), (False, "")], ids=["left out", "it did not run"])
@@ -86,7 +86,7 @@ def test_an_auto_remove_container_keeps_its_name_and_is_stopped_even_if_its_unit
     there: tuple[Container, ...], active: bool, stops: list[list[tuple[str, bool]]]
 ) -> None:
     one = node(1, containers=there, starters=(replace(RECREATING_SUPERVISOR, active=active),))
-    found = units(one).stop(one, units(one).aside(one))
+    found = units(one).plan_stop(one, units(one).fence_targets_on(one))
     assert [[(target.keep_as, target.paused) for target in step.targets] for step in found] == stops
 
 
@@ -94,4 +94,4 @@ def test_an_auto_remove_container_keeps_its_name_and_is_stopped_even_if_its_unit
 def test_only_steps_on_its_own_host_hold_a_unit(by: str) -> None:
     one = node(1, starters=(replace(RECREATING_SUPERVISOR, held_by=by),))
     for name, free in (("etcd1", set[str]()), ("etcd2", {RECREATING_SUPERVISOR.name})):
-        assert unheld(survey(one, TWO), one, [s.HoldUnit(name, *WHERE, RECREATING_SUPERVISOR.name)]) == free
+        assert find_unblocked_units(survey(one, TWO), one, [s.HoldUnit(name, *WHERE, RECREATING_SUPERVISOR.name)]) == free

@@ -8,22 +8,22 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.supervisors import cannot_hold, made_by_unit, names_of, units_of
-from fleetrecover.diagnosis.advice import no_container
+from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, is_recreated_by_unit, instance_names_of, units_starting_etcd
+from fleetrecover.diagnosis.advice import missing_instance_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD, manager_findings
+from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD, supervisor_findings
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.fingerprint import basis, differences
+from fleetrecover.planning.fingerprint import build_fingerprint_basis, describe_basis_changes
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.undo_start_order import StartOrder
-from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, unheld
-from fleetrecover.runtime import remakes
-from fleetrecover.steps.labels import headline, limit_of
+from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, find_unblocked_units
+from fleetrecover.runtime import recreates_container
+from fleetrecover.steps.labels import headline_and_explanation, step_time_limit
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, interrupted_everywhere, planned
@@ -88,7 +88,7 @@ def test_an_auto_remove_container_is_returned_to_its_unit_wherever_the_run_is_in
     """A Quadlet's container exists only while it runs, and no temporary copy of it may remain."""
     fleet = with_units(FakeFleet.broken(3, 2, version=version), QUADLET)
     assert interrupted_everywhere(fleet, RecoverOptions()) > 0
-    assert [(node.unit, [(c.name, c.vanishes) for c in node.containers]) for node in fleet.nodes] == [
+    assert [(node.unit, [(c.name, c.is_removed_on_stop) for c in node.containers]) for node in fleet.nodes] == [
         (replace(QUADLET, was_active=True), [("etcd", True)])
     ] * 3
 
@@ -97,7 +97,7 @@ def test_a_missing_quadlet_container_gets_advice_to_start_its_unit() -> None:
     """A container created by hand would conflict with the unit."""
     seen = lost(QUADLET).survey()
     one = replace(seen.nodes[0], containers=())
-    said = no_container(replace(seen, nodes=(one, *seen.nodes[1:])), one)
+    said = missing_instance_advice(replace(seen, nodes=(one, *seen.nodes[1:])), one)
     assert said == 'the unit etcd.service creates it: `ssh 10.0.0.1 "systemctl start etcd.service"`'
 
 
@@ -118,7 +118,7 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
                 effect()
                 if not any(RUN in node.keeps for node in fleet.nodes):
                     continue
-                stages = u.make_undo(fleet.survey(), RUN).stages
+                stages = u.make_undo_plan(fleet.survey(), RUN).stages
                 total = sum(1 for part in stages for one in part.steps for _ in fleet.copy().effects(one))
                 for stop in range(total + 1):
                     again = fleet.copy()
@@ -128,7 +128,7 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
                     tried += 1
                     for node, (data, names) in zip(again.nodes, before, strict=True):
                         assert node.data == data, (type(step).__name__, stop)
-                        theirs = [c.name for c in node.containers if c.kept_name is None]
+                        theirs = [c.name for c in node.containers if c.name_before_backup is None]
                         assert theirs in (names, []), (type(step).__name__, stop)
                         assert node.unit is not None
                         back = (theirs, node.unit.active, node.unit.held_by) == (names, unit.active, "")
@@ -139,7 +139,7 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
 def test_the_undo_of_a_run_that_moved_nothing_stops_only_the_units_of_lagging_members() -> None:
     fleet = lost(QUADLET, 3, 0)
     fleet.do([step for step in first_plan(fleet).steps if isinstance(step, s.HoldUnit | s.OpenRun)])
-    steps = [step for part in u.make_undo(fleet.survey(), RUN).stages for step in part.steps]
+    steps = [step for part in u.make_undo_plan(fleet.survey(), RUN).stages for step in part.steps]
     assert [type(step) for step in steps if step.node == "n1"] == [
         s.BeginUndo,
         s.ReleaseUnit,
@@ -177,7 +177,7 @@ def test_a_repair_holds_only_the_unit_of_the_replaced_member() -> None:
 def test_units_are_held_first_stopped_before_the_first_change_and_released_last() -> None:
     plan = first_plan(lost())
     assert (plan.stages[0].name, plan.stages[-1].name) == (HOLD, RELEASE)
-    last = plan.stage(RELEASE)
+    last = plan.find_stage(RELEASE)
     assert last is not None
     assert len(last.lanes) == 1, "one after another: each start may take a member away for a moment"
     assert last.essential == {"n1", "n2", "n3"}
@@ -196,12 +196,12 @@ def test_a_start_holds_every_unit_and_releases_none_before_the_repair() -> None:
     fleet = lost(RECREATING_UNIT, 5, 2)
     plan = first_plan(fleet)
     assert plan.remedy is Remedy.START
-    hold = plan.stage(HOLD)
+    hold = plan.find_stage(HOLD)
     assert hold is not None
     assert {step.node for step in hold.steps} == {node.name for node in fleet.nodes}, (
         "the others are repaired right after"
     )
-    assert plan.stage(RELEASE) is None
+    assert plan.find_stage(RELEASE) is None
 
 
 def test_the_unit_of_a_host_that_is_left_out_stays_held() -> None:
@@ -234,9 +234,9 @@ def test_a_unit_that_cannot_be_held_refuses_the_plan_and_says_what_to_type(why: 
     survey = lost().survey()
     for number in range(3):
         shut = with_supervisor(survey, number, **UNHOLDABLE[why])
-        reason = cannot_hold(shut.nodes[number], shut.nodes[number].starters[0])
+        reason = describe_why_unit_unblockable(shut.nodes[number], shut.nodes[number].starters[0])
         assert reason
-        [told] = [each for each in manager_findings(shut) if each.node == f"n{number + 1}"]
+        [told] = [each for each in supervisor_findings(shut) if each.node == f"n{number + 1}"]
         assert (told.severity, reason in told.message) == (Severity.ERROR, True)
         with pytest.raises(Refused, match=r"etcd\.service") as caught:
             make_plan(shut, diagnose(shut, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
@@ -246,13 +246,13 @@ def test_a_unit_that_cannot_be_held_refuses_the_plan_and_says_what_to_type(why: 
 def test_a_unit_cannot_be_held_with_an_unsafe_path_or_if_it_recreates_a_forced_container() -> None:
     node = lost().survey().nodes[0]
     [unit] = node.starters
-    assert cannot_hold(node, unit) == ""
+    assert describe_why_unit_unblockable(node, unit) == ""
     assert node.data is not None
-    assert "my data" in cannot_hold(replace(node, data=replace(node.data, keep_root="/my data")), unit)
-    assert cannot_hold(replace(node, data=replace(node.data, keep_root="/100%/etcd")), unit)
+    assert "my data" in describe_why_unit_unblockable(replace(node, data=replace(node.data, keep_root="/my data")), unit)
+    assert describe_why_unit_unblockable(replace(node, data=replace(node.data, keep_root="/100%/etcd")), unit)
     forced = replace(node, containers=(replace(node.containers[0], forced=True),))
-    assert "--force-new-cluster" in cannot_hold(forced, unit)
-    assert cannot_hold(forced, lost(ATTACHING_UNIT).survey().nodes[0].starters[0]) == ""
+    assert "--force-new-cluster" in describe_why_unit_unblockable(forced, unit)
+    assert describe_why_unit_unblockable(forced, lost(ATTACHING_UNIT).survey().nodes[0].starters[0]) == ""
 
 
 def test_a_step_is_refused_unless_the_same_run_holds_the_hosts_unit() -> None:
@@ -269,8 +269,8 @@ def test_a_step_is_refused_unless_the_same_run_holds_the_hosts_unit() -> None:
     assert blocking_finding(survey, [replace(hold, node="n2"), fence]) is not None
     for run, free in ((base.paths.run, frozenset[str]()), ("r-other", frozenset({"etcd.service"}))):
         held = with_supervisor(survey, 0, held_by=run)
-        assert unheld(held, held.nodes[0], [fence]) == free
-    assert set(units_of(survey, node)) == {"etcd.service"}
+        assert find_unblocked_units(held, held.nodes[0], [fence]) == free
+    assert set(units_starting_etcd(survey, node)) == {"etcd.service"}
 
 
 def test_a_cron_job_refuses_the_plan_even_beside_a_unit_that_can_be_held() -> None:
@@ -285,20 +285,20 @@ def test_a_cron_job_refuses_the_plan_even_beside_a_unit_that_can_be_held() -> No
 
 def test_a_unit_for_another_container_is_ignored() -> None:
     survey = with_supervisor(lost().survey(), 0, commands="/usr/bin/docker run --name=redis redis")
-    assert units_of(survey, survey.nodes[0]) == {}
-    assert not remakes(survey.nodes[0].starters[0], "etcd")
+    assert units_starting_etcd(survey, survey.nodes[0]) == {}
+    assert not recreates_container(survey.nodes[0].starters[0], "etcd")
 
 
 def test_units_are_matched_by_the_original_or_default_container_names() -> None:
     """A fenced container counts by its old name, and a run's temporary container does not count."""
     [node] = (survey := surveys.survey(surveys.node(1, containers=()))).nodes
-    assert names_of(survey, node) == ("etcd",)
+    assert instance_names_of(survey, node) == ("etcd",)
     aside = surveys.container(id="a", name="etcd9.fleetrecover-r1")
     beside = surveys.container(id="b", name="etcd8", state="exited")
     ours = surveys.container(id="q", name="etcd-quarantine-r1", labels={ROLE_LABEL: "quarantine", RUN_LABEL: "r1"})
     [node] = (survey := surveys.survey(surveys.node(1, containers=(aside, beside, ours)))).nodes
-    assert set(names_of(survey, node)) >= {"etcd8", "etcd9"}
-    assert not any("quarantine" in name or "fleetrecover" in name for name in names_of(survey, node))
+    assert set(instance_names_of(survey, node)) >= {"etcd8", "etcd9"}
+    assert not any("quarantine" in name or "fleetrecover" in name for name in instance_names_of(survey, node))
 
 
 def test_only_a_unit_that_runs_the_container_by_name_recreates_it() -> None:
@@ -310,7 +310,7 @@ def test_only_a_unit_that_runs_the_container_by_name_recreates_it() -> None:
     [own] = node.containers
     cron = replace(CRON_SUPERVISOR, commands=unit.commands)
     with_cron = replace(node, starters=(cron,))
-    assert units_of(replace(survey, nodes=(with_cron, *survey.nodes[1:])), with_cron) == {}
+    assert units_starting_etcd(replace(survey, nodes=(with_cron, *survey.nodes[1:])), with_cron) == {}
     aside = replace(own, name="etcd.fleetrecover-r1")
     for container, starter, made in (
         (own, unit, True),
@@ -319,17 +319,17 @@ def test_only_a_unit_that_runs_the_container_by_name_recreates_it() -> None:
         (own, cron, False),
         (own, replace(unit, commands="docker start -a etcd"), False),
     ):
-        assert made_by_unit(replace(node, starters=(starter,)), container) is made
+        assert is_recreated_by_unit(replace(node, starters=(starter,)), container) is made
 
 
 def test_a_hold_on_another_node_does_not_hold_this_nodes_unit() -> None:
     survey = lost().survey()
     [first, second] = [step for step in first_plan(lost()).steps if isinstance(step, s.HoldUnit)][:2]
-    assert unheld(survey, survey.nodes[0], [second]) == {"etcd.service"}
-    assert unheld(survey, survey.nodes[0], [first, second]) == frozenset()
+    assert find_unblocked_units(survey, survey.nodes[0], [second]) == {"etcd.service"}
+    assert find_unblocked_units(survey, survey.nodes[0], [first, second]) == frozenset()
     held = with_supervisor(survey, 0, held_by="r-there")
     there = replace(second, paths=replace(second.paths, run="r-there"))
-    assert unheld(held, held.nodes[0], [replace(first, unit="x"), there]) == {"etcd.service"}
+    assert find_unblocked_units(held, held.nodes[0], [replace(first, unit="x"), there]) == {"etcd.service"}
 
 
 def test_the_unit_of_an_unreachable_host_is_neither_held_nor_released() -> None:
@@ -347,7 +347,7 @@ def around(*steps: s.Step, spared: set[str]) -> list[str]:
     """The names of the stages around one of these steps, and whose units are held."""
     survey = lost().survey()
     units = Units(survey, RUN, lambda node: (steps[0].paths, steps[0].data))
-    stages = units.around([s.stage("x", "X", [steps])], spared=frozenset(spared), alone=frozenset(), release=True)
+    stages = units.add_unit_steps([s.build_stage("x", "X", [steps])], spared=frozenset(spared), alone=frozenset(), release=True)
     first = next((part for part in stages if part is not None and part.name == HOLD), None)
     return sorted({step.node for step in first.steps}) if first else []
 
@@ -359,14 +359,14 @@ def test_a_unit_that_cannot_be_held_is_stopped_and_released_only_if_already_held
         one = with_supervisor(survey, 0, settings=settings)
         units = Units(one, RUN, lambda node: (base.paths, base.data))
         node = one.nodes[0]
-        assert [step.unit for step in units.hold(node) if isinstance(step, s.HoldUnit)] == given
-        back = units.release(node, waits=True, held={"n1"})
+        assert [step.unit for step in units.plan_block(node) if isinstance(step, s.HoldUnit)] == given
+        back = units.plan_unblock(node, waits=True, held={"n1"})
         assert [step.unit for step in back if isinstance(step, s.ReleaseUnit)] == given
-        assert [step.unit for step in units.stop(node, ())] == given
+        assert [step.unit for step in units.plan_stop(node, ())] == given
     held = with_supervisor(survey, 0, settings=False, held_by="r0")
     units = Units(held, RUN, lambda node: (base.paths, base.data))
-    assert units.release(held.nodes[0], waits=True) != []
-    assert list(units.stop(held.nodes[0], ())) != []
+    assert units.plan_unblock(held.nodes[0], waits=True) != []
+    assert list(units.plan_stop(held.nodes[0], ())) != []
 
 
 def test_stopping_a_unit_targets_only_its_own_containers() -> None:
@@ -376,8 +376,8 @@ def test_stopping_a_unit_targets_only_its_own_containers() -> None:
     first.others = [replace(first.container, id="beside", name="etcd-events")]
     survey, base = fleet.survey(), first_plan(lost()).steps[0]
     units = Units(survey, RUN, lambda node: (base.paths, base.data))
-    [step] = units.stop(survey.nodes[0], units.aside(survey.nodes[0]))
-    assert [(target.id, target.keep_as) for target in step.targets] == [("own1", base.paths.kept_name("etcd"))]
+    [step] = units.plan_stop(survey.nodes[0], units.fence_targets_on(survey.nodes[0]))
+    assert [(target.id, target.keep_as) for target in step.targets] == [("own1", base.paths.backup_container_name("etcd"))]
 
 
 def test_a_serving_members_unit_is_held_only_if_touched_and_none_if_nothing_is_touched() -> None:
@@ -395,14 +395,14 @@ def test_a_serving_members_unit_is_held_only_if_touched_and_none_if_nothing_is_t
 
 def test_a_unit_is_an_info_finding_and_a_leftover_hold_is_a_warning_with_commands() -> None:
     survey = lost().survey()
-    for told in manager_findings(survey):
+    for told in supervisor_findings(survey):
         assert (told.code, told.severity, "then releases it" in told.advice) == ("managed-by-unit", Severity.INFO, True)
     left = with_supervisor(survey, 0, held_by="r-gone", was_active=True, active=False)
-    [found] = [each for each in manager_findings(left) if each.code == UNIT_HELD]
+    [found] = [each for each in supervisor_findings(left) if each.code == UNIT_HELD]
     assert (found.node, found.severity) == ("n1", Severity.WARNING)
     assert "rm /etc/systemd/system/etcd.service.d/50-fleetrecover.conf" in found.advice
     assert "systemctl start etcd.service" in found.advice
-    [other] = [each for each in manager_findings(with_supervisor(left, 0, was_active=False)) if each.code == UNIT_HELD]
+    [other] = [each for each in supervisor_findings(with_supervisor(left, 0, was_active=False)) if each.code == UNIT_HELD]
     assert "systemctl start" not in other.advice
 
 
@@ -412,7 +412,7 @@ def test_a_unit_held_by_the_open_run_is_not_reported() -> None:
         fleet.do(part.steps)
     fleet.do(step for step in first_plan(fleet).steps if isinstance(step, s.OpenRun))
     assert plan.run == RUN
-    assert not any(each.code == UNIT_HELD for each in manager_findings(fleet.survey()))
+    assert not any(each.code == UNIT_HELD for each in supervisor_findings(fleet.survey()))
 
 
 def test_a_container_recreated_by_its_unit_does_not_change_the_confirmed_plan() -> None:
@@ -423,16 +423,16 @@ def test_a_container_recreated_by_its_unit_does_not_change_the_confirmed_plan() 
     anew = replace(third, containers=(replace(third.containers[0], id="anew"),))
     again = replace(survey, nodes=(*survey.nodes[:2], anew))
     fresh = make_plan(again, diagnose(again, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
-    assert differences(basis(survey, plan), basis(again, fresh)) == ()
+    assert describe_basis_changes(build_fingerprint_basis(survey, plan), build_fingerprint_basis(again, fresh)) == ()
     plain, other = (replace_starters(each) for each in (survey, again))
     one, two = (
         make_plan(each, diagnose(each, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
         for each in (plain, other)
     )
-    assert differences(basis(plain, one), basis(other, two)), "without a unit, another id is another container"
+    assert describe_basis_changes(build_fingerprint_basis(plain, one), build_fingerprint_basis(other, two)), "without a unit, another id is another container"
     free = with_supervisor(survey, 1, name="other.service")
     held = make_plan(free, diagnose(free, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
-    assert differences(basis(survey, plan), basis(free, held)), "which units are held is agreed to"
+    assert describe_basis_changes(build_fingerprint_basis(survey, plan), build_fingerprint_basis(free, held)), "which units are held is agreed to"
 
 
 def replace_starters(survey: Survey) -> Survey:
@@ -444,13 +444,13 @@ def replace_starters(survey: Survey) -> Survey:
 def test_unit_steps_describe_their_commands_and_a_release_has_a_timeout(unit: Unit) -> None:
     fleet = lost(unit)
     plan = first_plan(fleet)
-    said = {type(step).__name__: headline(step, fleet.survey().fleet) for step in plan.steps}
+    said = {type(step).__name__: headline_and_explanation(step, fleet.survey().fleet) for step in plan.steps}
     assert "block the unit" in said["HoldUnit"][0]
     assert "50-fleetrecover.conf" in " ".join(said["HoldUnit"][1].commands)
     assert "daemon-reload" in said["HoldUnit"][1].undo
     assert "systemctl stop etcd.service" in " ".join(said["StopUnit"][1].commands)
     assert ("recreates etcd" in said["ReleaseUnit"][0]) is unit.remakes
-    waits = [limit_of(step, fleet.survey().fleet) for step in plan.steps if isinstance(step, s.ReleaseUnit)]
+    waits = [step_time_limit(step, fleet.survey().fleet) for step in plan.steps if isinstance(step, s.ReleaseUnit)]
     assert all(limit is not None and limit > 200 for limit in waits)
 
 
@@ -459,7 +459,7 @@ def test_a_container_started_by_its_unit_does_not_count_as_started_by_the_run() 
         seen = fleet.survey()
         node, keep = seen.nodes[0], RunDir(RUN, f"/var/lib/etcd.fleetrecover/{RUN}", None)
         [own] = node.containers
-        assert u.started(seen, node, keep, replace(own, state="running")) is ours
+        assert u.is_started_since_run(seen, node, keep, replace(own, state="running")) is ours
 
 
 def test_an_inactive_unit_is_not_released_if_its_etcd_is_held_back() -> None:

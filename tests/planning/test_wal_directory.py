@@ -9,11 +9,11 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.run_data import moves
-from fleetrecover.diagnosis.advice import set_aside
+from fleetrecover.cluster.run_data import has_data_for_undo_to_move
+from fleetrecover.diagnosis.advice import format_rename_data_command
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.hosts import host_findings
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
@@ -50,8 +50,8 @@ def test_every_step_uses_the_separate_wal_directory() -> None:
     plan = plan_of(lost())
     assert {step.paths.wal for step in plan.steps} == {WAL}
     [reset] = [step for step in plan.steps if isinstance(step, s.Quarantine)]
-    booted = reset.paths.at("booted")
-    binds = {bind.split(":")[1]: bind.split(":")[0] for bind in container_spec(reset.spec).binds}
+    booted = reset.paths.path_of("booted")
+    binds = {bind.split(":")[1]: bind.split(":")[0] for bind in require_container_spec(reset.spec).binds}
     assert (binds["/wal/etcd"], binds["/var/lib/rancher/etcd"]) == (f"{booted}/member/wal", booted)
     for kind, said in (
         (s.KeepData, f"mv {WAL} {WAL}.fleetrecover/{RUN}/original"),
@@ -123,10 +123,10 @@ def test_a_joiner_whose_wal_directory_is_a_container_mount_is_left_out(
             node.container = None if node.name == bare else node.container
             continue
         assert node.container is not None
-        spec = container_spec(node.container.spec)
+        spec = require_container_spec(node.container.spec)
         binds = tuple(bind.replace("/fast:/wal", "/fast/etcd:/wal/etcd") for bind in spec.binds)
         spec = replace(spec, binds=binds, mount_points=())
-        node.container = replace(node.container, spec=spec, config=EtcdConfig.of(spec))
+        node.container = replace(node.container, spec=spec, config=EtcdConfig.from_spec(spec))
     plan = plan_of(fleet.survey())
     assert plan.survivor == "n1" and set(plan.joins) == {"n2", "n3"} - out
     assert {name for name, why in plan.left_out.items() if "cannot create a WAL in /wal/etcd" in why} == out
@@ -152,14 +152,14 @@ def test_a_full_wal_filesystem_is_reported() -> None:
 def test_an_undo_is_unfinished_while_the_wal_is_still_in_the_backup() -> None:
     [one, *_] = FakeFleet.broken(1, wal=True).survey().nodes
     keep = RunDir(RUN, "/k/r1", None)
-    assert not moves(one, keep) and moves(one, replace(keep, parted=True))
+    assert not has_data_for_undo_to_move(one, keep) and has_data_for_undo_to_move(one, replace(keep, parted=True))
     seen = Survey(FakeFleet.broken(1).survey().fleet, (replace(one, keeps=(replace(keep, parted=True),)),), "t")
-    assert u.remains(seen, RUN) == ["n1: its WAL is still in the backup of run r1"]
+    assert u.describe_undo_leftovers(seen, RUN) == ["n1: its WAL is still in the backup of run r1"]
 
 
 def test_the_manual_backup_command_moves_both_data_and_wal() -> None:
     [one, *_] = FakeFleet.broken(1, wal=True).survey().nodes
-    assert set_aside(one.data, "copy") == f"mv {DATA}/member {DATA}/member.copy && mv {WAL} {WAL}.copy"
+    assert format_rename_data_command(one.data, "copy") == f"mv {DATA}/member {DATA}/member.copy && mv {WAL} {WAL}.copy"
 
 
 def test_a_wal_directory_that_no_longer_matches_the_command_is_refused() -> None:

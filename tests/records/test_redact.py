@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.instances import describe_instance
+from fleetrecover.apply.instances import describe_instance_and_log
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.docker.spec import ContainerSpec
@@ -42,7 +42,7 @@ def make(tmp_path: Path) -> Driver:
 
 def test_secrets_in_a_container_log_are_masked(tmp_path: Path) -> None:
     """etcd logs every variable that begins with ETCD_ and that it does not know, with its value."""
-    told = describe_instance(make(tmp_path), "etcd1", "etcd")
+    told = describe_instance_and_log(make(tmp_path), "etcd1", "etcd")
     assert "unrecognized environment variable ETCD_ROOT_SECRET=***" in told
     assert SECRET not in told
 
@@ -51,7 +51,7 @@ def test_secrets_in_a_docker_error_are_masked(tmp_path: Path) -> None:
     applier = make(tmp_path)
     step = s.FinishRun("etcd1", RunPaths("/d.fleetrecover", "r1"), "/d")
     with pytest.raises(CommandFailed) as caught:
-        applier.act(step, Action(Command("start", "true")))
+        applier.run_action(step, Action(Command("start", "true")))
     assert SECRET not in caught.value.message + caught.value.stderr
     assert "***" in caught.value.message
     assert SECRET not in applier.journal.path.read_text()

@@ -11,9 +11,9 @@ from typing import Any
 import pytest
 
 from fleetrecover.cli import root
-from fleetrecover.cli.manpage import all_entries
-from fleetrecover.cli.root import program
-from fleetrecover.cli.subcommands.lab import status_document
+from fleetrecover.cli.manpage import list_manual_entries
+from fleetrecover.cli.root import build_click_group
+from fleetrecover.cli.subcommands.lab import lab_status_document
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.schedule import ScheduleStatus
 from fleetrecover.diagnosis.finding import Severity
@@ -29,7 +29,7 @@ from fleetrecover.lab.practice import Score
 from fleetrecover.records.documents import (
     diagnosis_document,
     error_document,
-    judgement_document,
+    verification_document,
     plan_document,
     report_document,
     survey_document,
@@ -38,11 +38,11 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.checks import clusters_document
 from fleetrecover.report.events import LinedEvents, Lines
-from fleetrecover.report.snapshots import pruned_document, saved_document, schedule_document
+from fleetrecover.report.snapshots import prune_result_document, save_result_document, schedule_document
 from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
-from fleetrecover.util.text import dumps
+from fleetrecover.util.text import dump_safe_json
 from tests.fakes.nodes import FakeFleet
 from tests.flows.builders import survey_with_private_names
 from tests.golden.standins import catalogue
@@ -53,7 +53,7 @@ from tests.worlds.outages import draw
 
 def shown(document: Any) -> Any:
     """As it is printed and read."""
-    return json.loads(dumps(document))
+    return json.loads(dump_safe_json(document))
 
 
 @pytest.mark.long
@@ -62,12 +62,12 @@ def test_json_of_generated_scenarios_matches_the_schemas() -> None:
     held += [SavedSurvey(FakeFleet.broken(3, wiped=2).survey()), SavedSurvey(survey_with_private_names())]
     plans = 0
     for each in held:
-        check("saved-survey", json.loads(offline.text_of(each)))
+        check("saved-survey", json.loads(offline.serialize_saved_survey(each)))
         check("survey", shown(survey_document(each.survey)))
         try:
-            found, told = offline.concluded(each, RecoverOptions())
+            found, told = offline.conclude_saved_survey(each, RecoverOptions())
             check("diagnose", shown(diagnosis_document(found, told.diagnosis)))
-            found, diagnosis, plan = offline.plan_of(each, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")
+            found, diagnosis, plan = offline.plan_from_saved_survey(each, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")
         except FleetRecoverError as error:
             check("error", shown(error_document(error)))
             continue
@@ -84,7 +84,7 @@ def test_recover_and_verify_json_matches_the_schemas() -> None:
         report = RecoveryReport("r1", "recovered", Remedy.RESET, None, 7, 8, told, 1.5, 2.5, outcomes, {"c": "away"})
         check("recover", shown(report_document(report)))
     rest = {"cluster": "prod", "verdict": Verdict.HEALTHY.value, "missing": [], "next": "Nothing to do."}
-    check("verify", shown(judgement_document(judgement) | rest))
+    check("verify", shown(verification_document(judgement) | rest))
 
 
 def test_the_programs_real_output_matches_the_schemas(
@@ -98,7 +98,7 @@ def test_the_programs_real_output_matches_the_schemas(
         journal.close()
     log = ["--log", "l.jsonl"]
     for words, name in ((["runs"], "runs"), (["support", "r1"], "support"), (["report", "nothing"], "error")):
-        root.run([*words, "--json", *log])
+        root.run_command_line([*words, "--json", *log])
         check(name, json.loads(capsys.readouterr().out))
     events = [json.loads(line) for line in (tmp_path / "l.jsonl").read_text().splitlines()]
     assert {each["event"] for each in events} == {"begin", "error", "end"}
@@ -115,10 +115,10 @@ class Quiet:
 
 def test_the_events_of_a_plan_match_the_schema(tmp_path: Path) -> None:
     found = FakeFleet.broken(3, wiped=2).survey()
-    plan = offline.plan_of(SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")[2]
+    plan = offline.plan_from_saved_survey(SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")[2]
     assert plan is not None
     lines = Lines(pytest.fail)
-    lines.to_file(tmp_path / "l")
+    lines.add_file(tmp_path / "l")
     events = LinedEvents(Quiet(), lines)
     for stage in plan.stages:
         events.stage_begins(stage)
@@ -179,7 +179,7 @@ def test_drill_lab_and_check_all_json_matches_the_schemas() -> None:
         check("score", shown(Score(7, "x", seconds, 9, 8, 0, ((20, "recover"),), ("members: 2",)).document))
     host = HostStatus("etcd1", "node1", "10.0.0.1", None, "cut", "docker", False, "power is off", False)
     hosts = (host, replace(host, answers=True), replace(host, answers=True, runtime="systemd"))
-    status = shown(status_document(LabStatus("lab", "/l", "/l/hosts.toml", "3.4.23", True, hosts)))
+    status = shown(lab_status_document(LabStatus("lab", "/l", "/l/hosts.toml", "3.4.23", True, hosts)))
     check("lab-status", status)
     assert [each["dockerd"] for each in status["hosts"]] == [False, True, False]
     rows = [ClusterRow("a.toml", "a", 3, 0, "healthy"), ClusterRow("b.toml", "", 0, 3, error="no cluster")]
@@ -192,9 +192,9 @@ def test_snapshot_json_matches_the_schemas() -> None:
     saved_one = SavedSnapshot(
         "sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, "/s/sn.zip"
     )
-    check("snapshot-save", shown(saved_document("prod", saved_one)))
+    check("snapshot-save", shown(save_result_document("prod", saved_one)))
     found = catalogue()
-    check("snapshot-prune", shown(pruned_document("prod", some(rows=found.rows[:1], kept=found.rows[1:]))))
+    check("snapshot-prune", shown(prune_result_document("prod", some(rows=found.rows[:1], kept=found.rows[1:]))))
     status = ScheduleStatus(True, "cron", 43200, 6, 0, 1.5, "good", "", None, "sn", 0, 2.0)
     rows = [
         some(node="n1", problem="", rolling=None, status=status),
@@ -205,7 +205,7 @@ def test_snapshot_json_matches_the_schemas() -> None:
 
 def test_every_document_has_its_schema() -> None:
     """By the name of the command, or of what it prints: a new `--json` is described, too."""
-    printed = {entry.path.replace(" ", "-") for entry in all_entries(program()) if entry.path}
+    printed = {entry.path.replace(" ", "-") for entry in list_manual_entries(build_click_group()) if entry.path}
     without = {"completion", "manual", "snapshot", "lab", "lab-up", "lab-down", "lab-ssh", "lab-break"}
     same = {"clean": "undo", "snapshot-schedule": "snapshot-status", "snapshot-unschedule": "snapshot-status"}
     there = {path.stem for path in HOME.glob("*.json")}

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.docker._passwords import find_script_passwords, find_container_passwords
-from fleetrecover.docker.argv import from_argv, masked, to_argv
+from fleetrecover.docker.argv import parse_docker_run_argv, mask_spec_secrets, build_docker_run_argv
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
-from fleetrecover.records.saved_plan import plan_text, read_plan
+from fleetrecover.records.saved_plan import format_plan_file, read_plan
 from fleetrecover.remote.credentials import Credentials, SecretKind
 from fleetrecover.report.events import Lines
 from fleetrecover.util._secrets import exempt_from_masking, register_secrets, redact_secrets
@@ -23,17 +23,17 @@ PASSWORD = "planted4c1d"
 
 @pytest.mark.parametrize("password", [PASSWORD, f'{PASSWORD}\'s "x"\\'])
 def test_a_known_password_is_in_no_journal_log_or_plan(tmp_path: Path, password: str) -> None:
-    Credentials().give(SecretKind.SUDO, password, source="test")
+    Credentials().set_secret(SecretKind.SUDO, password, source="test")
     fields = {
         "error": _("{node}: {reason}", node="n1", reason=f"bad {password}"),
         "deep": [{"script": f"login {shlex.quote(password)}", "json": json.dumps(password), "path": Path(password)}],
     }
     journal, log = Journal.open("prod", "r1", tmp_path), Lines(pytest.fail)
-    log.to_file(tmp_path / "log")
+    log.add_file(tmp_path / "log")
     journal.write("note", **fields)
     log.write("note", **fields)
     journal.close()
-    (tmp_path / "plan").write_text(plan_text({"run": "r1", "fingerprint": "f", "notes": [fields["error"]]}))
+    (tmp_path / "plan").write_text(format_plan_file({"run": "r1", "fingerprint": "f", "notes": [fields["error"]]}))
     for path in (journal.path, tmp_path / "log", tmp_path / "plan"):
         assert PASSWORD not in path.read_text()
     assert read_events(journal.path, translatable=True)[0]["error"] == "n1: bad ***"
@@ -82,15 +82,15 @@ def test_a_password_that_is_the_clusters_name_does_not_hide_that_name() -> None:
     ],
 )
 def test_a_password_is_masked_in_any_field_of_a_definition(options: list[str]) -> None:
-    spec = from_argv(["docker", "run", *options])
-    assert PASSWORD in " ".join(to_argv(spec))
-    assert PASSWORD not in repr(masked(spec))
+    spec = parse_docker_run_argv(["docker", "run", *options])
+    assert PASSWORD in " ".join(build_docker_run_argv(spec))
+    assert PASSWORD not in repr(mask_spec_secrets(spec))
 
 
 def test_names_and_addresses_are_not_taken_for_passwords() -> None:
     command = ("etcd", "--initial-cluster=keystone=https://a:2380", "--key-file=/k.pem", "--user", "1000:1000")
-    spec = from_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
-    assert masked(replace(spec, command=command)).command == command
+    spec = parse_docker_run_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
+    assert mask_spec_secrets(replace(spec, command=command)).command == command
     assert find_container_passwords(replace(spec, command=command)) == set()
 
 

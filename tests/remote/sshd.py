@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from pathlib import Path
 
-from fleetrecover.lab.system import all_pids
+from fleetrecover.lab.system import list_all_pids
 from fleetrecover.model import Fleet, Host, SshSettings
 
 SSHD = "/usr/sbin/sshd"
@@ -182,7 +182,7 @@ class Sshd:
         """Return the process numbers of the children that serve connections."""
         assert self.process is not None
         found = []
-        for pid in all_pids():
+        for pid in list_all_pids():
             with suppress(OSError):
                 fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
                 if int(fields[1]) == self.process.pid:

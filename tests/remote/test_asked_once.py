@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import settings
-from fleetrecover.remote.config.resolve import Query, Resolved, ask_client
+from fleetrecover.remote.config.resolve import Query, Resolved, query_ssh_config
 from fleetrecover.remote.config.settings import TargetResolver
 
 HOSTS = ("10.0.0.11", "10.0.0.12", "etcd-3.example.org", "etcd4")
@@ -36,7 +36,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
 
     def ask(client: str, config: str | None, query: Query) -> Resolved:
         names.append(query.host)
-        return ask_client(client, config, query)
+        return query_ssh_config(client, config, query)
 
     monkeypatch.setattr(settings, "query_ssh_config", ask)
     return names
@@ -56,18 +56,18 @@ def test_a_shared_ssh_config_lookup_equals_per_host_lookups(
     path = config(tmp_path, text)
     fleet = Fleet("c", tuple(Host(f"h{number}", name) for number, name in enumerate((*HOSTS, *ODD))))
     ours = TargetResolver(fleet, config=path)
-    found = [ours.target(host) for host in fleet.hosts]
+    found = [ours.resolve_target(host) for host in fleet.hosts]
     if text in ALIKE.values():
         assert asked == ["host", *ODD]
     else:
         assert set(HOSTS) <= set(asked)
     monkeypatch.setattr("fleetrecover.remote.config.parser.is_same_for_all_hosts", lambda _: False)
     each = TargetResolver(fleet, config=path)
-    assert found == [each.target(host) for host in fleet.hosts]
+    assert found == [each.resolve_target(host) for host in fleet.hosts]
 
 
 def test_an_ssh_config_error_names_the_host_and_line(tmp_path: Path) -> None:
     path = config(tmp_path, "Port many\n")
     fleet = Fleet("c", (Host("h", HOSTS[0]),))
     with pytest.raises(Exception, match=r"10\.0\.0\.11: ssh rejects its configuration: .*line 1"):
-        TargetResolver(fleet, config=path).target(fleet.hosts[0])
+        TargetResolver(fleet, config=path).resolve_target(fleet.hosts[0])

@@ -17,15 +17,15 @@ from fleetrecover import bounds
 from fleetrecover.errors import CommandFailed, HostKeyProblem, LoginFailed, OutcomeUnknown, SudoFailed, Unreachable
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport
-from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayPipe, client_argv
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.bulk import SMALL, BulkUnavailable, ProcessWire, RelayPipe, build_ssh_argv
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.sshd import PLAIN_USER, Sshd
 from tests.remote.test_script import left, running
 
 lab = pytest.mark.lab
-needs_client = pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+needs_client = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 PAYLOAD = os.urandom(1 << 20) * 12
 HASH = hashlib.sha256(PAYLOAD).hexdigest()
 
@@ -59,7 +59,7 @@ def options(argv: list[str]) -> list[str]:
 
 
 def test_the_ssh_command_is_strict_and_ignores_the_users_config() -> None:
-    argv = client_argv("ssh", target(keys=(Path("/k"),), only_keys=True), 10, "sudo", "-n", "sh")
+    argv = build_ssh_argv("ssh", target(keys=(Path("/k"),), only_keys=True), 10, "sudo", "-n", "sh")
     assert argv[:3] == ["ssh", "-F", "/dev/null"]
     assert argv[-5:] == ["--", "10.0.0.1", "sudo", "-n", "sh"]
     assert {
@@ -81,7 +81,7 @@ def test_the_ssh_command_is_strict_and_ignores_the_users_config() -> None:
 def test_every_gateway_in_a_chain_is_as_strict() -> None:
     first = target(label="gateway one", address="one", known_as="one", port=2201)
     second = target(label="gateway two", address="two", known_as="alias", gateway=first)
-    argv = client_argv("ssh", target(gateway=second, address="fd00::1"), 10, "sh")
+    argv = build_ssh_argv("ssh", target(gateway=second, address="fd00::1"), 10, "sh")
     for host, forward in (("two", "[fd00::1]:22"), ("one", "two:22")):
         proxy = next(o for o in options(argv) if o.startswith("ProxyCommand="))
         argv = shlex.split(proxy.removeprefix("ProxyCommand=").replace("%%", "%"))
@@ -93,12 +93,12 @@ def test_every_gateway_in_a_chain_is_as_strict() -> None:
 
 
 def test_percent_signs_and_spaces_in_paths_are_literal() -> None:
-    argv = client_argv("ssh", target(known_hosts=(Path("/a b/%h"), Path("/c"))), 10, "sh")
+    argv = build_ssh_argv("ssh", target(known_hosts=(Path("/a b/%h"), Path("/c"))), 10, "sh")
     assert 'UserKnownHostsFile="/a b/%%h" "/c"' in options(argv)
 
 
 def test_without_known_hosts_nothing_is_trusted() -> None:
-    assert "UserKnownHostsFile=/dev/null" in options(client_argv("ssh", target(known_hosts=()), 10, "sh"))
+    assert "UserKnownHostsFile=/dev/null" in options(build_ssh_argv("ssh", target(known_hosts=()), 10, "sh"))
 
 
 def test_a_missing_ssh_client_makes_bulk_transfer_unavailable() -> None:
@@ -287,7 +287,7 @@ def test_a_failed_pipe_source_raises_instead_of_ending_the_stream() -> None:
     pipe = RelayPipe()
     pipe.write(b"half")
     assert pipe.read() == b"half"
-    pipe.end(failed=True)
+    pipe.close_writer(failed=True)
     with pytest.raises(BrokenPipeError):
         pipe.read()
 
@@ -296,13 +296,13 @@ def test_all_of_a_good_source_is_read() -> None:
     pipe = RelayPipe()
     pipe.write(b"one")
     pipe.write(b"two")
-    pipe.end(failed=False)
+    pipe.close_writer(failed=False)
     assert [pipe.read(), pipe.read(), pipe.read()] == [b"one", b"two", b""]
 
 
 def test_writing_to_a_pipe_without_a_reader_raises() -> None:
     pipe = RelayPipe(depth=1)
     pipe.write(b"x")
-    pipe.leave()
+    pipe.close_reader()
     with pytest.raises(BrokenPipeError):
         pipe.write(b"y")

@@ -33,7 +33,7 @@ from fleetrecover.errors import (
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import SshTransport, fan_out
 from fleetrecover.remote.carrier import Carrier
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.openssh import OpenSshTransport
 from fleetrecover.remote.reach import NotReady, _NoGreeting
@@ -73,7 +73,7 @@ def kind(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> Non
     So is a connection that was `begun` before anything was asked.
     """
     if request.param == "openssh":
-        if not find_client():
+        if not find_ssh_client():
             pytest.skip("needs the ssh client")
         name = request.node.originalname
         if name in PARAMIKO_ONLY:
@@ -91,7 +91,7 @@ def transport(fleet: Fleet, config: str = "none", **options: object) -> Iterator
     else:
         carrier = SshTransport(fleet, settings=settings, bulk_client="", **options)  # type: ignore[arg-type]
     if isinstance(carrier, SshTransport) and _KIND == "begun":
-        carrier.begin(fleet.hosts)
+        carrier.connect_in_background(fleet.hosts)
     try:
         yield carrier
     finally:

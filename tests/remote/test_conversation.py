@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import bounds
-from fleetrecover.commands.login_shell import SUDO, RootAccess, through_engine
+from fleetrecover.commands.login_shell import SUDO, RootAccess, root_shell_via_engine
 from fleetrecover.errors import LoginFailed, OutcomeUnknown, SudoHangs, TooMuch, Unreachable
 from fleetrecover.limits import KILL_GRACE, NO_SIGN, SILENCE
 from fleetrecover.model import Command, Result
@@ -141,7 +141,7 @@ def test_a_hanging_sudo_has_its_own_error() -> None:
 class TestEngine:
     """Root's shell through the container engine: what is said when that is not there, or goes away."""
 
-    SHELL = through_engine("docker", RootAccess(image="sha256:" + "a" * 64, nsenter="/usr/bin/nsenter"))
+    SHELL = root_shell_via_engine("docker", RootAccess(image="sha256:" + "a" * 64, nsenter="/usr/bin/nsenter"))
 
     def ended(self, *turns: list[Said], status: int) -> FakeWire:
         wire = FakeWire(*turns, end=True)

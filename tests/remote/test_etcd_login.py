@@ -128,7 +128,7 @@ def test_a_rejected_password_is_an_input_error(tmp_path):
         tmp_path, "echo 'etcdserver: authentication failed, invalid user ID or password' >&2; exit 1"
     )
     with pytest.raises(InputError, match="n1: etcd rejected the password of user root"):
-        transport.batch(HOST, [ctl_of("docker").health().command])
+        transport.batch(HOST, [ctl_of("docker").query_health().command])
 
 
 @pytest.mark.parametrize("kind", ["upload", "download", "relay"])

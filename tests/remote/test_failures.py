@@ -11,7 +11,7 @@ import pytest
 from fleetrecover.errors import HostKeyProblem, InputError
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.remote import SshTransport, failures
-from fleetrecover.remote.config.resolve import Query, find_client
+from fleetrecover.remote.config.resolve import Query, find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import KnownKeysOnly
 from fleetrecover.remote.failures import ShownKey
@@ -49,7 +49,7 @@ class Server:
 
 
 def test_a_different_host_key_of_the_same_type_is_reported_as_changed() -> None:
-    error = failures.unknown_key(target(), SHOWN, Trust(keys=(key("ssh-ed25519"), key("ssh-rsa"))))
+    error = failures.untrusted_host_key_error(target(), SHOWN, Trust(keys=(key("ssh-ed25519"), key("ssh-rsa"))))
     assert "has changed" in error.message
     assert "man-in-the-middle" in str(error.hint)
     assert "`ssh-keygen -R '[10.0.0.1]:2222' -f /kh`" in str(error.hint)
@@ -58,7 +58,7 @@ def test_a_different_host_key_of_the_same_type_is_reported_as_changed() -> None:
 @pytest.mark.parametrize("kind", ["ssh-rsa", "ecdsa-sha2-nistp256", "sk-ssh-ed25519@openssh.com"])
 def test_a_host_key_of_another_type_is_not_reported_as_changed(kind: str) -> None:
     """It proves nothing: neither that it is the host, nor that somebody is in the middle; and no line is to be removed."""
-    error = failures.unknown_key(target(), SHOWN, Trust(keys=(key(kind),)))
+    error = failures.untrusted_host_key_error(target(), SHOWN, Trust(keys=(key(kind),)))
     assert "only keys of another type" in error.message
     assert f"{kind} (/kh, line 3)" in error.message
     assert "cannot be verified" in error.message
@@ -70,29 +70,29 @@ def test_a_host_key_of_another_type_is_not_reported_as_changed(kind: str) -> Non
 
 
 def test_the_hint_for_an_ecdsa_host_names_its_key_file() -> None:
-    error = failures.unknown_key(target(), ShownKey("ecdsa-sha2-nistp256", "SHA256:x"), Trust(keys=(key("ssh-rsa"),)))
+    error = failures.untrusted_host_key_error(target(), ShownKey("ecdsa-sha2-nistp256", "SHA256:x"), Trust(keys=(key("ssh-rsa"),)))
     assert "ssh_host_ecdsa_key.pub" in str(error.hint)
 
 
 def test_a_sha1_only_rsa_host_key_suggests_the_openssh_client() -> None:
     """OpenSSH 6.6 to 7.1: the known key is right, and the library cannot check it."""
     trust = Trust(keys=(key("ssh-rsa"),))
-    error = failures.unknown_key(target(), SHOWN, trust, ["ssh-rsa", "ssh-ed25519"])
+    error = failures.untrusted_host_key_error(target(), SHOWN, trust, ["ssh-rsa", "ssh-ed25519"])
     assert "SHA-1 only, as OpenSSH before 7.2 does" in error.message
     assert 'client = "openssh"' in str(error.hint)
     assert "`HostKeyAlgorithms +ssh-rsa` under `Host node-1`" in str(error.hint)
-    newer = failures.unknown_key(target(), SHOWN, trust, ["rsa-sha2-512", "ssh-rsa", "ssh-ed25519"])
+    newer = failures.untrusted_host_key_error(target(), SHOWN, trust, ["rsa-sha2-512", "ssh-rsa", "ssh-ed25519"])
     assert "SHA-1" not in newer.message
 
 
 def test_revocation_takes_precedence_over_other_host_key_errors() -> None:
     blob = b"shown"
     trust = Trust(keys=(HostKey("ssh-ed25519", blob, "/kh, line 1"),), revoked=(key("ssh-ed25519", blob, 9),))
-    assert "is revoked (/kh, line 9)" in failures.unknown_key(target(), SHOWN, trust).message
+    assert "is revoked (/kh, line 9)" in failures.untrusted_host_key_error(target(), SHOWN, trust).message
 
 
 def test_an_unknown_host_key_is_reported_with_its_fingerprint() -> None:
-    error = failures.unknown_key(target(), SHOWN, Trust())
+    error = failures.untrusted_host_key_error(target(), SHOWN, Trust())
     assert f"its host key ssh-ed25519 {SHOWN.fingerprint} is not in /kh" in error.message
 
 
@@ -116,21 +116,21 @@ def test_servers_that_accept_only_sha1_rsa_signatures_are_detected(
     version: str, algorithms: bytes, only_sha1: str
 ) -> None:
     extensions = {"server-sig-algs": algorithms} if algorithms else {}
-    assert failures.signs_with_sha1_only(Server(version, extensions)) == only_sha1
+    assert failures.describe_sha1_only_server(Server(version, extensions)) == only_sha1
 
 
 def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
-    error = failures.login_failed(target(), ["/k"], "no key was accepted", rsa_refused=True, only_sha1="OpenSSH_6.6")
+    error = failures.login_failed_error(target(), ["/k"], "no key was accepted", rsa_refused=True, only_sha1="OpenSSH_6.6")
     assert "OpenSSH_6.6 accepts RSA keys only with SHA-1 signatures, which Paramiko does not support" in error.message
     assert "`PubkeyAcceptedAlgorithms +ssh-rsa`" in str(error.hint)
-    maybe = failures.login_failed(target(), ["/k"], "no key was accepted", rsa_refused=True)
+    maybe = failures.login_failed_error(target(), ["/k"], "no key was accepted", rsa_refused=True)
     assert "SHA-1" not in maybe.message
     assert "older than OpenSSH 7.2" in str(maybe.hint)
-    assert "SHA-1" not in str(failures.login_failed(target(), ["/k"]).hint)
+    assert "SHA-1" not in str(failures.login_failed_error(target(), ["/k"]).hint)
 
 
 def test_login_keys_that_could_not_be_offered_are_listed() -> None:
-    error = failures.login_failed(target(), [], passed_over=["/k: there is no such file"])
+    error = failures.login_failed_error(target(), [], passed_over=["/k: there is no such file"])
     assert "Tried no keys; not offered: /k: there is no such file" in error.message
 
 
@@ -145,7 +145,7 @@ def test_login_keys_that_could_not_be_offered_are_listed() -> None:
 )
 def test_incompatible_algorithms_are_named(said: str, part: str, offer: list[str], line: str) -> None:
     server = Server("SSH-2.0-OpenSSH_6.6.1", offered={part: [*offer, "kex-strict-s-v00@openssh.com"]})
-    error = failures.incompatible(target(), Exception(f"Incompatible ssh peer ({said})"), server)
+    error = failures.no_common_algorithm_error(target(), Exception(f"Incompatible ssh peer ({said})"), server)
     assert error.message.endswith(f"It offers {', '.join(offer)}")
     assert "OpenSSH_6.6.1 at 10.0.0.1" in error.message
     assert f"`{line} +{','.join(offer)}`" in str(error.hint)
@@ -154,7 +154,7 @@ def test_incompatible_algorithms_are_named(said: str, part: str, offer: list[str
 
 def test_a_server_banner_cannot_inject_terminal_escapes() -> None:
     server = Server("SSH-2.0-\x1b[31mOpenSSH" + "x" * 500, offered={"kex_algo_list": ["a"]})
-    message = failures.incompatible(target(), Exception("no acceptable kex"), server).message
+    message = failures.no_common_algorithm_error(target(), Exception("no acceptable kex"), server).message
     assert "\x1b" not in message
     assert len(message) < 300
 
@@ -165,18 +165,18 @@ def test_a_server_banner_cannot_inject_terminal_escapes() -> None:
 @pytest.mark.parametrize("words", ["BindInterface eth1", "ProxyUseFdpass yes"])
 def test_an_option_that_paramiko_lacks_is_refused_by_name(words: str) -> None:
     with pytest.raises(InputError, match=words) as caught:
-        failures.refuse_beyond_us(target(beyond_us=(words,)))
+        failures.refuse_openssh_only_settings(target(beyond_us=(words,)))
     assert 'client = "openssh"' in str(caught.value.hint)
 
 
 def test_a_failed_login_with_a_pkcs11_provider_suggests_ssh_add() -> None:
-    failures.refuse_beyond_us(target(beyond_us=("PKCS11Provider /lib/p.so",)))
-    error = failures.login_failed(target(beyond_us=("PKCS11Provider /lib/p.so",)), [])
+    failures.refuse_openssh_only_settings(target(beyond_us=("PKCS11Provider /lib/p.so",)))
+    error = failures.login_failed_error(target(beyond_us=("PKCS11Provider /lib/p.so",)), [])
     assert "`ssh-add -s /lib/p.so`" in str(error.hint)
 
 
 def test_a_failed_proxy_command_is_reported_with_its_output() -> None:
-    error = failures.unreachable(target(proxy_command="nc h 1"), EOFError(), 5, "line one\nno route")
+    error = failures.unreachable_error(target(proxy_command="nc h 1"), EOFError(), 5, "line one\nno route")
     assert "ProxyCommand failed to connect: no route" in error.message
     assert "`fleetrecover hosts`" in str(error.hint)
     assert "nc h 1" not in f"{error.message} {error.hint}", "a ProxyCommand may have a password in it"
@@ -210,7 +210,7 @@ def test_only_a_key_that_is_known_is_accepted(known: str) -> None:
         policy.missing_host_key(_Client(), "h", shown)
 
 
-@pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("line", ["BindInterface lo", "ProxyUseFdpass yes"])
 def test_an_unsupported_option_is_refused_before_connecting(tmp_path: Path, line: str) -> None:
     (tmp_path / "config").write_text(f"Host gate\n  {line}\n")
@@ -222,12 +222,12 @@ def test_an_unsupported_option_is_refused_before_connecting(tmp_path: Path, line
 
 
 def test_an_alias_is_looked_up_without_a_port() -> None:
-    assert target(alias="me", known_as="me").known_port == 22
-    assert target().known_port == 2222
+    assert target(alias="me", known_as="me").known_hosts_port == 22
+    assert target().known_hosts_port == 2222
 
 
 def test_a_dns_timeout_is_not_reported_as_a_connection_timeout() -> None:
-    lookup = failures.unreachable(target(), LookupTimeout("the DNS lookup of node-1 timed out after 10 s"), 10)
-    connection = failures.unreachable(target(), TimeoutError("resolved, but silent"), 10)
+    lookup = failures.unreachable_error(target(), LookupTimeout("the DNS lookup of node-1 timed out after 10 s"), 10)
+    connection = failures.unreachable_error(target(), TimeoutError("resolved, but silent"), 10)
     assert lookup.message == "etcd1: the DNS lookup of node-1 timed out after 10 s"
     assert connection.message == "etcd1: 10.0.0.1 port 2222 timed out after 10 s"

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.remote.known_hosts import KnownHosts, Trust, fingerprint, lookup_name
+from fleetrecover.remote.known_hosts import KnownHosts, Trust, fingerprint, format_known_hosts_name
 
 
 def blob(seed: int, kind: str = "ssh-ed25519") -> bytes:
@@ -28,8 +28,8 @@ def hashed(name: str) -> str:
 
 def trust(text: str, host: str, port: int = 22) -> Trust:
     known = KnownHosts()
-    known.add(text, "kh")
-    return known.trust(host, port)
+    known.add_lines(text, "kh")
+    return known.find_host_keys(host, port)
 
 
 @pytest.mark.parametrize(
@@ -80,15 +80,15 @@ def test_keys_listed_for_a_port_override_those_of_the_bare_hostname() -> None:
 def test_several_keys_of_one_kind_are_all_good() -> None:
     both = trust(line("etcd1", 1) + line("etcd1", 2), "etcd1")
     assert both.accepts(blob(1)) and both.accepts(blob(2))
-    assert both.kinds == ("ssh-ed25519",)
+    assert both.key_types == ("ssh-ed25519",)
 
 
 @pytest.mark.parametrize("where", ["*", "etcd1", "10.0.0.1,etcd?"])
 def test_a_revoked_key_is_never_accepted(where: str) -> None:
     found = trust(line("etcd1", 1) + line(where, 1, marker="@revoked"), "etcd1")
     assert not found.accepts(blob(1))
-    assert found.revocation(blob(1)) is not None
-    assert found.revocation(blob(1)).place == "kh, line 2"  # type: ignore[union-attr]
+    assert found.find_revocation(blob(1)) is not None
+    assert found.find_revocation(blob(1)).place == "kh, line 2"  # type: ignore[union-attr]
 
 
 def test_a_key_revoked_for_the_bare_name_is_revoked_at_every_port() -> None:
@@ -122,12 +122,12 @@ def test_a_malformed_line_is_ignored(text: str) -> None:
 def test_files_that_are_not_there_are_empty(tmp_path: Path) -> None:
     (tmp_path / "kh").write_text(line("etcd1", 1))
     known = KnownHosts.load([tmp_path / "none", tmp_path / "kh"])
-    assert known.trust("etcd1", 22).accepts(blob(1))
+    assert known.find_host_keys("etcd1", 22).accepts(blob(1))
 
 
 def test_known_key_types_are_listed_in_file_order() -> None:
     text = line("e", 1, kind="ssh-rsa") + line("e", 1, kind="ssh-ed25519") + line("e", 2, kind="ssh-rsa")
-    assert trust(text, "e").kinds == ("ssh-rsa", "ssh-ed25519")
+    assert trust(text, "e").key_types == ("ssh-rsa", "ssh-ed25519")
 
 
 @pytest.mark.skipif(shutil.which("ssh-keygen") is None, reason="needs ssh-keygen")
@@ -142,9 +142,9 @@ def test_hashed_names_and_fingerprints_match_ssh_keygen(tmp_path: Path) -> None:
     known = KnownHosts.load([path])
     wanted = base64.b64decode(encoded)
     for host, port in (("etcd1", 22), ("10.0.0.1", 22), ("10.0.0.2", 2222)):
-        assert known.trust(host, port).accepts(wanted)
-        subprocess.run(["ssh-keygen", "-F", lookup_name(host, port), "-f", path], check=True, capture_output=True)
-    assert not known.trust("10.0.0.2", 22).accepts(wanted)
+        assert known.find_host_keys(host, port).accepts(wanted)
+        subprocess.run(["ssh-keygen", "-F", format_known_hosts_name(host, port), "-f", path], check=True, capture_output=True)
+    assert not known.find_host_keys("10.0.0.2", 22).accepts(wanted)
     shown = subprocess.run(
         ["ssh-keygen", "-lf", tmp_path / "key.pub"], check=True, capture_output=True, text=True
     ).stdout

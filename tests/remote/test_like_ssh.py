@@ -16,14 +16,14 @@ import pytest
 from fleetrecover.errors import RemoteError
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote.carrier import Carrier
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
 from fleetrecover.remote.connection import SshTransport
 from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.agents import EcdsaToken, Ed25519Token, HardwareAgent, real_agent
 from tests.remote.sshd import Sshd, make_key, public
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge")]
+pytestmark = [pytest.mark.lab, pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge")]
 
 RELAY = """
 import os, socket, sys, threading

@@ -24,7 +24,7 @@ class Node:
         self.asked: list[str] = []
 
     def __call__(self, host: Host, command: Command, shell: LoginShell) -> Result:
-        assert bool(shell.engine) == (command.name == "is-root")
+        assert bool(shell.engine_cli) == (command.name == "is-root")
         self.asked.append(command.name)
         answer = self.answers[command.name]
         if isinstance(answer, Exception):
@@ -35,13 +35,13 @@ class Node:
 def shells(node: Node, user: str = "op", *, sudo: bool = False, **etcd: str) -> Callable[[], LoginShell]:
     fleet = Fleet("prod", (HOST,), SshSettings(sudo=sudo), EtcdSettings(**etcd))
     found = LoginShells(fleet, lambda _: user, node)
-    return lambda: found.of(HOST)
+    return lambda: found.choose_shell(HOST)
 
 
 def test_a_docker_group_login_becomes_root_through_docker_and_is_probed_once() -> None:
     node = Node()
     shell = shells(node)
-    assert shell().engine == "docker"
+    assert shell().engine_cli == "docker"
     assert shell() is shell()
     assert node.asked == ["engine-offer", "is-root"]
 
@@ -79,9 +79,9 @@ def test_a_missing_nsenter_is_recorded_in_the_shell_and_probed_once() -> None:
 def test_a_stopped_docker_is_probed_again() -> None:
     node = Node(b"problem=engine\n")
     shell = shells(node)
-    assert shell().engine == ""
+    assert shell().engine_cli == ""
     node.answers["engine-offer"] = OFFER
-    assert shell().engine == "docker"
+    assert shell().engine_cli == "docker"
 
 
 @pytest.mark.parametrize("root", [b"", LoginFailed("etcd1", "authorization denied by plugin"), b"root=0\n"])

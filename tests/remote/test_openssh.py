@@ -24,16 +24,16 @@ from fleetrecover.errors import (
 )
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import fan_out, open_transport
-from fleetrecover.remote.config.resolve import Query, find_client
+from fleetrecover.remote.config.resolve import Query, find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import SshTransport
-from fleetrecover.remote.openssh import STRICT, OpenSshTransport, master_argv, session_argv, socket_directory
-from fleetrecover.remote.openssh_errors import explain
+from fleetrecover.remote.openssh import STRICT, OpenSshTransport, build_master_argv, build_session_argv, make_socket_directory
+from fleetrecover.remote.openssh_errors import parse_ssh_error
 from tests.remote.sshd import Sshd, make_key, public
 from tests.remote.test_script import running
 
 lab = pytest.mark.lab
-needs_client = pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+needs_client = pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 HELLO = Command("hello", "echo hello")
 
 
@@ -63,7 +63,7 @@ def first(argv: list[str], keyword: str) -> str:
 
 
 def test_strict_options_of_the_control_master_override_the_ssh_config() -> None:
-    argv = master_argv("ssh", "/cfg", target(), Path("/d/0"), "", 10)
+    argv = build_master_argv("ssh", "/cfg", target(), Path("/d/0"), "", 10)
     assert argv[:5] == ["ssh", "-F", "/cfg", "-N", "-T"]
     assert argv[-6:] == ["-l", "root", "-p", "22", "--", "etcd1"]
     assert set(STRICT) <= set(options(argv))
@@ -92,7 +92,7 @@ def test_strict_options_of_the_control_master_override_the_ssh_config() -> None:
 
 def test_inventory_settings_override_the_ssh_config() -> None:
     found = target(keys=(Path("/k y"),), own_keys=True, must_load=True, own_known_hosts=True)
-    argv = master_argv("ssh", None, found, Path("/d/0"), "", 10)
+    argv = build_master_argv("ssh", None, found, Path("/d/0"), "", 10)
     assert "-F" not in argv
     assert first(argv, "IdentityFile") == '"/k y"'
     assert first(argv, "IdentitiesOnly") == "yes"
@@ -101,17 +101,17 @@ def test_inventory_settings_override_the_ssh_config() -> None:
 
 
 def test_a_proxy_command_of_the_configuration_is_left_to_ssh() -> None:
-    argv = master_argv("ssh", None, target(proxy_command="nc 10.0.0.1 22"), Path("/d/0"), "", 10)
+    argv = build_master_argv("ssh", None, target(proxy_command="nc 10.0.0.1 22"), Path("/d/0"), "", 10)
     assert not any(each.startswith("Proxy") for each in options(argv))
 
 
 def test_a_session_can_make_no_connection_of_its_own() -> None:
-    argv = session_argv("ssh", target(), Path("/d/0"), "sudo", "-n", "sh")
+    argv = build_session_argv("ssh", target(), Path("/d/0"), "sudo", "-n", "sh")
     assert argv[:3] == ["ssh", "-F", "/dev/null"]
     assert first(argv, "ProxyCommand") == "exit 255"
     assert first(argv, "ControlMaster") == "no"
     assert argv[-5:] == ["--", "10.0.0.1", "sudo", "-n", "sh"]
-    forward = session_argv("ssh", target(), Path("/d/0"), forward="10.0.0.9:22")
+    forward = build_session_argv("ssh", target(), Path("/d/0"), forward="10.0.0.9:22")
     assert forward[forward.index("-W") + 1] == "10.0.0.9:22"
     assert forward[-2:] == ["--", "10.0.0.1"]
 
@@ -120,7 +120,7 @@ def test_control_sockets_are_private_and_have_short_paths(tmp_path: Path, monkey
     for base in (tmp_path, tmp_path / ("d" * 100)):
         base.mkdir(exist_ok=True)
         monkeypatch.setattr("tempfile.tempdir", str(base))
-        found = socket_directory()
+        found = make_socket_directory()
         assert stat.S_IMODE(found.stat().st_mode) == 0o700
         assert len(str(found)) < 90
         found.rmdir()
@@ -135,7 +135,7 @@ def test_a_missing_ssh_client_is_an_input_error(monkeypatch: pytest.MonkeyPatch)
 def test_the_inventory_selects_the_ssh_client(monkeypatch: pytest.MonkeyPatch) -> None:
     hosts = (Host("a", "b"),)
     assert isinstance(open_transport(Fleet("t", hosts)), SshTransport)
-    if find_client():
+    if find_ssh_client():
         assert isinstance(open_transport(Fleet("t", hosts, SshSettings(client="openssh"))), OpenSshTransport)
 
 
@@ -160,7 +160,7 @@ def test_the_inventory_selects_the_ssh_client(monkeypatch: pytest.MonkeyPatch) -
     ],
 )
 def test_ssh_messages_are_mapped_to_error_types(said: str, kind: type[RemoteError], words: str) -> None:
-    error = explain(target(), said, 10)
+    error = parse_ssh_error(target(), said, 10)
     assert type(error) is kind
     assert words in error.message
     assert error.hint
@@ -174,7 +174,7 @@ def test_old_algorithms_are_named_with_the_line_to_write() -> None:
         "cipher": "Ciphers",
         "MAC": "MACs",
     }.items():
-        assert f"`{option} +x-sha1` under `Host etcd1`" in str(explain(target(), said.format(what), 10).hint)
+        assert f"`{option} +x-sha1` under `Host etcd1`" in str(parse_ssh_error(target(), said.format(what), 10).hint)
 
 
 # --- against a real sshd

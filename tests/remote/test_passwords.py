@@ -19,7 +19,7 @@ from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import READ_POLICY, SshTransport, fan_out
 from fleetrecover.remote.bulk import SMALL
 from fleetrecover.remote.config.settings import TargetResolver
-from fleetrecover.remote.conversation import sudo_failed
+from fleetrecover.remote.conversation import sudo_failed_error
 from fleetrecover.remote.credentials import Credentials
 from fleetrecover.remote.openssh import OpenSshTransport
 from fleetrecover.remote.reach import NotReady
@@ -70,7 +70,7 @@ def connect(request, tmp_path, monkeypatch):
         hosts = tuple(Host(f"etcd{n}", "127.0.0.1", port=server.port) for n, server in enumerate(servers, 1))
         fleet = Fleet("t", hosts, SshSettings(**{"user": PASSWORD_USER, "known_hosts": known_hosts, **ssh}))
         credentials = Credentials(operator)
-        credentials.take_from(dict(environment))
+        credentials.take_from_environment(dict(environment))
         settings = TargetResolver(fleet, config=str(tmp_path / "config"))
         with request.param(fleet, settings=settings, credentials=credentials) as transport:
             yield hosts, transport
@@ -172,7 +172,7 @@ def test_a_server_that_turns_the_address_away_is_quoted(connect):
 
 
 def test_the_refusal_of_sudo_rs_names_a_locked_account_and_not_sudoers():
-    error = sudo_failed("etcd1", "pat", "sudo-rs: maximum 3 incorrect authentication attempts")
+    error = sudo_failed_error("etcd1", "pat", "sudo-rs: maximum 3 incorrect authentication attempts")
     assert "may be locked" in error.hint and "sudoers" not in error.hint
 
 

@@ -10,9 +10,9 @@ from fleetrecover import limits
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.model import Command, Fleet, Host, SshSettings
 from fleetrecover.remote import failures, open_transport
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
-from fleetrecover.remote.reach import Reach, is_alive
+from fleetrecover.remote.reach import Reach, proves_host_is_up
 from fleetrecover.survey.collect import take_survey
 from tests.remote.sshd import PAM, make_key
 
@@ -61,13 +61,13 @@ def test_a_server_that_cannot_be_used_is_alive(make_sshd, client, setting):
 
 def test_an_answer_of_the_port_shows_life_unless_it_may_be_a_tunnels():
     host = Host("etcd1", "10.0.0.1")
-    direct = TargetResolver(Fleet("prod", (host,)), config="none", client="").target(host)
-    assert [is_alive(direct, reach) for reach in Reach] == [False, True, True, True, True]
+    direct = TargetResolver(Fleet("prod", (host,)), config="none", client="").resolve_target(host)
+    assert [proves_host_is_up(direct, reach) for reach in Reach] == [False, True, True, True, True]
     for tunnel in (replace(direct, address="127.0.0.1"), replace(direct, proxy_command="nc %h %p")):
-        assert [is_alive(tunnel, reach) for reach in Reach] == [False, False, True, True, True]
+        assert [proves_host_is_up(tunnel, reach) for reach in Reach] == [False, False, True, True, True]
 
 
-@pytest.mark.parametrize("client", ["", find_client()])
+@pytest.mark.parametrize("client", ["", find_ssh_client()])
 @pytest.mark.parametrize(
     ("inventory", "config", "expected"),
     [
@@ -82,8 +82,8 @@ def test_connect_timeout_comes_from_the_inventory_or_else_the_ssh_configuration(
 ):
     (tmp_path / "config").write_text(f"ConnectTimeout {config}\n")
     fleet = Fleet("prod", (Host("etcd1", "10.0.0.1"),), SshSettings(**inventory))
-    target = TargetResolver(fleet, config=str(tmp_path / "config"), client=client).target(fleet.hosts[0])
-    assert (target.connect_timeout, target.login_timeout, target.stretch) == expected
+    target = TargetResolver(fleet, config=str(tmp_path / "config"), client=client).resolve_target(fleet.hosts[0])
+    assert (target.connect_timeout, target.login_timeout, target.timeout_factor) == expected
 
 
 @pytest.mark.lab

@@ -13,7 +13,7 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.remote import (
-    LOOK_POLICY,
+    PROBE_POLICY,
     MEMBER_ADD_POLICY,
     READ_POLICY,
     RECONNECT_POLICY,
@@ -171,7 +171,7 @@ def test_waiting_does_not_hide_a_fault() -> None:
         wait_until(Failing(HostKeyProblem("a", "changed")), what="x", timeout=5, sleep=clock.sleep, clock=clock)
 
 
-@pytest.mark.parametrize("policy", [LOOK_POLICY, READ_POLICY, RECONNECT_POLICY])
+@pytest.mark.parametrize("policy", [PROBE_POLICY, READ_POLICY, RECONNECT_POLICY])
 def test_a_node_that_sends_too_much_is_not_asked_for_it_again(policy: Policy) -> None:
     """It would send the same, and take as much time and memory each time."""
     clock, work = Clock(), Failing(TooMuch("a", "it printed more than 1 bytes"))
@@ -182,6 +182,6 @@ def test_a_node_that_sends_too_much_is_not_asked_for_it_again(policy: Policy) ->
 
 def test_a_probe_is_retried_after_a_lost_connection_but_not_after_a_hanging_sudo() -> None:
     clock, work = Clock(), Failing(OutcomeUnknown("a", "dropped"))
-    assert LOOK_POLICY.with_sleep(clock.sleep, clock).run(work) == "done"
+    assert PROBE_POLICY.with_sleep(clock.sleep, clock).run(work) == "done"
     with pytest.raises(SudoHangs):
-        LOOK_POLICY.with_sleep(clock.sleep, clock).run(Failing(SudoHangs("a", "x")))
+        PROBE_POLICY.with_sleep(clock.sleep, clock).run(Failing(SudoHangs("a", "x")))

@@ -16,9 +16,9 @@ from hypothesis import given, strategies as st
 
 from fleetrecover import limits
 from fleetrecover.commands.base import TIMED_OUT
-from fleetrecover.lab.system import all_pids
+from fleetrecover.lab.system import list_all_pids
 from fleetrecover.model import Command
-from fleetrecover.remote.script import OPENING, Cutter, Script, batch_script, seconds
+from fleetrecover.remote.script import OPENING, Cutter, Script, build_batch_script, round_up_timeout
 
 SHELLS = {name: path for name in ("dash", "bash", "busybox") if (path := shutil.which(name)) is not None}
 
@@ -66,7 +66,7 @@ def run(
     shell: Shell, *commands: Command | str, stdin: bytes | None = None
 ) -> tuple[list[int], list[bytes], list[bytes]]:
     """Run a batch as sshd would; return exit codes, outputs and errors."""
-    script = opened(batch_script(shell.named(commands), stdin=stdin is not None))
+    script = opened(build_batch_script(shell.named(commands), stdin=stdin is not None))
     process = shell.start()
     out, err = Cutter(script.nonce), Cutter(script.nonce)
     if stdin is None:
@@ -77,7 +77,7 @@ def run(
     err.feed(stderr)
     assert process.returncode == 0
     assert out.codes == err.codes
-    assert out.noise == err.noise == out.rest() == err.rest() == b""
+    assert out.noise == err.noise == out.unfinished_output() == err.unfinished_output() == b""
     return out.codes, out.pieces, err.pieces
 
 
@@ -94,7 +94,7 @@ def _feed(process: subprocess.Popen[bytes], script: Script, stdin: bytes) -> tup
 def running(mark: str, shell: Shell | None = None) -> list[str]:
     """Return the command lines that hold `mark`; with a shell only of what that has started, which has its PATH."""
     found = []
-    for pid in all_pids():
+    for pid in list_all_pids():
         path = Path(f"/proc/{pid}/cmdline")
         try:
             line = path.read_bytes().replace(b"\0", b" ").decode("utf-8", "replace")
@@ -145,7 +145,7 @@ def test_a_timeout_spares_processes_started_by_the_login(shell: Shell) -> None:
 
 
 def test_only_read_commands_share_the_shells_pid(shell: Shell) -> None:
-    script = opened(batch_script(shell.named(["echo $$"] * 2)))
+    script = opened(build_batch_script(shell.named(["echo $$"] * 2)))
     cutter = Cutter(script.nonce)
     cutter.feed(shell.start().communicate(script.text)[0])
     assert len({*cutter.pieces}) == (1 if shell.in_place else 2)
@@ -277,7 +277,7 @@ def test_a_login_shells_noise_is_thrown_away() -> None:
     cutter.feed(b"Welcome to etcd1!\nNONCE 0 0\nfirstNONCE 1 7\nNON")
     cutter.feed(b"CE 2 0\nrest")
     assert cutter.noise == b"Welcome to etcd1!\n"
-    assert (cutter.pieces, cutter.codes, cutter.rest()) == ([b"first", b""], [7, 0], b"rest")
+    assert (cutter.pieces, cutter.codes, cutter.unfinished_output()) == ([b"first", b""], [7, 0], b"rest")
 
 
 @given(
@@ -308,17 +308,17 @@ def test_a_sink_gets_the_output_and_not_the_noise() -> None:
 
 @pytest.mark.parametrize(("timeout", "wanted"), [(0.1, 1), (1, 1), (1.2, 2), (30.0, 30)])
 def test_timeouts_become_whole_seconds(timeout: float, wanted: int) -> None:
-    assert seconds(timeout) == wanted
+    assert round_up_timeout(timeout) == wanted
 
 
 def test_every_batch_has_a_nonce_of_its_own() -> None:
-    first, second = (batch_script([Command("a", "true")]) for _ in range(2))
+    first, second = (build_batch_script([Command("a", "true")]) for _ in range(2))
     assert first.nonce != second.nonce
     assert len(first.nonce) == 32
 
 
 def test_nothing_runs_before_the_whole_script_has_come(shell: Shell, tmp_path: Path) -> None:
-    script = opened(batch_script([Command("write", f"touch {tmp_path}/done")]))
+    script = opened(build_batch_script([Command("write", f"touch {tmp_path}/done")]))
     for cut in (len(script.text) - 3, len(script.text) // 2):
         subprocess.run([shell.directory / "sh"], input=script.text[:cut], capture_output=True, check=False)
     assert not (tmp_path / "done").exists()
@@ -343,14 +343,14 @@ class Kept:
     def run(self, *commands: Command | str) -> list[tuple[int, bytes, bytes]]:
         """Feed it one more batch, and read both streams up to its last separator."""
         named = self.shell.named(commands)
-        script = batch_script(named)
+        script = build_batch_script(named)
         self.write(script.text)
         cutters = Cutter(script.nonce), Cutter(script.nonce)
         for stream, cutter in zip((self.process.stdout, self.process.stderr), cutters, strict=True):
             assert stream
             while cutter.done <= len(named):
                 cutter.feed(stream.readline())
-            assert cutter.noise == cutter.rest() == b""
+            assert cutter.noise == cutter.unfinished_output() == b""
         assert cutters[0].codes == cutters[1].codes
         return list(zip(cutters[0].codes, cutters[0].pieces, cutters[1].pieces, strict=True))
 
@@ -411,7 +411,7 @@ def test_a_shell_whose_reader_has_gone_leaves_nothing_behind(shell: Shell) -> No
     for stream in (kept.process.stdout, kept.process.stderr):
         assert stream
         stream.close()
-    kept.write(batch_script([Command("never", "sleep 4720")]).text)
+    kept.write(build_batch_script([Command("never", "sleep 4720")]).text)
     kept.process.wait(60)
     assert left("sleep 4719", shell) == left("sleep 4720", shell) == []
 
@@ -464,20 +464,20 @@ def test_text_that_resembles_a_separator_stays_in_the_output(odd: bytes, size: i
     stream = odd + b"%s 0 0\n" % NOISE + b"out" + odd + b"put%s 1 3\n" % NOISE + b"rest"
     found = cut(*(stream[at : at + size] for at in range(0, len(stream), size)))
     assert (found.done, found.codes, found.pieces, found.noise) == (2, [3], [b"out" + odd + b"put"], odd)
-    assert found.rest() == b"rest"
+    assert found.unfinished_output() == b"rest"
 
 
 def test_an_unterminated_separator_is_not_buffered_forever() -> None:
     found = cut(b"%s 0 0\n" % NOISE, NOISE + b" 1 1" + b"x" * 100)
     assert found.done == 1
-    assert len(found.rest()) == len(NOISE) + 104
+    assert len(found.unfinished_output()) == len(NOISE) + 104
 
 
 @pytest.mark.parametrize("option", ["xtrace", "verbose", "errexit", "noclobber", "xtrace:verbose:errexit:nounset"])
 def test_exported_shellopts_do_not_corrupt_the_output(option: str) -> None:
     """An honest node: bash takes options from its environment, and shows the script on standard error."""
     script = opened(
-        batch_script([Command("hello", "echo hello; false; echo $unset; echo on > /dev/null"), Command("x", "echo x")])
+        build_batch_script([Command("hello", "echo hello; false; echo $unset; echo on > /dev/null"), Command("x", "echo x")])
     )
     done = subprocess.run(
         ["bash", "--posix"],

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.remote.sockets import ProxySocket, connect
+from fleetrecover.remote.sockets import ProxySocket, connect_tcp
 from tests.remote.test_script import running
 
 
@@ -17,7 +17,7 @@ def peer() -> socket.socket:
 
 
 def test_the_bind_address_is_used_as_the_source(peer: socket.socket) -> None:
-    with peer, connect("127.0.0.1", peer.getsockname()[1], 5, source="127.0.0.9"):
+    with peer, connect_tcp("127.0.0.1", peer.getsockname()[1], 5, source="127.0.0.9"):
         accepted, where = peer.accept()
         accepted.close()
     assert where[0] == "127.0.0.9"
@@ -26,15 +26,15 @@ def test_the_bind_address_is_used_as_the_source(peer: socket.socket) -> None:
 def test_only_the_requested_address_family_is_used(peer: socket.socket) -> None:
     port = peer.getsockname()[1]
     with peer:
-        connect("127.0.0.1", port, 5, family=socket.AF_INET).close()
+        connect_tcp("127.0.0.1", port, 5, family=socket.AF_INET).close()
         with pytest.raises(OSError):
-            connect("127.0.0.1", port, 5, family=socket.AF_INET6)
+            connect_tcp("127.0.0.1", port, 5, family=socket.AF_INET6)
 
 
 def test_an_ipv6_address_with_a_zone_is_resolved() -> None:
     """`fe80::1%lo` is looked up as it stands; nothing listens, and that is told as such."""
     with pytest.raises(OSError) as caught:
-        connect("fe80::1%lo", 1, 2)
+        connect_tcp("fe80::1%lo", 1, 2)
     assert not isinstance(caught.value, socket.gaierror)
 
 
@@ -73,7 +73,7 @@ def test_the_end_of_a_proxy_commands_stderr_is_retained_and_bounded(tmp_path: Pa
     try:
         proxy.settimeout(10)
         assert proxy.recv(10) == b"done\n"
-        said = proxy.said()
+        said = proxy.read_stderr()
     finally:
         proxy.close()
     assert said.endswith("no route")

@@ -16,12 +16,12 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.flows.hosts import document, targets
+from fleetrecover.flows.hosts import ssh_settings_document, resolve_ssh_targets
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import tokens
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
-from fleetrecover.remote.config.tokens import home, login
+from fleetrecover.remote.config.tokens import find_home_directory, find_login_name
 
 
 @dataclass(frozen=True)
@@ -94,7 +94,7 @@ CASES = [
         {"port": 22, "user": "root"},
         {"user": "root"},
     ),
-    Case("local-user", f"Match localuser {login()}\n  User core\n", "e", {"user": "core"}),
+    Case("local-user", f"Match localuser {find_login_name()}\n  User core\n", "e", {"user": "core"}),
     Case("not-user", "Match !user root,op\n  Port 3\n", "e", {"port": 3}, {"user": "core"}),
     # ProxyJump
     Case(
@@ -192,7 +192,7 @@ CASES = [
         "e",
         {"host_key_alias": "me", "known_hosts": ["/kh/me"]},
     ),
-    Case("tokens-ours", "IdentityFile /k/%i_%u\n", "e", {"keys": [f"/k/{os.getuid()}_{login()}"]}),
+    Case("tokens-ours", "IdentityFile /k/%i_%u\n", "e", {"keys": [f"/k/{os.getuid()}_{find_login_name()}"]}),
     Case("tokens-certificate", "CertificateFile ~/c_%h\n", "e", {"certificates": ["~/c_e"]}),
     # comments behind values
     Case("comment", "Host e\n  HostName 10.9.0.1\n  Port 2222 # moved\n", "e", {"address": "10.9.0.1", "port": 2222}),
@@ -244,25 +244,25 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     config.write_bytes(case.config.replace("@HERE@", str(directory)).encode())
     (directory / "part").write_text("User included\n")
     fleet = Fleet("c", (Host("h", case.host, **case.inventory),))
-    shown = json.dumps(document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
+    shown = json.dumps(ssh_settings_document(fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
     shown = shown.replace(f"{tokens.find_home_directory()}/", "~/")  # the tests' home; ssh(1) prints paths in the real one
-    found: dict[str, Any] = json.loads(shown.replace(f"{home()}/", "~/"))["hosts"][0]
+    found: dict[str, Any] = json.loads(shown.replace(f"{find_home_directory()}/", "~/"))["hosts"][0]
     found["known_hosts"] = [path for path in found["known_hosts"] if not path.startswith("/etc/")]
     return found
 
 
 @pytest.mark.sampled(first=11)
-@pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
 def test_each_ssh_config_case_resolves_as_in_openssh(tmp_path: Path, case: Case) -> None:
-    found = entry(tmp_path, case, find_client())
+    found = entry(tmp_path, case, find_ssh_client())
     assert {key: found[key] for key in case.right} == case.right
 
 
-@pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 def test_a_hostname_outside_any_host_block_applies_to_each_host(tmp_path: Path) -> None:
     case = Case("literal", "HostName 10.1.1.1\n", "e", {})
-    assert entry(tmp_path, case, find_client())["address"] == "10.1.1.1"
+    assert entry(tmp_path, case, find_ssh_client())["address"] == "10.1.1.1"
 
 
 @pytest.mark.parametrize("case", CASES, ids=lambda case: case.name)
@@ -302,7 +302,7 @@ BROKEN = [
 def test_an_invalid_config_is_refused_with_file_and_line(
     tmp_path: Path, config: str, line: int, word: str, client: str
 ) -> None:
-    found = find_client() if client else ""
+    found = find_ssh_client() if client else ""
     if client and not found:
         pytest.skip("needs the ssh client")
     with pytest.raises(InputError) as caught:
@@ -340,9 +340,9 @@ def test_a_config_that_needs_the_ssh_client_is_refused_without_one(tmp_path: Pat
 
 def test_a_missing_ssh_config_file_is_an_input_error(tmp_path: Path) -> None:
     fleet = Fleet("c", (Host("h", "e"),))
-    for client in {find_client(), ""}:
+    for client in {find_ssh_client(), ""}:
         with pytest.raises(InputError, match="no-such-file"):
-            targets(fleet, TargetResolver(fleet, config=str(tmp_path / "no-such-file"), client=client))
+            resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(tmp_path / "no-such-file"), client=client))
 
 
 @pytest.mark.parametrize(
@@ -355,7 +355,7 @@ def test_a_missing_ssh_config_file_is_an_input_error(tmp_path: Path) -> None:
     ],
 )
 def test_an_unknown_token_is_named(tmp_path: Path, token: str) -> None:
-    for client in {find_client(), ""}:
+    for client in {find_ssh_client(), ""}:
         with pytest.raises(InputError) as caught:
             entry(tmp_path, Case("x", token, "e", {}), client)
         assert token.split(maxsplit=1)[0] in caught.value.message
@@ -365,7 +365,7 @@ def test_an_unknown_token_is_named(tmp_path: Path, token: str) -> None:
 def test_an_included_file_that_others_can_write_is_not_read(tmp_path: Path) -> None:
     (tmp_path / "open").write_text("User x\n")
     (tmp_path / "open").chmod(0o666)
-    for client in {find_client(), ""}:
+    for client in {find_ssh_client(), ""}:
         with pytest.raises(InputError, match=r"Bad owner or permissions on .*open"):
             entry(tmp_path, Case("x", "Include @HERE@/open\n", "e", {}), client)
 
@@ -382,18 +382,18 @@ exec {ssh} "$@"
 """
 
 
-@pytest.mark.skipif(not find_client(), reason="needs the ssh client")
+@pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client")
 def test_destinations_are_resolved_once_each_and_in_parallel(tmp_path: Path) -> None:
     """No answer is given before all have been asked: one after another, it would never end."""
     log, here = tmp_path / "log", tmp_path / "here"
     here.mkdir()
     stub = tmp_path / "ssh"
-    stub.write_text(STUB.format(log=log, here=here, count=12, ssh=find_client()))
+    stub.write_text(STUB.format(log=log, here=here, count=12, ssh=find_ssh_client()))
     stub.chmod(0o755)
     fleet = Fleet("c", tuple(Host(f"h{n}", f"10.0.0.{n}", gateway="jump") for n in range(1, 13)))
     settings = TargetResolver(fleet, config="none", client=str(stub))
     for _ in range(2):
-        assert len(targets(fleet, settings)) == 12
+        assert len(resolve_ssh_targets(fleet, settings)) == 12
     asked = log.read_text().splitlines()
     assert len([line for line in asked if "-- 10.0.0." in line]) == 12
     assert len([line for line in asked if line.endswith("-- host")]) == 1  # for all that are named plainly
@@ -425,7 +425,7 @@ def test_nothing_but_the_named_file_is_read(tmp_path: Path, monkeypatch: pytest.
     fleet = Fleet("c", (Host("h", "e"),))
     settings = TargetResolver(fleet)
     assert settings.config == str(config)
-    assert targets(fleet, settings)[0][1].port == 7
+    assert resolve_ssh_targets(fleet, settings)[0][1].port == 7
     monkeypatch.delenv("FLEETRECOVER_SSH_CONFIG")
     assert TargetResolver(fleet).config is None
     assert shutil.which("ssh") in (None, settings.client)

@@ -11,13 +11,13 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.flows.hosts import document, targets
+from fleetrecover.flows.hosts import ssh_settings_document, resolve_ssh_targets
 from fleetrecover.model import Fleet, Host
-from fleetrecover.remote.config.resolve import find_client
+from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
 from tests.remote.ssh_worlds import World, make
 
-pytestmark = [pytest.mark.skipif(not find_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
+pytestmark = [pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
 
 CONFIGS = int(os.environ.get("FLEETRECOVER_SSH_CONFIGS", "100"))
 FIRST = int(os.environ.get("FLEETRECOVER_SSH_SEED", "20261127"))
@@ -119,7 +119,7 @@ def got(world: World, config: Path, client: str) -> dict[str, Any] | InputError:
     host = Host("h", world.host, user=world.user, port=world.port, gateway=world.gateway)
     fleet = Fleet("c", (host,))
     try:
-        [entry] = document(fleet, targets(fleet, TargetResolver(fleet, config=str(config), client=client)))["hosts"]
+        [entry] = ssh_settings_document(fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client)))["hosts"]
     except InputError as error:
         return error
     del entry["name"], entry["agent"]
@@ -132,7 +132,7 @@ def check(seed: int, directory: Path, found_by: dict[str, int]) -> None:
     world = make(seed)
     config = world.write(directory)
     wanted = right(world, config)
-    asked = got(world, config, find_client())
+    asked = got(world, config, find_ssh_client())
     if wanted is None:
         assert isinstance(asked, InputError), f"ssh refuses it, and we do not\n{world.told()}"
     elif isinstance(asked, InputError) and "jump hosts in a row" in asked.message:

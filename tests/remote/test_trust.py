@@ -32,13 +32,13 @@ def target(tmp_path: Path) -> Target:
     fleet = Fleet(
         "prod", (Host("etcd1", "10.0.0.1"),), SshSettings(user="root", port=22, known_hosts=tmp_path / "known_hosts")
     )
-    return TargetResolver(fleet).target(fleet.hosts[0])
+    return TargetResolver(fleet).resolve_target(fleet.hosts[0])
 
 
 def policy(tmp_path: Path, text: str) -> KnownKeysOnly:
     known = KnownHosts()
-    known.add(text, "known_hosts")
-    return KnownKeysOnly(target(tmp_path), known.trust("10.0.0.1", 22))
+    known.add_lines(text, "known_hosts")
+    return KnownKeysOnly(target(tmp_path), known.find_host_keys("10.0.0.1", 22))
 
 
 def test_where_no_key_is_known_none_is_accepted(tmp_path: Path, keys: list[paramiko.PKey]) -> None:

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.report._advice import add_inventory_option
-from fleetrecover.report.tables import prose
+from fleetrecover.report.tables import print_wrapped
 from fleetrecover.report.terminal import SafeConsole
 from tests.terminal import commands_in
 
@@ -45,6 +45,6 @@ def test_prose_and_commands_that_need_no_inventory_stay_as_they_are(text):
 def test_a_command_that_the_option_makes_longer_than_a_line_can_be_pasted():
     out = SafeConsole(file=StringIO(), force_terminal=True, color_system=None, width=50, height=24)
     out.inventory = Path("/etc/fleetrecover/[all] clusters/prod.toml")
-    prose(out, "then run `fleetrecover recover`")
+    print_wrapped(out, "then run `fleetrecover recover`")
     [command] = commands_in(out.file.getvalue())
     assert shlex.split(command) == ["fleetrecover", "recover", "--inventory", str(out.inventory)]

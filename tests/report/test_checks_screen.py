@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.checks.table import ALL, check_all
+from fleetrecover.checks.table import ALL, run_all_checks
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Problem
 from fleetrecover.flows.check import ClusterRow
-from fleetrecover.report.checks import check_document, print_check, print_clusters
+from fleetrecover.report.checks import check_document, print_check_report, print_cluster_table
 from tests.checks.test_checks import asked, observed
 from tests.diagnosis.builders import healthy_survey, with_node_facts
 from tests.report.test_console import Screen
@@ -19,8 +19,8 @@ def test_each_check_has_one_line_and_the_verdict_comes_last(width: int) -> None:
     seen = with_node_facts(healthy_survey(), "n2", clock_offset=90.0)
     screen = Screen(width)
     flush_times = {node.name: FlushTimes(100, 0.002, 0.008) for node in seen.nodes}
-    report = check_all(observed(seen, flush_times=flush_times), asked(seen, "n1"))
-    print_check(screen.out, report)
+    report = run_all_checks(observed(seen, flush_times=flush_times), asked(seen, "n1"))
+    print_check_report(screen.out, report)
     screen.check()
     heads = [line for line in screen.lines if line.startswith(("ok ", "FAIL "))]
     assert [line[5:] for line in heads] == [check.title for check in ALL]
@@ -30,7 +30,7 @@ def test_each_check_has_one_line_and_the_verdict_comes_last(width: int) -> None:
     assert "n2's clock is 90.0 s ahead" in " ".join(screen.text.split())
     fitted = Screen(width)
     fitted.out.height = 24
-    print_check(fitted.out, report)
+    print_check_report(fitted.out, report)
     assert len(fitted.lines) <= 24 and fitted.lines[-1] == screen.lines[-1]
 
 
@@ -42,7 +42,7 @@ def test_each_cluster_has_one_row(width: int) -> None:
         ClusterRow("c.toml", "c", 0, 3, error="c.toml: [[hosts]] is missing"),
     ]
     screen = Screen(width)
-    print_clusters(screen.out, rows)
+    print_cluster_table(screen.out, rows)
     screen.check()
     assert screen.lines[-1] == "1 of 3 clusters passed"
     assert "c.toml: [[hosts]] is missing" in screen.text
@@ -54,7 +54,7 @@ def test_no_check_is_ok_if_no_host_was_reachable() -> None:
     for name in ("n1", "n2", "n3"):
         seen = with_node_facts(seen, name, reachable=False, status=None, problem=Problem("unreachable", "no answer"))
     screen = Screen(160)
-    print_check(screen.out, check_all(observed(seen)))
+    print_check_report(screen.out, run_all_checks(observed(seen)))
     assert not [line for line in screen.lines if line.startswith("ok ")]
     assert "Unknown, because no host was reachable: " in screen.text
 
@@ -62,20 +62,20 @@ def test_no_check_is_ok_if_no_host_was_reachable() -> None:
 def test_the_json_lists_the_hosts_that_a_check_could_not_see() -> None:
     away = {"reachable": False, "status": None, "problem": Problem("unreachable", "no answer")}
     seen = with_node_facts(healthy_survey(), "n3", **away)
-    rows = {each["name"]: each for each in check_document(check_all(observed(seen)))["checks"]}
+    rows = {each["name"]: each for each in check_document(run_all_checks(observed(seen)))["checks"]}
     assert (rows["clock"]["ok"], rows["clock"]["unseen"]) == (True, ["n3"])
     assert rows["login"]["unseen"] == [], "it says so itself"
     for name in ("n1", "n2"):
         seen = with_node_facts(seen, name, **away)
-    rows = {each["name"]: each for each in check_document(check_all(observed(seen)))["checks"]}
+    rows = {each["name"]: each for each in check_document(run_all_checks(observed(seen)))["checks"]}
     assert (rows["clock"]["ok"], rows["clock"]["unseen"]) == (False, ["n1", "n2", "n3"])
 
 
 @pytest.mark.parametrize("whole_list", [True, False])
 def test_a_check_that_skipped_a_host_is_unknown(whole_list: bool) -> None:
     seen = with_node_facts(healthy_survey(), "n3", reachable=False, problem=Problem("unreachable", "n3: no answer"))
-    report, screen = check_all(observed(seen)), Screen(80)
-    print_check(screen.out, report, whole=whole_list)
+    report, screen = run_all_checks(observed(seen)), Screen(80)
+    print_check_report(screen.out, report, verbose=whole_list)
     assert not [line for line in screen.lines if line.startswith("ok ")]
     assert "clocks" in screen.text.partition("unknown ")[2]
     assert {each["name"]: each["status"] for each in check_document(report)["checks"]}["clock"] == "unknown"

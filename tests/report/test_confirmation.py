@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.report.confirmation import consequences, print_summary
+from fleetrecover.report.confirmation import build_consequence_rows, print_summary
 from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
@@ -17,7 +17,7 @@ from tests.report.test_console import RUN, Screen, fleet
 def summary(survey, diagnosis, plan, **choice):
     if choice:
         diagnosis = replace(diagnosis, choice=replace(diagnosis.choice, **choice))
-    return {label: " ".join(lines) for label, lines in consequences(survey, diagnosis, plan)}
+    return {label: " ".join(lines) for label, lines in build_consequence_rows(survey, diagnosis, plan)}
 
 
 @pytest.mark.parametrize(("nodes", "width"), [(3, 80), (5, 80), (7, 80), (5, 100), (5, 160)])
@@ -76,7 +76,7 @@ def test_a_healthy_member_that_is_stopped_is_named():
 @pytest.mark.parametrize("whole", [False, True])
 def test_only_the_verbose_summary_says_what_happens_if_a_host_fails(whole):
     screen = Screen(80)
-    print_summary(screen.out, *fleet(3), whole=whole)
+    print_summary(screen.out, *fleet(3), verbose=whole)
     assert ("On failure:" in screen.text) is whole
 
 

@@ -22,14 +22,14 @@ from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.journal import PastRun
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report import console, diagnosis as judging, runs, timeline
-from fleetrecover.report.tables import Column, Row, arrange, print_table, prose, wrapped
+from fleetrecover.report.tables import Column, Row, choose_columns_to_fit, print_table, print_wrapped, wrap_words
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.steps.labels import kinds
+from fleetrecover.steps.labels import list_step_classes
 from tests.fakes.nodes import FakeFleet, make_log
 
 RUN = "r20260102T120000Z-ab12"
 ALSO_WORDS = ("Fence", "Join", "Promote", "Adopt")
-CLASS_NAMES = re.compile(rf"\b({'|'.join(k.__name__ for k in kinds() if k.__name__ not in ALSO_WORDS)})\b")
+CLASS_NAMES = re.compile(rf"\b({'|'.join(k.__name__ for k in list_step_classes() if k.__name__ not in ALSO_WORDS)})\b")
 
 
 class Screen:
@@ -112,7 +112,7 @@ def test_columns_that_do_not_fit_are_dropped_or_moved_below() -> None:
 
 
 def test_columns_without_anything_are_left_out() -> None:
-    assert arrange(COLUMNS, [Row(("etcd1", "", "4", ""))], 80) == ([0, 2], [])
+    assert choose_columns_to_fit(COLUMNS, [Row(("etcd1", "", "4", ""))], 80) == ([0, 2], [])
 
 
 def test_markup_and_escapes_from_a_node_are_printed_literally() -> None:
@@ -122,18 +122,18 @@ def test_markup_and_escapes_from_a_node_are_printed_literally() -> None:
 
 def test_prose_is_wrapped_between_words_on_a_terminal_and_nowhere_else() -> None:
     text = "copy /etc/kubernetes/ssl/kube-ca.pem from etcd3, then run this again"
-    assert wrapped(text, 30, "  → ", "    ") == [
+    assert wrap_words(text, 30, "  → ", "    ") == [
         "  → copy",
         "    /etc/kubernetes/ssl/kube-ca.pem",
         "    from etcd3, then run this",
         "    again",
     ]
-    assert wrapped("then type `fleetrecover undo r1` here", 30, "", "  ") == [
+    assert wrap_words("then type `fleetrecover undo r1` here", 30, "", "  ") == [
         "then type",
         "  `fleetrecover undo r1` here",
     ]
     plain = Screen(40, terminal=False)
-    prose(plain.out, text, first="  → ")
+    print_wrapped(plain.out, text, first="  → ")
     assert plain.lines == [f"  → {text}"]
 
 
@@ -148,7 +148,7 @@ def test_nothing_is_wider_than_the_screen(nodes: int, width: int) -> None:
     screen = Screen(width)
     console.print_survey(screen.out, survey)
     judging.print_diagnosis(screen.out, survey, judged)
-    judging.print_question(screen.out, survey, judged, plan)
+    judging.print_plan_for_confirmation(screen.out, survey, judged, plan)
     console.print_stages(screen.out, plan.stages)
     screen.check()
     assert not CLASS_NAMES.search(screen.text)
@@ -190,7 +190,7 @@ def test_no_survivor_is_named_if_nothing_is_reset() -> None:
 
 def test_advice_shared_by_several_findings_is_printed_once() -> None:
     screen = Screen(160)
-    judging.print_diagnosis(screen.out, *fleet(5)[:2], whole=True)
+    judging.print_diagnosis(screen.out, *fleet(5)[:2], verbose=True)
     assert screen.text.count("if a missing member's disk") == 1
     assert screen.text.count("warning The time of any lost writes is unknown") == 1
 
@@ -235,17 +235,17 @@ def test_every_failed_check_says_what_to_type_and_no_advice_is_repeated() -> Non
     names = [check.name for check in judgement().checks]
     for name in names:
         screen = Screen(100)
-        console.print_judgement(screen.out, judgement(name))
+        console.print_verification_checks(screen.out, judgement(name))
         screen.check()
         at = next(n for n, line in enumerate(screen.lines) if line.startswith(f"   FAIL {name:19} "))
         assert "→" in screen.lines[at + 1], name
     screen = Screen(100)
-    console.print_judgement(screen.out, judgement(*names, "something new"))
+    console.print_verification_checks(screen.out, judgement(*names, "something new"))
     screen.check()
     advice = [line for line in screen.lines if "→" in line]
     assert len(advice) == len(set(advice))
     good = Screen(100)
-    console.print_judgement(good.out, judgement())
+    console.print_verification_checks(good.out, judgement())
     assert "→" not in good.text and good.text.count("     ok ") == len(names)
 
 
@@ -256,8 +256,8 @@ def report(*steps: str) -> RecoveryReport:
 
 def test_clean_is_suggested_only_if_there_are_backups() -> None:
     started, reset = Screen(100), Screen(100)
-    console.print_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
-    console.print_report(reset.out, report("OpenRun", "Fence"))
+    console.print_recovery_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
+    console.print_recovery_report(reset.out, report("OpenRun", "Fence"))
     assert "clean" not in started.text
     assert "`fleetrecover clean --finished`" in reset.text
 
@@ -290,7 +290,7 @@ def test_runs_show_the_whole_id(width: int) -> None:
     ("members", "word"), [((1, 3), "recovered (1 of 3)"), ((3, 3), "recovered"), (None, "recovered")]
 )
 def test_a_run_that_left_members_out_says_so(members: tuple[int, int] | None, word: str) -> None:
-    assert runs.outcome_words(past(RUN, members=members)) == word
+    assert runs.format_run_outcome(past(RUN, members=members)) == word
 
 
 def test_the_run_report_uses_readable_step_names() -> None:
@@ -300,7 +300,7 @@ def test_the_run_report_uses_readable_step_names() -> None:
         {"event": "result", "step": "StopNeighbours", "node": "n1", "seconds": 1.0, "detail": "x"},
     ]
     screen = Screen(100)
-    console.print_story(screen.out, timeline.tell(RUN, "prod", events))
+    console.print_run_timeline(screen.out, timeline.build_timeline(RUN, "prod", events))
     assert "n1: stop etcd's dependents (1.0 s): x" in screen.text
     assert "StopNeighbours" not in screen.text
 
@@ -318,11 +318,11 @@ def found(node: str | None, message: str, advice: str = "") -> Finding:
 
 def test_findings_that_differ_only_by_node_are_merged() -> None:
     same = [found(n, _("{node}: no answer", node=n), _("log in to {node}", node=n)) for n in ("n1", "n2", "n10")]
-    assert [(f.message, f.advice) for f in judging.merged(same)] == [
+    assert [(f.message, f.advice) for f in judging.merge_similar_findings(same)] == [
         ("n1, n2, n10: no answer", "log in to n1, n2, n10")
     ]
     others = [found("n1", "n1 has no container"), found("n2", "n2 has no container"), found("n1", "n1: no n10 there")]
-    assert judging.merged(others) == others
-    assert [f.advice for f in judging.merged([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])] == [
+    assert judging.merge_similar_findings(others) == others
+    assert [f.advice for f in judging.merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])] == [
         "switch it on"
     ]

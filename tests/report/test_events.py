@@ -25,7 +25,7 @@ def test_the_log_file_and_event_stream_get_the_same_events(tmp_path: Path, monke
     (tmp_path / "hosts.toml").write_text(NOBODY)
     (tmp_path / "k").touch()
     reader, writer = os.pipe()
-    assert root.run(["recover", "--log", "log.jsonl", "--yes", "prod", f"--events={writer}"]) == 12
+    assert root.run_command_line(["recover", "--log", "log.jsonl", "--yes", "prod", f"--events={writer}"]) == 12
     events = told((tmp_path / "log.jsonl").read_text())
     assert (tmp_path / "log.jsonl").stat().st_mode & 0o777 == 0o600
     assert [events[0]["event"], events[0]["command"]] == ["begin", "recover"]
@@ -34,7 +34,7 @@ def test_the_log_file_and_event_stream_get_the_same_events(tmp_path: Path, monke
     assert {each["schema"] for each in events} == {1}
     with os.fdopen(reader) as stream:
         assert told(stream.read()) == events
-    assert root.run(["recover", "--log", "log.jsonl", "--yes", "prod"]) == 12
+    assert root.run_command_line(["recover", "--log", "log.jsonl", "--yes", "prod"]) == 12
     assert len(told((tmp_path / "log.jsonl").read_text())) == 2 * len(events), "a log is added to"
 
 
@@ -45,8 +45,8 @@ def test_a_blocked_or_closed_event_reader_is_dropped(monkeypatch: pytest.MonkeyP
     reader, full = os.pipe()
     gone, closed = os.pipe()
     os.close(gone)
-    lines.to_descriptor(full)
-    lines.to_descriptor(closed)
+    lines.add_descriptor(full)
+    lines.add_descriptor(closed)
     for _ in range(40):
         lines.write("note", text="x" * 4000)
     assert [each.partition(": ")[2] for each in said] == [
@@ -59,14 +59,14 @@ def test_a_blocked_or_closed_event_reader_is_dropped(monkeypatch: pytest.MonkeyP
 def test_an_unwritable_log_or_event_destination_is_refused(tmp_path: Path) -> None:
     lines = Lines(lambda _: None)
     with pytest.raises(UsageError, match="--events 1"):
-        lines.to_descriptor(1)
+        lines.add_descriptor(1)
     with pytest.raises(UsageError, match="--events 999: Bad file"):
-        lines.to_descriptor(999)
+        lines.add_descriptor(999)
     with pytest.raises(InputError, match="--log"):
-        lines.to_file(tmp_path)
+        lines.add_file(tmp_path)
 
 
 def test_log_and_events_options_may_follow_the_command() -> None:
-    words = root.hoist(["undo", "r1", "--log", "x", "--events=3"])
+    words = root.hoist_global_options(["undo", "r1", "--log", "x", "--events=3"])
     assert words == ["--log", "x", "--events=3", "undo", "r1"]
-    assert root.command_of(words) == "undo"
+    assert root.find_command_name(words) == "undo"

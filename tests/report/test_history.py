@@ -8,9 +8,9 @@ import pytest
 from rich.console import Console
 
 from fleetrecover.cluster._changes import find_overwrites
-from fleetrecover.cluster.deletions import Scope, deletions_in
-from fleetrecover.cluster.object_lookup import versions_of
-from fleetrecover.etcd.protobuf import number_field
+from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
+from fleetrecover.cluster.object_lookup import list_object_versions
+from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.report.history import history_document, print_history, print_versions, versions_document
 from tests import schemas
@@ -39,8 +39,8 @@ def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers
     cluster.put("secrets/shop/db", ENCRYPTED + b"new")
     cluster.put("configmaps/mail/c", finalizer="lab.test/hold")
     for replicas in (1, 2):
-        cluster.put("replicasets/shop/r", controller=WEB, spec=number_field(1, replicas))
-        cluster.put("cronjobs/shop/report", status=number_field(1, replicas))
+        cluster.put("replicasets/shop/r", controller=WEB, spec=encode_number_field(1, replicas))
+        cluster.put("cronjobs/shop/report", status=encode_number_field(1, replicas))
         cluster.put("minions/worker", spec=nested(5, 1, "node.kubernetes.io/not-ready") * (replicas - 1))
         cluster.later()
     cluster.put("persistentvolumeclaims/shop/data", spec=nested(3, "disk"))
@@ -67,7 +67,7 @@ def test_each_version_names_the_parts_that_changed_also_across_a_deletion():
     cluster.put(WEB, finalizer="lab.test/hold")
     cluster.delete(WEB)
     cluster.put(WEB, uid="new", finalizer="lab.test/hold", spec=b"other")
-    opened, versions = OpenHistory(cluster.history), {key_of(WEB): versions_of(cluster.history, key_of(WEB))}
+    opened, versions = OpenHistory(cluster.history), {key_of(WEB): list_object_versions(cluster.history, key_of(WEB))}
     screen = printed(print_versions, "prod", opened, versions, whole=False)
     assert "created (spec)" in screen and "changed (finalizers)" in screen
     schemas.check("history", versions_document("prod", opened, versions))
@@ -84,7 +84,7 @@ def test_a_row_begins_with_its_namespaces_and_fits_two_lines(length, namespaces)
     cluster.put(lost[0])
     opened = OpenHistory(cluster.history)
     console = Console(file=(out := io.StringIO()), width=80, force_terminal=True, color_system=None)
-    print_history(console, "prod", opened, deletions_in(cluster.history, opened.clock, Scope()), whole=False)
+    print_history(console, "prod", opened, list_deletions_in_scope(cluster.history, opened.clock, Scope()), verbose=False)
     row = out.getvalue().split("Deletions,")[1].split("-v lists")[0].splitlines()[1:]
     assert len(row) <= 2 and all(len(line) <= 80 for line in row), row
     [text] = rows(cluster)

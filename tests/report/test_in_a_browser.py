@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.report import html
-from fleetrecover.report.timeline import tell
+from fleetrecover.report.timeline import build_timeline
 from tests.report.browser import Browser, browser
 from tests.report.test_svg import WHOLE
 from tests.report.test_timeline import KILLED, NASTY, RESUMED
@@ -57,9 +57,9 @@ def window() -> Iterator[Browser]:
 @pytest.mark.parametrize("run", RUNS)
 def test_the_html_report_renders_without_overflow_in_a_browser(window: Browser, run: str, tmp_path: Path) -> None:
     events = [*RUNS[run]]
-    story = tell("r20260101T000000Z-0001", "prod", events)
+    story = build_timeline("r20260101T000000Z-0001", "prod", events)
     page = tmp_path / "report.html"
-    page.write_text(html.render(story))
+    page.write_text(html.render_html(story))
     steps = sum(event["event"] == "intent" for event in events)
     for width in (390, 1280):
         for dark in (False, True):
@@ -80,7 +80,7 @@ def test_html_from_a_node_is_inert_in_a_browser(window: Browser, tmp_path: Path)
     page = tmp_path / "nasty.html"
     events = [*KILLED, *RESUMED]
     events = [event | {"detail": NASTY, "error": NASTY} if event["event"] == "result" else event for event in events]
-    page.write_text(html.render(tell("r1", "<b>prod</b>", events)))
+    page.write_text(html.render_html(build_timeline("r1", "<b>prod</b>", events)))
     window.open(page, 390)
     assert window.run("return document.querySelectorAll('script, img, iframe, b, link').length") == 0
     assert window.run(WIDER) == []

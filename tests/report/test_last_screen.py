@@ -9,16 +9,16 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
-from fleetrecover.diagnosis.suggestions import suggest
+from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
-from fleetrecover.planning.conclusion import combine
-from fleetrecover.planning.ending import remaining_work
+from fleetrecover.planning.conclusion import conclude_from_diagnosis
+from fleetrecover.planning.ending import missing_hosts_advice
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import report_document
-from fleetrecover.report.console import print_report, print_verification
-from fleetrecover.report.diagnosis import print_question
+from fleetrecover.report.console import print_recovery_report, print_verification
+from fleetrecover.report.diagnosis import print_plan_for_confirmation
 from tests.planning.builders import NO_STATUS, healthy_survey, with_node
 from tests.report.test_console import Screen
 from tests.worlds.builders import off, on, product, say, serving  # noqa: F401 - product is a fixture
@@ -32,7 +32,7 @@ def without(*dead):
 
 def shown(report, *, terminal=True):
     screen = Screen(80, terminal=terminal)
-    print_report(screen.out, report)
+    print_recovery_report(screen.out, report)
     return screen.file.getvalue()
 
 
@@ -52,7 +52,7 @@ def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
 def test_a_silent_host_that_was_not_declared_dead_leaves_its_checks_unknown():
     __, report = without("n2", "n3")
     screen = Screen(80)
-    print_verification(screen.out, report.judgement, whole=False, dead=["n2"])
+    print_verification(screen.out, report.judgement, verbose=False, dead=["n2"])
     assert "7 of 11 checks passed" in screen.file.getvalue()
 
 
@@ -97,14 +97,14 @@ def test_a_finished_run_never_advises_the_same_command():
     """After a restore, that would discard every write since."""
     lacking = Certificate("/n.pem", "", "", "", False, (), None, None, faults=(FileFault("/n.pem", "is missing"),))
     survey = with_node(healthy_survey(), "n3", certificates=(lacking,), **NO_STATUS)
-    text = remaining_work(survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=())
+    text = missing_hosts_advice(survey, survey, missing=["n3"], unable={"n3": "/n.pem is missing"}, second_cluster=())
     assert text.endswith("reissue the certificate and key, then run `fleetrecover recover`.")
 
 
 def test_diagnose_tells_the_way_back_in_the_words_of_the_last_screen():
     world, report = without("n2", "n3")
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n2", "n3"}))
-    found = combine(survey, diagnose(survey, options), wish=options)
+    found = conclude_from_diagnosis(survey, diagnose(survey, options), options=options)
     assert "start only n2" in found.next
     assert found.next.partition(". ")[2] == report.next.partition(". ")[2]
     assert [each.message for each in found.diagnosis.findings if "restart policies" in each.message] == []
@@ -122,9 +122,9 @@ def test_recover_does_not_advise_itself_above_its_prompt(advice, is_shown):
     off(world, "n3")
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n3"}))
     diagnosis = diagnose(survey, options)
-    finding = BAD_FILE.on("n2", path="/ssl/n2.pem", problem="is missing", advice=suggest(advice))
+    finding = BAD_FILE.build_finding("n2", path="/ssl/n2.pem", problem="is missing", advice=render_advice(advice))
     screen = Screen(80)
-    print_question(
+    print_plan_for_confirmation(
         screen.out,
         survey,
         replace(diagnosis, findings=(finding,)),

@@ -10,10 +10,10 @@ from rich.cells import cell_len
 
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.report import live
-from fleetrecover.report.live import frame
+from fleetrecover.report.live import render_frame
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits
 from fleetrecover.steps import Fence, FenceTarget, Stage
-from fleetrecover.util.text import words
+from fleetrecover.util.text import split_words
 from tests.report.screens import seen
 
 PATHS = RunPaths("/keep", "r1")
@@ -22,7 +22,7 @@ FENCES = tuple((Fence(name, PATHS, "/d", (FenceTarget("c", "etcd", "x"),)),) for
 STAGE = Stage("fence", "Fence every node", FENCES)
 
 
-OURS = set(words("… and more hosts, host, of them busy MB min s"))
+OURS = set(split_words("… and more hosts, host, of them busy MB min s"))
 """Words that only a shortened view has."""
 
 
@@ -32,7 +32,7 @@ def asked(node: str, begun: float = 0.0, **more: object) -> Wait:
 
 def test_the_survey_view_shows_each_hosts_state_and_timeout() -> None:
     waits = (asked("etcd2", 8.0), asked("etcd3", connect=10.0))
-    lines = frame(HOSTS, Picture(waits, {"etcd1": ANSWERED}), 9.0, (80, 24))
+    lines = render_frame(HOSTS, Picture(waits, {"etcd1": ANSWERED}), 9.0, (80, 24))
     assert lines == [
         "  etcd1  answered",
         "  etcd2  running machine, containers  1 s of at most 60 s",
@@ -45,14 +45,14 @@ def test_a_step_is_shown_below_its_numbered_stage() -> None:
     asking = asked("etcd3", 0.0)  # who is asked while steps go on is asked for their sake
     last = {"etcd3": "no response"}
     found = Picture((step, asking), last, ("hold", "fence"), STAGE, {"etcd2": 1})
-    assert frame(HOSTS, found, 65.0, (80, 24)) == [
+    assert render_frame(HOSTS, found, 65.0, (80, 24)) == [
         "2 of 2: Fence every node: 1 of 2 steps done",
         "  etcd1  stop and fence etcd  1 min 5 s of at most 90 s",
         "  etcd2  done",
         "  etcd3  no response",
     ]
     waiting = Picture((step,), {}, (), STAGE, {}, frozenset({"etcd3"}))
-    assert frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [
+    assert render_frame(HOSTS, waiting, 5.0, (80, 24))[2:] == [
         "  etcd2  queued: stop and fence etcd",
         "  etcd3  failed: see above",
     ]
@@ -60,27 +60,27 @@ def test_a_step_is_shown_below_its_numbered_stage() -> None:
 
 def test_a_transfer_shows_bytes_and_time_left() -> None:
     copy = asked("etcd1", 0.0, moved=120_000_000, whole=1_200_000_000, grew_at=59.0)
-    [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
+    [line] = render_frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
     assert line == "  etcd1  running machine, …  [#         ] 120 MB of 1,200 MB, 9 min 0 s left"
 
 
 @pytest.mark.parametrize(("moved", "grew_at"), [(20_000, 59.0), (120_000_000, 30.0)], ids=["not-begun", "stalled"])
 def test_a_transfer_that_does_not_advance_shows_no_time_left(moved, grew_at) -> None:
     copy = asked("etcd1", 0.0, moved=moved, whole=1_200_000_000, grew_at=grew_at)
-    [line] = frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
+    [line] = render_frame(["etcd1"], Picture((copy,), {}), 60.0, (80, 24))
     assert line.endswith(" of 1,200 MB, 1 min 0 s")
 
 
 def test_transferred_bytes_are_counted_per_thread() -> None:
     waits = Waits(print, lambda: 0.0)
     first = waits.begin("etcd1", "", asked="a")
-    waits.moved(5)
-    waits.moved(7, 70)
+    waits.record_bytes(5)
+    waits.record_bytes(7, 70)
     waits.begin("etcd2", "", asked="b")
-    waits.moved(1)
-    assert [(wait.moved, wait.whole) for wait in waits.picture().open] == [(7, 70), (1, 0)]
+    waits.record_bytes(1)
+    assert [(wait.moved, wait.whole) for wait in waits.copy_state().open] == [(7, 70), (1, 0)]
     waits.end(first)
-    assert [wait.node for wait in waits.picture().open] == ["etcd2"]
+    assert [wait.node for wait in waits.copy_state().open] == ["etcd2"]
 
 
 @pytest.mark.slow
@@ -94,10 +94,10 @@ def test_nothing_is_ever_wider_or_higher_than_the_terminal_and_no_word_is_cut() 
             wait.step = dice.choice(("", "reset the copy in quarantine"))
             waits += [wait] if dice.random() < 0.7 else []
         size = (dice.randint(10, 170), dice.randint(3, 50))
-        lines = frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, size)
+        lines = render_frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, size)
         assert len(lines) <= max(size[1] - 2, 0)
         assert all(cell_len(line) < size[0] for line in lines)
-        full = frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, (400, 400))
+        full = render_frame(names, Picture(tuple(waits), {}, (), STAGE), 0.0, (400, 400))
         known = {word for line in full for word in line.split()} | OURS
         cut = {word for line in lines for word in line.split()} - known
         assert not {word for word in cut if not re.fullmatch(r"[\d,.]+", word)}, (size, lines)
@@ -106,7 +106,7 @@ def test_nothing_is_ever_wider_or_higher_than_the_terminal_and_no_word_is_cut() 
 def test_of_many_hosts_those_that_are_waited_for_longest_are_shown() -> None:
     names = [f"n{number}" for number in range(30)]
     waits = tuple(asked(name, -float(number)) for number, name in enumerate(names) if number % 2)
-    lines = frame(names, Picture(waits, {}), 0.0, (80, 12))
+    lines = render_frame(names, Picture(waits, {}), 0.0, (80, 12))
     assert len(lines) == 10
     assert [line.split()[0] for line in lines[:-1]] == [f"n{number}" for number in range(13, 30, 2)]
     assert lines[-1] == "  and 21 more hosts, 6 of them busy"

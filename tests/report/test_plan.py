@@ -45,7 +45,7 @@ def test_the_reset_of_three_hosts_has_the_runbooks_commands_in_80_lines():
 
 
 def test_redirected_output_has_the_exact_scripts(capsys):
-    assert root.run(["plan", "--from", OUTAGE, "--method", "reset"]) == 0
+    assert root.run_command_line(["plan", "--from", OUTAGE, "--method", "reset"]) == 0
     text = capsys.readouterr().out
     assert "sync -f" in text and "--initial-cluster-token" in text and "$DIR" not in text
 

@@ -10,7 +10,7 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
-from fleetrecover.steps import AwaitQuorum, stage
+from fleetrecover.steps import AwaitQuorum, build_stage
 
 HOSTS = ("n1", "n2", "n3")
 
@@ -25,7 +25,7 @@ def printed(lanes, fails=None, *, in_stage=True):
     fleet = Fleet("prod", tuple(Host(name, "127.0.0.1") for name in HOSTS))
     events = ConsoleEvents(SafeConsole(file=out, width=80), fleet, waits=waits)
     if in_stage:
-        events.stage_begins(stage("quorum", "Wait for a leader", lanes))
+        events.stage_begins(build_stage("quorum", "Wait for a leader", lanes))
     for lane in lanes:
         for each in lane:
             error = FleetRecoverError("no space left") if each.node == fails else None
@@ -62,7 +62,7 @@ def stage_lines(fails_in=None):
     events = ConsoleEvents(SafeConsole(file=out, width=80), fleet, waits=waits)
     for name, nodes in hosts.items():
         steps = [step(node) for node in nodes]
-        events.stage_begins(stage(name, f"Title of {name}", [[each] for each in steps]))
+        events.stage_begins(build_stage(name, f"Title of {name}", [[each] for each in steps]))
         for each in steps:
             error = FleetRecoverError("no space left") if (name, each.node) == (fails_in, "n3") else None
             events.step_begins(each)

@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
 from fleetrecover.records.journal import Journal
-from fleetrecover.report.support import files_of
+from fleetrecover.report.support import build_support_files
 from tests.flows.builders import PRIVATE_NAMES, survey_with_private_names
 
 RUN = "r20260101T000000Z-0001"
@@ -42,7 +42,7 @@ def test_the_support_archive_is_private_and_redacted(
     journal.write("note", text="10.20.30.2 (muenchen-2) gave no answer")
     journal.write("end", outcome="recovered", report={"members": ["berlin-7"], "left_out": {"muenchen-2": "away"}})
     journal.close()
-    assert root.run(["support", RUN]) == 0
+    assert root.run_command_line(["support", RUN]) == 0
     file = tmp_path / f"fleetrecover-{RUN}.tar.gz"
     assert file.stat().st_mode & 0o777 == 0o600 and str(file.name) in capsys.readouterr().out
     with tarfile.open(fileobj=io.BytesIO(file.read_bytes())) as archive:
@@ -79,10 +79,10 @@ def test_addresses_are_hidden_in_every_spelling_and_ordinary_words_stay(
     journal.write("stage", name="certificates", title="")
     journal.write("command", node="berlin", step="KeepData", name="data-dir", shown=written)
     journal.close()
-    last = json.loads(files_of(journal.path)["journal.jsonl"].splitlines()[-1])
+    last = json.loads(build_support_files(journal.path)["journal.jsonl"].splitlines()[-1])
     assert (last["node"], last["name"], last["shown"]) == ("node01", "data-dir", shown)
 
 
 def test_support_exits_3_for_an_unknown_run(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
-    assert root.run(["support", "nothing"]) == 3
+    assert root.run_command_line(["support", "nothing"]) == 3

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from fleetrecover.report import html, markdown
-from fleetrecover.report.summary import kept, members, summary
-from fleetrecover.report.svg import GAP, placed
-from fleetrecover.report.timeline import Timeline, tell
-from fleetrecover.steps.labels import name_of
+from fleetrecover.report.summary import list_remaining_backups, list_members_before_after, build_run_summary
+from fleetrecover.report.svg import GAP, lay_out_step_bars
+from fleetrecover.report.timeline import Timeline, build_timeline
+from fleetrecover.steps.labels import step_display_name
 from tests.report.test_timeline import KILLED, NASTY, RESUMED, begin
 
 CHOICE = {
@@ -77,8 +77,8 @@ def bars(page: Page) -> list[str]:
 
 @pytest.mark.parametrize("events", [WHOLE, [*KILLED, *RESUMED], KILLED[1:], [begin()], []])
 def test_the_timeline_has_one_bar_per_step_and_loads_nothing_external(events: list[dict[str, Any]]) -> None:
-    story = tell("r1", "prod", events)
-    text = html.render(story)
+    story = build_timeline("r1", "prod", events)
+    text = html.render_html(story)
     page = Page(text)
     assert len(bars(page)) == sum(len(session.acts) for session in story.sessions)
     assert not re.search(r"https?:|@import|url\((?!#hatch\))", text)
@@ -86,15 +86,15 @@ def test_the_timeline_has_one_bar_per_step_and_loads_nothing_external(events: li
 
 
 def test_waiting_failed_and_interrupted_steps_are_marked() -> None:
-    assert bars(Page(html.render(tell("r1", "prod", WHOLE)))).count("bar wait") == 1
-    killed = html.render(tell("r1", "prod", [*KILLED, *RESUMED]))
+    assert bars(Page(html.render_html(build_timeline("r1", "prod", WHOLE)))).count("bar wait") == 1
+    killed = html.render_html(build_timeline("r1", "prod", [*KILLED, *RESUMED]))
     assert bars(Page(killed)) == ["bar done", "bar failed", "bar failed"]
     assert "no result: the run was interrupted here" in killed
 
 
 def test_bars_match_their_steps_times_and_stay_inside_the_picture() -> None:
-    story = tell("r1", "prod", WHOLE)
-    found, _, length = placed(story)
+    story = build_timeline("r1", "prod", WHOLE)
+    found, _, length = lay_out_step_bars(story)
     assert [(bar.act.node, bar.start, bar.end) for bar in found] == [
         ("etcd1", 0, 2),
         ("etcd2", 0, 4),
@@ -102,7 +102,7 @@ def test_bars_match_their_steps_times_and_stay_inside_the_picture() -> None:
         ("etcd1", 5, 15),
     ]
     assert length == 15
-    for rect in Page(html.render(story)).named("rect"):
+    for rect in Page(html.render_html(story)).named("rect"):
         left, width = (float(str(rect[name]).removesuffix("%")) for name in ("x", "width"))
         assert left >= 0 and width > 0 and left + width <= 100.01
 
@@ -116,7 +116,7 @@ def test_bars_match_their_steps_times_and_stay_inside_the_picture() -> None:
     ],
 )
 def test_the_time_axis_has_round_ticks(seconds: float, ticks: list[str]) -> None:
-    text = html.render(tell("r1", "prod", [begin(), *step(0, "Fence", "etcd1", seconds)]))
+    text = html.render_html(build_timeline("r1", "prod", [begin(), *step(0, "Fence", "etcd1", seconds)]))
     assert re.findall(r'text-anchor="\w+">([^<]*)<', text) == ticks
 
 
@@ -129,15 +129,15 @@ def test_separate_fab_tasks_share_one_timeline_with_shortened_pauses() -> None:
             at(4, "end", outcome="step done"),
         ]:
             tasks.append(found | {"at": found["at"].replace("T00", f"T{hour:02}")})
-    story = tell("r1", "prod", tasks)
-    _, begins, length = placed(story)
+    story = build_timeline("r1", "prod", tasks)
+    _, begins, length = lay_out_step_bars(story)
     assert (begins, length) == ([0, 2 + GAP, 4 + 2 * GAP], 6 + 2 * GAP)
-    page = Page(html.render(story))
+    page = Page(html.render_html(story))
     assert [svg["class"] for svg in page.named("svg")] == ["timeline"]
 
 
 def test_every_picture_has_a_label_and_keyboard_access() -> None:
-    page = Page(html.render(tell("r1", "prod", WHOLE)))
+    page = Page(html.render_html(build_timeline("r1", "prod", WHOLE)))
     pictures = page.named("svg")
     assert [str(svg["class"]).split()[0] for svg in pictures] == ["members", "members", "timeline"]
     assert all(svg["role"] == "img" and svg["aria-label"] for svg in pictures)
@@ -171,7 +171,7 @@ def test_text_is_readable_in_light_and_dark(scheme: int) -> None:
 
 
 def told(events: list[dict[str, Any]]) -> dict[str, str]:
-    return dict(summary(tell("r1", "prod", events)))
+    return dict(build_run_summary(build_timeline("r1", "prod", events)))
 
 
 def test_the_summary_gives_survivor_data_loss_and_revision() -> None:
@@ -206,20 +206,20 @@ def test_a_repair_is_summarised_without_data_loss_or_downtime() -> None:
 
 
 def test_member_states_are_shown_before_and_after_the_run() -> None:
-    before, after = members(tell("r1", "prod", WHOLE))
+    before, after = list_members_before_after(build_timeline("r1", "prod", WHOLE))
     assert [state for _, state, _ in before] == ["no leader", "no data", "unreachable"]
     assert [(name, well) for name, _, well in after] == [("etcd1", True), ("etcd2", True), ("etcd3", False)]
 
 
 def test_each_stage_is_named_in_the_picture() -> None:
-    assert ">Fence every node</text>" in html.render(tell("r1", "prod", WHOLE))
+    assert ">Fence every node</text>" in html.render_html(build_timeline("r1", "prod", WHOLE))
 
 
 def test_a_container_that_was_started_again_is_no_backup() -> None:
     events = [*WHOLE[:-1], *step(20, "Fence", "etcd3", 1.0, detail="etcd.old, etcd-fix.old")]
     for node in ("etcd1", "etcd3"):
         events += step(22, "StartOriginal", node, 1.0, detail="etcd, restart policy always")
-    assert kept(tell("r1", "prod", events)) == [
+    assert list_remaining_backups(build_timeline("r1", "prod", events)) == [
         ("etcd2", "etcd.old"),
         ("etcd3", "etcd-fix.old"),
         ("etcd1", "/var/lib/etcd.fleetrecover/r1/original"),
@@ -227,17 +227,17 @@ def test_a_container_that_was_started_again_is_no_backup() -> None:
 
 
 def test_backups_are_listed_until_they_are_cleaned() -> None:
-    story = tell("r1", "prod", WHOLE)
-    assert ("etcd1", "/var/lib/etcd.fleetrecover/r1/original") in kept(story)
+    story = build_timeline("r1", "prod", WHOLE)
+    assert ("etcd1", "/var/lib/etcd.fleetrecover/r1/original") in list_remaining_backups(story)
     cleaned = [*WHOLE, at(40, "begin", command="clean"), at(41, "end", outcome="cleaned")]
-    assert kept(tell("r1", "prod", cleaned)) == []
+    assert list_remaining_backups(build_timeline("r1", "prod", cleaned)) == []
 
 
 def test_the_markdown_report_lists_each_step_and_escapes_markup() -> None:
-    nasty: Timeline = tell(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
-    text = markdown.render(nasty)
+    nasty: Timeline = build_timeline(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
+    text = markdown.render_markdown(nasty)
     rows = [line for line in text.splitlines() if line.startswith("| etcd")]
-    assert len(rows) == 5 + len(kept(nasty))
-    assert f"| etcd1 | {name_of('AwaitQuorum')} | 10.0 | done |" in rows
+    assert len(rows) == 5 + len(list_remaining_backups(nasty))
+    assert f"| etcd1 | {step_display_name('AwaitQuorum')} | 10.0 | done |" in rows
     assert all(len(re.findall(r"(?<!\\)\|", row)) in (3, 5) for row in rows)
     assert not re.search(r"(?<!\\)<", text)

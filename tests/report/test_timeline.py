@@ -13,9 +13,9 @@ import pytest
 from fleetrecover.cli import root
 from fleetrecover.records.journal import Journal
 from fleetrecover.report import markdown
-from fleetrecover.report.html import render
-from fleetrecover.report.summary import kept, summary
-from fleetrecover.report.timeline import document, tell
+from fleetrecover.report.html import render_html
+from fleetrecover.report.summary import list_remaining_backups, build_run_summary
+from fleetrecover.report.timeline import timeline_document, build_timeline
 
 NASTY = "<script>alert(1)</script> & \"quoted\" 'too' [bold]x[/]"
 
@@ -62,7 +62,7 @@ class TestTheStory:
             event("result", step="BeginRun", node="etcd1", seconds=0.1, detail="r1", error=None),
             event("result", step="Fence", node="etcd1", seconds=0.4, detail="etcd.old", error=None),
         ]
-        [session] = tell("r1", "prod", batch).sessions
+        [session] = build_timeline("r1", "prod", batch).sessions
         assert [(act.step, act.node, act.seconds, act.detail, act.commands) for act in session.acts] == [
             ("BeginRun", "etcd1", 0.1, "r1", ("write run.json",)),
             ("Fence", "etcd1", 0.4, "etcd.old", ("docker stop etcd",)),
@@ -71,35 +71,35 @@ class TestTheStory:
         assert [act.own_seconds for act in session.acts] == [None, 0.4, None]
 
     def test_a_killed_run_and_its_resumption_are_separate_sessions(self) -> None:
-        story = tell("r1", "prod", [*KILLED, *RESUMED])
+        story = build_timeline("r1", "prod", [*KILLED, *RESUMED])
         killed, resumed = story.sessions
         assert killed.ended is None
-        assert "process was killed" in killed.told
+        assert "process was killed" in killed.outcome_text
         assert killed.dead == ("etcd3",)
         done, cut = killed.acts
-        assert (done.stage, done.result, done.seconds, done.commands) == (
+        assert (done.stage, done.result_text, done.seconds, done.commands) == (
             "Fence every node",
             "etcd.old",
             0.25,
             ("docker stop etcd",),
         )
-        assert not cut.ended
+        assert not cut.has_result
         assert cut.doubts == ("the connection dropped",)
-        assert "interrupted here" in cut.result
+        assert "interrupted here" in cut.result_text
         assert story.outcome == resumed.outcome == "partial"
 
     def test_a_command_sent_to_the_leader_is_attributed_to_its_step(self) -> None:
-        [add] = tell("r1", "prod", RESUMED).sessions[0].acts
+        [add] = build_timeline("r1", "prod", RESUMED).sessions[0].acts
         assert add.commands == ("etcdctl member add",)
-        assert add.error == add.result == "etcd2: too few started members"
+        assert add.error == add.result_text == "etcd2: too few started members"
 
     def test_a_journal_without_a_begin_event_is_still_reported(self) -> None:
-        story = tell("r1", "prod", KILLED[1:])
+        story = build_timeline("r1", "prod", KILLED[1:])
         assert [act.step for act in story.sessions[0].acts] == ["Fence", "Fence"]
-        assert tell("r1", "prod", []).outcome == "nothing is recorded"
+        assert build_timeline("r1", "prod", []).outcome == "nothing is recorded"
 
     def test_the_document_has_every_step(self) -> None:
-        found = document(tell("r1", "prod", [*KILLED, *RESUMED]))
+        found = timeline_document(build_timeline("r1", "prod", [*KILLED, *RESUMED]))
         json.dumps(found)
         assert [len(session["steps"]) for session in found["sessions"]] == [2, 1]
         assert [step["ended"] for step in found["sessions"][0]["steps"]] == [True, False]
@@ -124,7 +124,7 @@ class Reader(HTMLParser):
 
 class TestTheHtmlFile:
     def test_the_html_report_contains_the_timelines_facts(self) -> None:
-        page = Reader(render(tell("r1", "prod", [*KILLED, *RESUMED])))
+        page = Reader(render_html(build_timeline("r1", "prod", [*KILLED, *RESUMED])))
         for word in (
             "Cluster prod, run r1",
             "Fence every node",
@@ -137,7 +137,7 @@ class TestTheHtmlFile:
     def test_node_output_is_escaped_in_the_html_report(self) -> None:
         nasty = [event("intent", step="Fence", node=NASTY), event("result", node=NASTY, seconds=0, detail=NASTY)]
         diagnosis = {"verdict": NASTY, "why": NASTY, "survivor": {"name": NASTY}, "nodes": [{"name": NASTY}]}
-        page = Reader(render(tell(NASTY, NASTY, [begin(diagnosis=diagnosis), *nasty, *RESUMED])))
+        page = Reader(render_html(build_timeline(NASTY, NASTY, [begin(diagnosis=diagnosis), *nasty, *RESUMED])))
         assert "script" not in page.tags
         assert page.text.count(NASTY) >= 8
 
@@ -155,36 +155,36 @@ def state(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 class TestTheCommand:
     def test_report_writes_text_json_and_html(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        assert root.run(["report", "r2026"]) == 0
+        assert root.run_command_line(["report", "r2026"]) == 0
         said = capsys.readouterr().out
         assert "Bring etcd2 in" in said
         assert NASTY in said
-        assert root.run(["report", "r20260101T000000Z-abcd", "--json"]) == 0
+        assert root.run_command_line(["report", "r20260101T000000Z-abcd", "--json"]) == 0
         assert json.loads(capsys.readouterr().out)["outcome"] == "partial"
         page = state / "post-mortem.html"
-        assert root.run(["report", "r2026", "--html", str(page)]) == 0
+        assert root.run_command_line(["report", "r2026", "--html", str(page)]) == 0
         assert page.read_text().startswith("<!doctype html>")
         assert page.stat().st_mode & 0o777 == 0o600
 
     def test_report_exits_3_for_an_unknown_run_and_lists_known_ones(
         self, state: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
-        assert root.run(["report", "r1999"]) == 3
+        assert root.run_command_line(["report", "r1999"]) == 3
         assert "r20260101T000000Z-abcd" in capsys.readouterr().err
 
     def test_report_exits_3_for_an_unwritable_file(self, state: Path, capsys: pytest.CaptureFixture[str]) -> None:
-        assert root.run(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
+        assert root.run_command_line(["report", "r2026", "--html", os.fspath(state / "nowhere" / "x.html")]) == 3
         assert "cannot be written" in capsys.readouterr().err
 
 
 def test_a_recovery_of_one_member_of_three_is_not_green() -> None:
     check = {"name": "no force flag", "ok": True, "detail": "on no container; not known: etcd2, etcd3 were not reached"}
     report = {"members": ["etcd1"], "missing": ["etcd2", "etcd3"], "checks": [check]}
-    story = tell("r1", "prod", [begin(), event("end", outcome="recovered", report=report)])
-    assert '<span class="doubt">recovered (1 of 3 members)</span>' in render(story)
-    assert '<td class="doubt">unknown</td>' in render(story)
-    assert "recovered (1 of 3 members)" in markdown.render(story)
-    assert "| unknown | no force flag |" in markdown.render(story)
+    story = build_timeline("r1", "prod", [begin(), event("end", outcome="recovered", report=report)])
+    assert '<span class="doubt">recovered (1 of 3 members)</span>' in render_html(story)
+    assert '<td class="doubt">unknown</td>' in render_html(story)
+    assert "recovered (1 of 3 members)" in markdown.render_markdown(story)
+    assert "| unknown | no force flag |" in markdown.render_markdown(story)
 
 
 def test_a_restore_is_summarised_by_its_snapshot_and_lists_only_backups() -> None:
@@ -194,12 +194,12 @@ def test_a_restore_is_summarised_by_its_snapshot_and_lists_only_backups() -> Non
         for step, detail in (("KeepData", "/kept/original"), ("AdoptRestored", "/var/lib/etcd"))
         for kind in ("intent", "result")
     ]
-    story = tell("r1", "prod", [start, *steps, event("end", outcome="restored", revision_after=1077, hash_equal=True)])
-    rows = dict(summary(story))
+    story = build_timeline("r1", "prod", [start, *steps, event("end", outcome="restored", revision_after=1077, hash_equal=True)])
+    rows = dict(build_run_summary(story))
     assert (rows["snapshot"], rows["revision"]) == ("nightly, taken 1970-01-02 00:00:00 UTC", "1077, raised by 1,000")
     assert rows["what may be lost"] == "all writes after revision 77"
-    assert kept(story) == [("etcd1", "/kept/original")]
-    assert "survivor" not in render(story)
+    assert list_remaining_backups(story) == [("etcd1", "/kept/original")]
+    assert "survivor" not in render_html(story)
 
 
 def test_a_run_by_fab_is_measured_from_its_first_task() -> None:
@@ -212,15 +212,15 @@ def test_a_run_by_fab_is_measured_from_its_first_task() -> None:
         begin(),
         event("end", outcome="recovered", report={"revision_before": 1021, "revision_after": 1021}),
     ]
-    rows = dict(summary(tell("r1", "prod", events)))
+    rows = dict(build_run_summary(build_timeline("r1", "prod", events)))
     assert rows["revision"] == "1021, before 21"
     assert rows["downtime"].endswith("writable again at 2026-01-01 00:00:03 UTC, 3 s later")
 
 
 def test_the_container_and_etcd_of_a_host_that_was_not_reached_are_unknown() -> None:
     def page(**node: Any) -> str:
-        return render(
-            tell("r1", "prod", [begin(diagnosis={"verdict": "quorum-lost", "nodes": [{"name": "n1", **node}]})])
+        return render_html(
+            build_timeline("r1", "prod", [begin(diagnosis={"verdict": "quorum-lost", "nodes": [{"name": "n1", **node}]})])
         )
 
     assert page(reachable=False, error="no route to host").count(">unknown</td>") == 2

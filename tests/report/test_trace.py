@@ -32,7 +32,7 @@ def trace(tmp_path, monkeypatch):
     (tmp_path / "hosts.toml").write_text(INVENTORY)
     path = tmp_path / "trace.jsonl"
     path.touch(0o644)
-    root.run(["diagnose", "--inventory", "hosts.toml", "--trace", str(path)])
+    root.run_command_line(["diagnose", "--inventory", "hosts.toml", "--trace", str(path)])
     return path
 
 
@@ -49,7 +49,7 @@ def test_a_trace_has_each_request_and_the_output_of_safe_probes_alone(trace):
 
 def test_support_packs_a_trace_without_a_run_and_without_names(trace):
     before = trace.read_text()
-    assert root.run(["support", "--trace", str(trace)]) == 0
+    assert root.run_command_line(["support", "--trace", str(trace)]) == 0
     with tarfile.open("fleetrecover-trace.tar.gz") as archive:
         packed = archive.extractfile("fleetrecover-trace/trace.jsonl").read().decode()
     assert [name for name in ("acme", "berlin", "bonn", "corp.test", "rack7", "10.20.30") if name in packed] == []
@@ -59,8 +59,8 @@ def test_support_packs_a_trace_without_a_run_and_without_names(trace):
 
 def test_support_refuses_to_pack_nothing_or_another_file(tmp_path):
     (tmp_path / "other").write_text('{"password": "x"}\n')
-    assert root.run(["support"]) == 2
-    assert [root.run(["support", "--trace", str(tmp_path / name)]) for name in ("other", "missing")] == [3, 3]
+    assert root.run_command_line(["support"]) == 2
+    assert [root.run_command_line(["support", "--trace", str(tmp_path / name)]) for name in ("other", "missing")] == [3, 3]
 
 
 @pytest.mark.lab

@@ -46,7 +46,7 @@ class Told:
 
     def after(self, seconds: float) -> list[str]:
         self.clock.now += seconds
-        self.waits.tick()
+        self.waits.report_slow_waits()
         return self.lines
 
 
@@ -77,7 +77,7 @@ def test_a_long_copy_is_reported_with_its_bytes_and_the_time_left(monkeypatch, t
             transport.batch, Host("etcd1", "127.0.0.1"), [Command("copy", script, writes=(str(copy), 12_000_000))]
         )
         try:
-            while not any(wait.moved >= 3_000_000 for wait in told.waits.picture().open):
+            while not any(wait.moved >= 3_000_000 for wait in told.waits.copy_state().open):
                 time.sleep(0.02)
             assert told.after(2)[-1] == "   … etcd1: collecting state: 3 of 12 MB, 6 s left"
         finally:
@@ -117,7 +117,7 @@ def test_a_slow_step_is_named_and_only_verbose_output_has_its_timeout(step: Any,
     assert out.getvalue() == ""
     events.step_ends(step, StepResult(type(step).__name__, "etcd1", 2.5, "done so"))
     assert out.getvalue() == f"   ✓ etcd1: {line.partition(',')[0]} (2.5 s): done so\n"
-    assert told.waits.steps() == ()
+    assert told.waits.list_running_steps() == ()
     events.verbose = True
     events.step_begins(step)
     assert out.getvalue().endswith(f"   … etcd1: {line}\n")
@@ -204,7 +204,7 @@ def test_a_full_segment_download_shows_bytes_and_time_left(tmp_path, packs) -> N
             lines.extend(told.after(limits.TELL_AFTER))
 
     told.waits.record_bytes = slowly
-    probe = probes.wal_file(str(tmp_path / "0.wal"))
+    probe = probes.read_wal_file(str(tmp_path / "0.wal"))
     [result] = PatientTransport(Conversing(), told.waits, 5).batch(Host("etcd1", "127.0.0.1"), [probe.command])
     assert re.search(r"etcd1: .* \d+ of 1[23] MB, \d+ s left", lines[0])
     assert probe.parse(result) == content and b"sending" not in result.stderr
@@ -212,8 +212,8 @@ def test_a_full_segment_download_shows_bytes_and_time_left(tmp_path, packs) -> N
 
 def test_a_command_that_waits_for_its_connection_names_the_stage_and_its_limit():
     told = Told()
-    told.waits.connection_waits("etcd2", "no answer yet: connecting", 10)
+    told.waits.record_connection_wait("etcd2", "no answer yet: connecting", 10)
     told.waits.begin("etcd2", "collecting state", asked="collecting state", connect=10)
     assert told.after(3) == ["   … etcd2: no answer yet: connecting, at most 10 s"]
-    told.waits.connection_waits("etcd2", "", 0)
-    assert [(wait.asked, wait.connect) for wait in told.waits.picture().open] == [("collecting state", 0)]
+    told.waits.record_connection_wait("etcd2", "", 0)
+    assert [(wait.asked, wait.connect) for wait in told.waits.copy_state().open] == [("collecting state", 0)]

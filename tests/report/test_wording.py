@@ -13,21 +13,21 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import non_voters, what_next
+from fleetrecover.planning.conclusion import non_voter_hosts, next_step_advice
 from fleetrecover.report.console import print_nothing_to_do
-from fleetrecover.report.diagnosis import choice_lines, print_diagnosis, print_finding
-from fleetrecover.report.tables import wrapped
+from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis, print_finding
+from fleetrecover.report.tables import wrap_words
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.util.run_names import LAST, match_run
+from fleetrecover.util.run_names import LAST, match_run_id
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.restore import broken as restoring
 from tests.report.test_console import Screen
 
 
 def next_of(survey: Survey, wish: RecoverOptions) -> str:
-    return what_next(diagnose(survey, wish), non_voters(survey), len(survey.nodes))
+    return next_step_advice(diagnose(survey, wish), non_voter_hosts(survey), len(survey.nodes))
 
 
 def test_the_suggested_command_repeats_the_options_already_given() -> None:
@@ -97,13 +97,13 @@ def test_a_run_that_is_being_undone_is_not_offered_to_be_cleaned() -> None:
 )
 def test_an_unproven_choice_gives_its_reason(read: int, needed: int, missing: tuple[str, ...], said: str) -> None:
     choice = Choice("n1", "it is", ProofKind.BEST, needed, read, 3, missing, ("n1",))
-    assert said in choice_lines(choice, Remedy.RESET)[1]
+    assert said in describe_survivor_choice(choice, Remedy.RESET)[1]
 
 
 def test_a_resumed_runs_choice_does_not_mention_wals() -> None:
     """A run that goes on has chosen before, and reads none."""
     choice = Choice("n1", "chosen by run r1", ProofKind.BEST, 0, 0, 0, (), ("n1",))
-    assert choice_lines(choice, Remedy.RESET) == ["Survivor: n1: chosen by run r1."]
+    assert describe_survivor_choice(choice, Remedy.RESET) == ["Survivor: n1: chosen by run r1."]
 
 
 def test_the_quorum_step_uses_singular_and_plural_correctly() -> None:
@@ -152,7 +152,7 @@ def test_nothing_to_do_on_a_degraded_cluster_names_the_required_action() -> None
 
 def test_the_last_option_without_runs_is_an_input_error() -> None:
     with pytest.raises(InputError, match=r"^--last: there is no run on any node$"):
-        match_run(LAST, (), where="on any node")
+        match_run_id(LAST, (), where="on any node")
 
 
 COMMAND = "cat /var/lib/etcd/member/snap/db | sha256sum && printf '%s %s' one two && echo done with all of it"
@@ -162,7 +162,7 @@ COMMAND = "cat /var/lib/etcd/member/snap/db | sha256sum && printf '%s %s' one tw
 @pytest.mark.parametrize("before", ["", "on n1: ", "to go on from n1, n2, n3, which is a long way to go: "])
 def test_a_wrapped_command_can_still_be_pasted(width: int, before: str) -> None:
     """A shell reads the lines as the one command, wherever they were broken."""
-    lines = wrapped(f"{before}`{COMMAND}`, then `fleetrecover recover`", width, "  → ", "    ")
+    lines = wrap_words(f"{before}`{COMMAND}`, then `fleetrecover recover`", width, "  → ", "    ")
     assert all(len(line) <= width for line in lines)
     pasted = "\n".join(lines).partition("`")[2].partition("`")[0]
     shell = ["sh", "-c", f"set -f; set -- {pasted.replace('|', 'X').replace('&&', 'Y')}; printf '<%s>' \"$@\""]

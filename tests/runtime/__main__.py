@@ -12,4 +12,4 @@ from tests.runtime.processes import Processes
 if __name__ == "__main__":
     runtime.KINDS[Processes().name] = lambda *_: Processes()
     loader.CHOICES = {**loader.CHOICES, "runtime": (*loader.CHOICES["runtime"], Processes().name)}
-    sys.exit(root.run(sys.argv[1:]))
+    sys.exit(root.run_command_line(sys.argv[1:]))

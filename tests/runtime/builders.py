@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from fleetrecover.commands.rancher import HOME
 from fleetrecover.model import Host
-from fleetrecover.runtime.container_facts import containers_in
+from fleetrecover.runtime.container_facts import read_etcd_containers
 from tests.fakes.local import LocalTransport
 
 K3S = "k3s/server/db/etcd"
@@ -30,4 +30,4 @@ def found(*documents):
         [result] = LocalTransport().batch(Host("here", "127.0.0.1"), [probe.command])
         return probe.parse(result)
 
-    return containers_in("docker", documents, read)
+    return read_etcd_containers("docker", documents, read)

@@ -9,10 +9,10 @@ from typing import Any
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.probes import data_listing
+from fleetrecover.commands.probes import list_data_dir
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.etcd.output import LogLevel, LogRecord, last_records
-from fleetrecover.etcd.symptoms import read_symptoms
+from fleetrecover.etcd.output import LogLevel, LogRecord, last_log_records
+from fleetrecover.etcd.symptoms import parse_log_symptoms
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Command, Result
@@ -102,42 +102,42 @@ class Node:
 def lives(node: Node, paths: RunPaths, data: str) -> None:
     """The life of an etcd on a host where one runs, called `etcd`, on `data`: looked at, fenced, put back, copied, removed."""
     rt, own = node.rt, node.one("etcd")
-    assert node.read(rt.version()) and own.running and own.armed and own.role is None and own.data_path == data
-    assert own.spec is not None and node.read(rt.ctl(own).status()).header.member_id
+    assert node.read(rt.version()) and own.is_running and own.runs_or_autostarts and own.role is None and own.data_path == data
+    assert own.spec is not None and node.read(rt.ctl(own).query_status()).header.member_id
     assert node.state("nobody") is None and not node.quiet(data)
     _logs_across_a_restart(node)
-    node.act(Action.of("root", [f"mkdir -p {paths.root}"]))
+    node.act(Action.from_lines("root", [f"mkdir -p {paths.root}"]))
     node.act(rt.record(paths, [own.id], data))
     aside = f"etcd.fleetrecover-{RUN}"
     node.act(rt.fence(own.id, "etcd", aside))
     kept = node.one(aside)
-    assert (kept.id, kept.running, kept.armed, kept.run, kept.kept_name) == (own.id, False, False, RUN, "etcd")
+    assert (kept.id, kept.is_running, kept.runs_or_autostarts, kept.run, kept.name_before_backup) == (own.id, False, False, RUN, "etcd")
     assert node.quiet(data) and node.state("etcd") is None
-    [keep] = node.read(data_listing(data)).keeps
+    [keep] = node.read(list_data_dir(data)).keeps
     assert keep.names == {own.id: "etcd"} and keep.ran == {own.id} and keep.policies[own.id] == own.restart_policy
     _made_for_a_while(node, own.spec, data)
     node.act(rt.put_back(own.id, "etcd", own.restart_policy, start=False))
-    assert not node.one("etcd").running and node.one("etcd").restart_policy == own.restart_policy
+    assert not node.one("etcd").is_running and node.one("etcd").restart_policy == own.restart_policy
     node.act(rt.start_own(own.id, "etcd", own.restart_policy))
     again = node.one("etcd")
-    assert (again.id, again.running, again.spec) == (own.id, True, own.spec)
+    assert (again.id, again.is_running, again.spec) == (own.id, True, own.spec)
     node.act(rt.rename(own.id, "etcd", "other"))
-    assert node.one("other").running, "its etcd runs on"
+    assert node.one("other").is_running, "its etcd runs on"
     node.act(rt.rename(own.id, "other", "etcd"))
     node.act(rt.restart("etcd"), again=False)
-    assert node.one("etcd").running
+    assert node.one("etcd").is_running
     node.act(rt.fence(own.id, "etcd", aside))
     node.act(rt.remove_kept(own.id, aside))
     assert not node.all()
     node.act(rt.launch(rt.autostarting(own.spec, own.restart_policy), "etcd"), again=False)
-    assert node.one("etcd").running and node.one("etcd").config == own.config
+    assert node.one("etcd").is_running and node.one("etcd").config == own.config
 
 
 def _logs_across_a_restart(node: Node) -> None:
     """The records have a time, a level and etcd's own text, and those from before a restart are still there."""
 
     def records() -> list[LogRecord]:
-        return last_records(node.read(node.rt.logs("etcd", 1000)), 4000)
+        return last_log_records(node.read(node.rt.logs("etcd", 1000)), 4000)
 
     def ready() -> set[LogRecord]:
         return {record for record in records() if "ready to serve client requests" in record.text}
@@ -150,30 +150,30 @@ def _logs_across_a_restart(node: Node) -> None:
     assert before in found and before.level is LogLevel.INFO
     assert {record.level for record in found if "simple token is not" in record.text} == {LogLevel.WARNING}
     assert [record for record in found if "etcd.service" in record.text or " stderr F " in record.text] == []
-    assert read_symptoms(node.read(node.rt.logs("etcd", 1000)), found[-1].time).signalled
+    assert parse_log_symptoms(node.read(node.rt.logs("etcd", 1000)), found[-1].time).signalled
 
 
 def _made_for_a_while(node: Node, own: Definition, data: str) -> None:
     """A copy in quarantine: it runs, answers where it runs and nowhere else, is known as ours, and goes for its run alone."""
     rt, copy = node.rt, f"{data}.copy"
-    node.act(Action.of("copy", [f"rm -rf {copy}", f"cp -a {data} {copy}"]))
+    node.act(Action.from_lines("copy", [f"rm -rf {copy}", f"cp -a {data} {copy}"]))
     made = rt.quarantined(own, name="copy", data=copy, wal=None, run=RUN)
     node.act(rt.launch(made, "copy"), again=False)
     found = node.one("copy")
-    assert (found.role, found.made_by, found.isolated, found.armed) == (Role.QUARANTINE, RUN, True, True)
+    assert (found.role, found.created_by_run, found.is_isolated, found.runs_or_autostarts) == (Role.QUARANTINE, RUN, True, True)
     assert not node.quiet(copy) and node.quiet(data)
     state = node.state("copy")
-    assert state is not None and (state.running, state.ended, state.made_by) == (True, False, RUN), node.read(
+    assert state is not None and (state.is_running, state.has_exited, state.made_by) == (True, False, RUN), node.read(
         rt.logs("copy", 9)
     )
     ctl = rt.ctl_of(made, "copy")
     # alone it serves when it has elected itself: up to ten seconds with the timings of RKE
-    asked = f"for n in $(seq 60); do ( {ctl.status().command.script.strip()} ) && exit 0; sleep 1; done; exit 1\n"
+    asked = f"for n in $(seq 60); do ( {ctl.query_status().command.script.strip()} ) && exit 0; sleep 1; done; exit 1\n"
     said = node.send(Command("status", asked))
     assert said.ok, (said.exit_code, said.error_text, said.text, node.read(rt.logs("copy", 9)))
     node.act(rt.stop("copy"))
     stopped = node.state("copy")
-    assert stopped is not None and stopped.ended and isinstance(node.read(rt.logs("copy", 5)), str)
+    assert stopped is not None and stopped.has_exited and isinstance(node.read(rt.logs("copy", 5)), str)
     node.act(rt.remove("copy", OTHER), code=NAME_TAKEN)
     node.act(rt.remove("copy", RUN))
     assert node.state("copy") is None

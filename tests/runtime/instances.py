@@ -1,7 +1,7 @@
 """etcd containers as `docker inspect` shows them, for the tests of whose they are."""
 
-from fleetrecover.docker.argv import from_argv
-from fleetrecover.runtime.container_facts import defined_by
+from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.runtime.container_facts import with_facts_from_spec
 from tests.fakes.surveys import container
 
 CLUSTER = "--initial-cluster=n1=https://10.0.0.1:2380,n2=https://10.0.0.2:2380"
@@ -9,8 +9,8 @@ WORKLOAD = "--label=io.kubernetes.pod.namespace=kube-system --label=io.kubernete
 
 
 def etcd(name, options="", flags="", program="etcd --data-dir=/data"):
-    spec = from_argv(f"docker run {options} coreos/etcd {program} {flags}".split())
-    return defined_by(container(name=name, id=name, config=None, data_path=None), spec)
+    spec = parse_docker_run_argv(f"docker run {options} coreos/etcd {program} {flags}".split())
+    return with_facts_from_spec(container(name=name, id=name, config=None, data_path=None), spec)
 
 
 def peer(address, port=2380):

@@ -16,16 +16,16 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join, quote, synced, write_file
-from fleetrecover.docker.argv import from_argv, to_argv
-from fleetrecover.docker.spec import ContainerSpec, container_spec
+from fleetrecover.commands.shell import join, quote, flush_path, write_file
+from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import RUN_LABEL, Container, Definition
 from fleetrecover.model import Command
 from fleetrecover.runtime import Defined, InstanceState, Listed
 from fleetrecover.runtime.base import Read
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
-from fleetrecover.runtime.container_facts import defined_by
+from fleetrecover.runtime.container_facts import with_facts_from_spec
 
 ROOT = "/opt/processes"
 _SHELL = f"""
@@ -56,7 +56,7 @@ def _in(name: str) -> str:
 
 
 def _act(name: str, *lines: str) -> Action:
-    return Action.of(name, [*_SHELL, *lines], timeout=60, undo="it is a stand-in")
+    return Action.from_lines(name, [*_SHELL, *lines], timeout=60, undo="it is a stand-in")
 
 
 def _ask(name: str, *lines: str) -> Command:
@@ -100,7 +100,7 @@ class Processes(ContainerDefinitions):
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         def instance(row: Any) -> Container:
             spec, known = _spec(row["run"]), (row["id"], row["name"], row["status"])
-            return defined_by(
+            return with_facts_from_spec(
                 Container(*known, spec.image, "", row["policy"], "", {}, 0, row["created"], None, None), spec
             )
 
@@ -149,14 +149,14 @@ class Processes(ContainerDefinitions):
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         one = '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}}}'
         each = f'printf \'%s{one}\' "$s" "$(cat "$d/id")" "${{d##*/}}" "$(status)" "$(cat "$d/policy")"; s=,'
-        there, known, file = wal_dir.data_there(paths, f"{data}/member"), "|".join(ids) or "-", quote(paths.containers)
+        there, known, file = wal_dir.data_exists_condition(paths, f"{data}/member"), "|".join(ids) or "-", quote(paths.containers_file)
         return _act(
             "record-containers",
             f"[ ! -s {file} ] || exit 0",
             f'{{ s=; printf "["; for d in {ROOT}/*; do case $(cat "$d/id") in {known}) {each} ;; esac; done',
             f'echo "]"; }} >{file}',
-            f"if {there}; then rm -f {quote(paths.no_data)}; else : > {quote(paths.no_data)}; fi",
-            synced(paths.root),
+            f"if {there}; then rm -f {quote(paths.no_data_marker)}; else : > {quote(paths.no_data_marker)}; fi",
+            flush_path(paths.root),
         )
 
     def stop_neighbours(self, paths: RunPaths, names: Sequence[str]) -> Action:
@@ -169,7 +169,7 @@ class Processes(ContainerDefinitions):
         )
 
     def launch(self, definition: Definition, name: str) -> Action:
-        spec = container_spec(definition)
+        spec = require_container_spec(definition)
         inside = [
             "ip link set lo up",
             *(f"mount --bind {join(bind.split(':')[:2])}" for bind in spec.binds),
@@ -177,7 +177,7 @@ class Processes(ContainerDefinitions):
         ]
         apart = ["unshare", "-m", *(["-n"] if spec.network == "none" else []), "sh", "-c", "; ".join(inside), "sh"]
         run = f'echo $$ >"$1/pid"\nexec {join([*apart, *spec.env, *(spec.command or ())])}'
-        files = {"run": json.dumps(to_argv(spec)), "start": run, "policy": spec.restart or "no"}
+        files = {"run": json.dumps(build_docker_run_argv(spec)), "start": run, "policy": spec.restart or "no"}
         return _act(
             f"run {name}",
             _in(name),
@@ -241,4 +241,4 @@ def process(name: str, argv: Sequence[str], env: Sequence[str], *places: str) ->
 
 
 def _spec(run: str) -> ContainerSpec:
-    return from_argv(json.loads(run))
+    return parse_docker_run_argv(json.loads(run))

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from fleetrecover.model import Result
-from fleetrecover.runtime.container_facts import containers_in
+from fleetrecover.runtime.container_facts import read_etcd_containers
 
 SUPERVISED = {
     "Id": "a" * 64,
@@ -24,7 +24,7 @@ CHILD = b"/\nargument etcd\nargument --data-dir=/data/etcd\n"
     ("wanted", "process", "paths"), [("shop", CHILD, ["/srv/shop/etcd"]), ("shop", b"", []), ("etcd", CHILD, [])]
 )
 def test_another_programs_child_counts_only_in_the_container_that_the_inventory_names(wanted, process, paths):
-    found = containers_in(
+    found = read_etcd_containers(
         "docker", [SUPERVISED], lambda probe: probe.parse(Result(probe.command, 0, process, b"")), wanted
     )
     assert [each.data_path for each in found] == paths

@@ -8,14 +8,14 @@ from typing import Any
 import pytest
 
 from fleetrecover.commands import pods
-from fleetrecover.docker.argv import from_argv
-from fleetrecover.etcd.config import variable
+from fleetrecover.docker.argv import parse_docker_run_argv
+from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import Definition
 from fleetrecover.inventory.loader import CHOICES
 from fleetrecover.model import EtcdSettings, Fleet, Host
 from fleetrecover.runtime import KINDS, runtime_of
 from fleetrecover.runtime.containers import Containers
-from fleetrecover.runtime.pod_manifest import ENGINE, definition
+from fleetrecover.runtime.pod_manifest import ENGINE, spec_from_manifest
 from fleetrecover.runtime.static_pod import StaticPods
 from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.systemd.unit import UnitSpec
@@ -38,7 +38,7 @@ FLAGS = (
 def container() -> Definition:
     options = ["--name=etcd", "--network=host", "--restart=always", f"--env=MY_PASSWORD={PASSWORD}"]
     mounts = ["--volume=/var/lib/etcd:/var/lib/etcd", "--volume=/etc/kubernetes:/etc/kubernetes"]
-    return from_argv(["docker", "run", *options, *mounts, "quay.io/coreos/etcd:v3.5.16", "etcd", *FLAGS])
+    return parse_docker_run_argv(["docker", "run", *options, *mounts, "quay.io/coreos/etcd:v3.5.16", "etcd", *FLAGS])
 
 
 def plain_process() -> Definition:
@@ -55,14 +55,14 @@ def static_pod(engine: str = "containerd") -> Definition:
     volumes = [{"hostPath": {"path": path}, "name": name} for path, name in mounts.items()]
     meta = {"name": "etcd", "namespace": "kube-system"}
     pod = {"metadata": meta, "spec": {"hostNetwork": True, "containers": [own], "volumes": volumes}}
-    spec = definition(pod, "etcd", "always")
+    spec = spec_from_manifest(pod, "etcd", "always")
     return replace(spec, annotations=(*spec.annotations, (ENGINE, engine)))
 
 
 def service(*, variables: bool = False) -> Definition:
     env = {"MY_PASSWORD": PASSWORD}
     if variables:
-        env |= {variable(name): value for name, _, value in (flag[2:].partition("=") for flag in FLAGS)}
+        env |= {flag_to_env_variable(name): value for name, _, value in (flag[2:].partition("=") for flag in FLAGS)}
     return UnitSpec("etcd", ("/usr/local/bin/etcd", *(() if variables else FLAGS)), tuple(sorted(env.items())))
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.runtime.identity import Belongs, belongs_to_cluster
-from fleetrecover.runtime.one_cluster import across_hosts, identify_cluster, of_one_cluster
+from fleetrecover.runtime.one_cluster import select_own_instances_by_host, identify_cluster, drop_other_clusters_instances
 from tests.runtime.instances import WORKLOAD, etcd, member, peer, shop
 
 OTHERS = [
@@ -23,13 +23,13 @@ OTHERS = [
 
 @pytest.mark.parametrize("other", OTHERS, ids=lambda one: one.name)
 def test_an_unrelated_etcd_is_left_out(other):
-    assert of_one_cluster((other, member()), "etcd", {"scripted": ["/srv/shop"]}) == (member(),)
+    assert drop_other_clusters_instances((other, member()), "etcd", {"scripted": ["/srv/shop"]}) == (member(),)
 
 
 @pytest.mark.parametrize("other", OTHERS, ids=lambda one: one.name)
 def test_an_unrelated_etcd_is_not_taken_for_a_member_whose_container_was_removed(other):
     found = {"n1": (other,), "n2": (member(number=2),)}
-    assert across_hosts(found, dict.fromkeys(found, "etcd")) == {**found, "n1": ()}
+    assert select_own_instances_by_host(found, dict.fromkeys(found, "etcd")) == {**found, "n1": ()}
 
 
 @pytest.mark.parametrize(
@@ -44,15 +44,15 @@ def test_an_unrelated_etcd_is_not_taken_for_a_member_whose_container_was_removed
     ids=lambda one: one.name,
 )
 def test_an_etcd_that_takes_the_members_place_or_that_a_run_may_have_made_is_passed_on(second):
-    assert of_one_cluster((member(), second), "etcd", {"scripted": ["/var/lib"]}) == (member(), second)
+    assert drop_other_clusters_instances((member(), second), "etcd", {"scripted": ["/var/lib"]}) == (member(), second)
 
 
 def test_a_member_under_another_name_is_still_found():
-    assert of_one_cluster((OTHERS[2], member("etcd1")), "etcd") == (member("etcd1"),)
+    assert drop_other_clusters_instances((OTHERS[2], member("etcd1")), "etcd") == (member("etcd1"),)
     renamed = member("blue", data="/srv/etcd")
     for name in ("etcd", "green"):
         found = {"n1": (renamed, OTHERS[0]), "n2": (member(name, 2),)}
-        assert across_hosts(found, dict.fromkeys(found, "etcd"))["n1"] == (renamed,)
+        assert select_own_instances_by_host(found, dict.fromkeys(found, "etcd"))["n1"] == (renamed,)
 
 
 def answers(found, wanted="etcd", **more):

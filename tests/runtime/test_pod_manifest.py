@@ -15,14 +15,14 @@ from fleetrecover.commands import pods
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
-from fleetrecover.lab.layout import make_hosts
-from fleetrecover.lab.pods import manifest
+from fleetrecover.lab.layout import build_host_specs
+from fleetrecover.lab.pods import render_etcd_manifest
 from fleetrecover.runtime.base import Listed
-from fleetrecover.runtime.pod_manifest import definition, etcd_in, parse, written
+from fleetrecover.runtime.pod_manifest import spec_from_manifest, find_etcd_container, parse, render_manifest
 from fleetrecover.runtime.static_pod import StaticPods
 
-HOSTS = make_hosts("10.0.0.0/24", 3, ["static-pod"] * 3)
-TEXT = manifest(HOSTS[1], HOSTS, "3.5.16", 1000)
+HOSTS = build_host_specs("10.0.0.0/24", 3, ["static-pod"] * 3)
+TEXT = render_etcd_manifest(HOSTS[1], HOSTS, "3.5.16", 1000)
 POD = parse(TEXT, "etcd.yaml")
 
 
@@ -33,10 +33,10 @@ def changed(**own: Any) -> Mapping[str, Any]:
 
 
 def test_a_pod_manifest_round_trips() -> None:
-    spec = definition(POD, "etcd", "always")
-    assert yaml.safe_load(written(spec)) == yaml.safe_load(TEXT)
+    spec = spec_from_manifest(POD, "etcd", "always")
+    assert yaml.safe_load(render_manifest(spec)) == yaml.safe_load(TEXT)
     assert (spec.network, spec.restart, spec.image) == ("host", "always", "registry.k8s.io/etcd:3.5.16-0")
-    config = EtcdConfig.of(spec)
+    config = EtcdConfig.from_spec(spec)
     assert (config.name, config.state, list(config.initial_cluster)) == ("node2", "existing", ["node1", "node2"])
 
 
@@ -45,7 +45,7 @@ def test_another_host_gets_its_own_name_and_addresses() -> None:
     from fleetrecover.runtime import MemberIdentity
 
     made, _ = rt.as_member(
-        definition(POD, "etcd", "always"), "node2", lambda _: MemberIdentity("node3", host.address, "node3")
+        spec_from_manifest(POD, "etcd", "always"), "node2", lambda _: MemberIdentity("node3", host.address, "node3")
     )
     joining = rt.joiner(made, name="etcd", initial_cluster={"node3": f"https://{host.address}:2380"})
     text = rt.pasted(rt.autostarting(joining, "always"))
@@ -55,8 +55,8 @@ def test_another_host_gets_its_own_name_and_addresses() -> None:
 
 def test_an_isolated_pod_keeps_its_run_labels_in_the_manifest() -> None:
     rt = StaticPods()
-    copied = rt.quarantined(definition(POD, "etcd", "always"), name="c", data="/copy", wal=None, run="r1")
-    again = definition(parse(written(copied), "c"), "c", "no")  # type: ignore[arg-type]
+    copied = rt.quarantined(spec_from_manifest(POD, "etcd", "always"), name="c", data="/copy", wal=None, run="r1")
+    again = spec_from_manifest(parse(render_manifest(copied), "c"), "c", "no")  # type: ignore[arg-type]
     assert dict(again.labels) == {RUN_LABEL: "r1", ROLE_LABEL: Role.QUARANTINE.value}
     assert again.network == "none" and "/copy:/var/lib/etcd" in again.binds
 
@@ -78,7 +78,7 @@ def test_an_isolated_pod_keeps_its_run_labels_in_the_manifest() -> None:
 )
 def test_an_unreproducible_pod_setting_is_named(pod: Mapping[str, Any], said: str) -> None:
     with pytest.raises(Unsupported, match=said):
-        definition(pod, "etcd", "always")
+        spec_from_manifest(pod, "etcd", "always")
 
 
 def test_saving_an_image_uses_the_image_size_limit() -> None:
@@ -87,7 +87,7 @@ def test_saving_an_image_uses_the_image_size_limit() -> None:
 
 def test_an_etcd_pod_is_distinguished_from_other_manifests() -> None:
     apiserver = {"spec": {"containers": [{"command": ["kube-apiserver", "--etcd-servers=https://127.0.0.1:2379"]}]}}
-    assert etcd_in(apiserver) is None and etcd_in(POD) is not None
+    assert find_etcd_container(apiserver) is None and find_etcd_container(POD) is not None
     for text in ("a: [", "null", "spec: 3", "[]", "a: &a [*a]"):
         with pytest.raises(FormatError):
             parse(text, "x")
@@ -103,7 +103,7 @@ def test_a_temporary_pod_is_shown_with_its_nodes_runtime_command() -> None:
         row = {"file": "etcd.yaml", "placed": True, "running": False, "id": "1f", "changed": 1, "kubelet": True}
         row |= {"text": base64.b64encode(TEXT.encode()).decode(), "engine": engine, "pods": True}
         [own] = rt.instances(Listed((row,)), lambda _: pytest.fail("there is nothing more to read"))
-        assert own.running and own.spec is not None and own.data_path == "/var/lib/etcd"
+        assert own.is_running and own.spec is not None and own.data_path == "/var/lib/etcd"
         copy = rt.quarantined(own.spec, name="c", data="/copy", wal=None, run="r1")
         assert rt.shown(copy).startswith(words), rt.shown(copy)
         assert ("--network=none" in rt.shown(copy)) == (engine != "containerd") and "--net-host" not in rt.shown(copy)
@@ -129,7 +129,7 @@ def test_an_unresponsive_runtime_gets_a_matching_hint(said: str, typed: str) -> 
 
 
 def test_a_non_root_pod_can_be_reseeded_but_not_reset() -> None:
-    rt, own = StaticPods(), definition(changed(securityContext={"runAsUser": 1001}), "etcd", "always")
+    rt, own = StaticPods(), spec_from_manifest(changed(securityContext={"runAsUser": 1001}), "etcd", "always")
     with pytest.raises(Unsupported, match="user 1001"):
         rt.quarantined(own, name="c", data="/copy", wal=None, run="r1")
     with pytest.raises(Unsupported, match="user 1001"):

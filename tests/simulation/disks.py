@@ -12,9 +12,9 @@ from fleetrecover.etcd.membership import (
     ConfChange,
     Member,
     Roster,
-    changes_behind,
-    configurations,
-    removals_behind,
+    voter_changes_in_snapshot,
+    replay_membership_changes,
+    removal_indexes_in_snapshot,
 )
 from tests.etcd.writers import WalWriter, conf_change, put, snap
 
@@ -48,10 +48,10 @@ def log_of(node: Node, *, by_record: bool = False, database: bool = True) -> Log
     gone = frozenset(roster.removed) if by_record else frozenset()
     if by_record and disk.snap:
         roster = Roster(roster.members, roster.voters, roster.learners, base=disk.snap)
-    hidden = changes_behind(roster.voters, [change for change in changes if change.index <= disk.snap])
-    roster.removed_at = removals_behind(roster, [change for change in changes if change.index <= disk.snap])
+    hidden = voter_changes_in_snapshot(roster.voters, [change for change in changes if change.index <= disk.snap])
+    roster.removed_at = removal_indexes_in_snapshot(roster, [change for change in changes if change.index <= disk.snap])
     after = [change for change in changes if change.index > disk.snap]
-    at_commit, at_end, above = configurations(roster, after, commit)
+    at_commit, at_end, above = replay_membership_changes(roster, after, commit)
     if by_record and database:
         at_commit, at_end = (replace(each, removed=each.removed | gone) for each in (at_commit, at_end))
     voter_changes = (*hidden, *roster.voter_changes)
@@ -108,7 +108,7 @@ def roster_of(disk: Disk) -> Roster:
     before = Roster(joined={entry.value for entry in covered if entry.kind == "learn"})
     for index, entry in enumerate(covered, 1):
         if entry.kind in ACTIONS:
-            before.apply(change_of(entry, index))
+            before.apply_change(change_of(entry, index))
     return Roster(before.members, before.voters, before.learners, before.removed, base=disk.snap)
 
 
@@ -126,7 +126,7 @@ def written(node: Node) -> tuple[list[tuple[str, bytes]], list[tuple[str, bytes]
     if disk.snap:
         roster, term = roster_of(disk), disk.log[disk.snap - 1].term
         writer.snapshot(term, disk.snap)
-        members = [(each.id, "", each.id in roster.learners) for each in roster.frozen().members]
+        members = [(each.id, "", each.id in roster.learners) for each in roster.to_configuration().members]
         snaps.append(snap(term, disk.snap, members, sorted(roster.removed)))
     writer.state(disk.state.term, disk.state.vote, commit)
     return writer.done(), snaps

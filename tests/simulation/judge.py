@@ -24,7 +24,7 @@ from dataclasses import dataclass, field, fields, replace
 from itertools import combinations
 from typing import Any
 
-from fleetrecover.cluster.members import logs_needed, quorum
+from fleetrecover.cluster.members import logs_needed_for_all_writes, quorum
 from fleetrecover.survivor.candidates import LAST_RESORT_CODES, Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.simulation.old_rule import old_choice
@@ -231,7 +231,7 @@ class Subset:
             return True
         end = rank(chosen)
         counted = [node for node in self.silent() if node.id in first.voters and rank(node) <= end]
-        return len(counted) >= logs_needed(len(first.voters))
+        return len(counted) >= logs_needed_for_all_writes(len(first.voters))
 
     def decided_otherwise(self, ack: Ack, chosen: Node) -> bool:
         """Whether the chosen log has another entry in that place, which was decided, too: by disks that had forgotten."""

@@ -21,7 +21,7 @@ from dataclasses import dataclass, field, fields
 from fleetrecover.cluster.members import quorum
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import electorates
+from fleetrecover.survivor.electorates import possible_voter_sets
 from tests.simulation.judge import rank
 from tests.simulation.raft import EXPEL, Cluster, Disk, Entry, Node, State, log_of, writes_on
 
@@ -105,7 +105,7 @@ def reseed(cluster: Cluster, chief: Node, at_hand: Sequence[Node], rules: Rules)
     term = max(max(node.disk.state.term, rank(node)[0]) for node in at_hand) + MARGIN
     entries = [*chief.disk.log, *(Entry(term, EXPEL, member) for member in removed)]
     snap, first = chief.disk.snap, chief.disk.first
-    possible = electorates(log)
+    possible = possible_voter_sets(log)
     cluster.branches += 1
     for node in heirs:
         if not rules.all_get_it and node is not chief and node.disk.log and cluster.dice.random() < 0.5:

@@ -109,7 +109,7 @@ def lost(monkeypatch: pytest.MonkeyPatch, histories: int = 1500) -> bool:
 def test_the_model_catches_a_rule_that_checks_too_few_voter_sets(
     weaker: Callable[[Log], Electorates], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    whole = electorates.combined_commit
+    whole = electorates.combine_commit_knowledge
     monkeypatch.setattr(choice, "possible_voter_sets", weaker)
     monkeypatch.setattr(
         choice, "combine_commit_knowledge", lambda logs: replace(whole(logs), electorates=weaker(whole(logs).by))
@@ -119,7 +119,7 @@ def test_the_model_catches_a_rule_that_checks_too_few_voter_sets(
 
 def test_the_model_catches_a_rule_that_trusts_a_snapshots_voters(monkeypatch: pytest.MonkeyPatch) -> None:
     """Nobody knows who voted before, and it is called complete all the same."""
-    whole = electorates.combined_commit
+    whole = electorates.combine_commit_knowledge
 
     def sure(logs: list[Log]) -> Committed:
         return replace(whole(logs), unknown="")
@@ -166,7 +166,7 @@ def test_the_models_disks_read_the_same_through_real_bytes() -> None:
         for node in cluster.nodes.values():
             real, model = read_log(*written(node)), log_of(node)
             assert (real.last, real.hard_state, real.terms) == (model.last, model.hard_state, model.terms)
-            assert (real.snapshot, real.changes_known_from) == (model.snapshot, model.changes_known_from)
+            assert (real.snapshot, real.first_index_of_voter_history) == (model.snapshot, model.first_index_of_voter_history)
             for mine, theirs in (
                 (real.configuration, model.configuration),
                 (real.configuration_at_end, model.configuration_at_end),
@@ -174,10 +174,10 @@ def test_the_models_disks_read_the_same_through_real_bytes() -> None:
                 assert (mine.voters, mine.learners, mine.removed) == (theirs.voters, theirs.learners, theirs.removed)
             assert (real.voters_before, real.voter_changes) == (model.voters_before, model.voter_changes)
             assert dict(real.removed_at) == dict(model.removed_at)
-            assert choice.electorates(real) == choice.electorates(model)
+            assert choice.possible_voter_sets(real) == choice.possible_voter_sets(model)
             seen["all"] += 1
             seen["snapshot"] += bool(real.snapshot.index)
-            seen["received"] += bool(real.snapshot.index) and real.changes_known_from > real.snapshot.index
+            seen["received"] += bool(real.snapshot.index) and real.first_index_of_voter_history > real.snapshot.index
             seen["learner"] += bool(real.configuration.learners)
             seen["removed"] += bool(real.configuration.removed)
             seen["hidden change"] += any(c.index <= real.snapshot.index for c in real.voter_changes)

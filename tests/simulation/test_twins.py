@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.report.diagnosis import choice_lines
+from fleetrecover.report.diagnosis import describe_survivor_choice
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.simulation.disks import written
@@ -107,4 +107,4 @@ def test_a_loss_that_no_disk_can_show_is_stated_as_a_condition_of_the_proof(
         assert twin.acknowledged - writes_on(twin.nodes[member]) == {LOST}
     choice = choose_survivor([Candidate(f"etcd{member}", log_of(twin.nodes[member])) for member in read], {})
     assert isinstance(choice, Choice) and choice.proof is ProofKind.COMPLETE
-    assert condition in " ".join(choice_lines(choice, Remedy.RESET))
+    assert condition in " ".join(describe_survivor_choice(choice, Remedy.RESET))

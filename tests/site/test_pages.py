@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from fleetrecover import errors
-from fleetrecover.cli.manpage import ManualEntry, all_entries
-from fleetrecover.cli.root import program
+from fleetrecover.cli.manpage import ManualEntry, list_manual_entries
+from fleetrecover.cli.root import build_click_group
 from fleetrecover.lab.system import wait_until
 from tests.report.browser import browser
 from tests.site import outputs
@@ -63,7 +63,7 @@ def problem(words: list[str], entries: dict[str, ManualEntry]) -> str:
 
 
 def test_every_command_in_the_pages_parses(pages: Path) -> None:
-    entries = {entry.path: entry for entry in all_entries(program())}
+    entries = {entry.path: entry for entry in list_manual_entries(build_click_group())}
     wrong = []
     files = [ROOT / "README.md", ROOT / "README.zh.md", *sorted(pages.rglob("*.md"))]
     for path in files:
@@ -137,7 +137,7 @@ def test_each_command_code_and_error_has_its_page_in_both_languages(pages: Path)
     kinds = [
         each for each in vars(errors).values() if isinstance(each, type) and issubclass(each, errors.FleetRecoverError)
     ]
-    wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in all_entries(program()) if entry.path]
+    wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in list_manual_entries(build_click_group()) if entry.path]
     wanted += [f"errors/{kind.__name__}" for kind in kinds] + [f"exit-codes/{kind.code}" for kind in kinds]
     for name in [*wanted, "findings/force-flag", "findings/unaccounted"]:
         for ending in (".md", ".zh.md"):

@@ -31,7 +31,7 @@ def rclone() -> Path:
         target.parent.mkdir(parents=True, exist_ok=True)
         with tempfile.TemporaryDirectory(dir=target.parent) as scratch:
             try:
-                conda.install(["rclone>=1.70"], Path(scratch, "prefix"))
+                conda.install_conda_packages(["rclone>=1.70"], Path(scratch, "prefix"))
             except InputError as error:
                 unavailable(error.message)
             Path(shutil.copy(Path(scratch, "prefix/bin/rclone"), scratch)).replace(target)

@@ -11,7 +11,7 @@ from hypothesis import given, settings, strategies as st
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.archive import ArchiveKind, check_name, pack, recognise, unpack
+from fleetrecover.snapshots.archive import ArchiveKind, validate_snapshot_name, write_snapshot_zip, identify_archive_kind, extract_database
 from tests.snapshots.files import rke_zip, snapshot, zip_of
 
 WHOLE = snapshot()
@@ -20,7 +20,7 @@ NAME = "2019-04-05T10:11:12Z_etcd"
 
 def take(data: bytes, name: str = NAME, limit: int = archive.MAX_SIZE) -> tuple[archive.Unpacked, bytes]:
     sink = io.BytesIO()
-    done = unpack(io.BytesIO(data), sink, name, limit=limit)
+    done = extract_database(io.BytesIO(data), sink, name, limit=limit)
     return done, sink.getvalue()
 
 
@@ -88,7 +88,7 @@ def test_a_bomb_that_lies_about_its_size_is_cut() -> None:
     data[at + 24 : at + 28] = len(WHOLE).to_bytes(4, "little")
     sink = io.BytesIO()
     with pytest.raises(FormatError):
-        unpack(io.BytesIO(bytes(data)), sink, f"{NAME}.zip")
+        extract_database(io.BytesIO(bytes(data)), sink, f"{NAME}.zip")
     assert len(sink.getvalue()) <= len(WHOLE) + (1 << 20)
 
 
@@ -96,13 +96,13 @@ def test_a_bomb_that_lies_about_its_size_is_cut() -> None:
 def test_a_gzip_bomb_is_cut_at_the_limit() -> None:
     sink = io.BytesIO()
     with pytest.raises(FormatError, match="unpacks to more than the limit"):
-        unpack(io.BytesIO(gzip.compress(WHOLE + bytes(64 << 20))), sink, "x.gz", limit=2 << 20)
+        extract_database(io.BytesIO(gzip.compress(WHOLE + bytes(64 << 20))), sink, "x.gz", limit=2 << 20)
     assert len(sink.getvalue()) <= 2 << 20
 
 
 def test_a_packed_zip_has_the_entry_that_rke_expects() -> None:
     sink = io.BytesIO()
-    pack(io.BytesIO(WHOLE), sink, NAME, len(WHOLE))
+    write_snapshot_zip(io.BytesIO(WHOLE), sink, NAME, len(WHOLE))
     with zipfile.ZipFile(sink) as made:
         [entry] = made.infolist()
         assert entry.orig_filename == f"/backup/{NAME}"
@@ -136,13 +136,13 @@ def test_a_flipped_bit_never_gives_another_database(at: int, bit: int) -> None:
 @pytest.mark.parametrize("name", ["", ".", "..", "a/b", "../x", "-x", ".x", "a b", "a\nb", "x" * 300, "ä", "$(id)"])
 def test_invalid_snapshot_names_are_refused(name: str) -> None:
     with pytest.raises(InputError):
-        check_name(name)
+        validate_snapshot_name(name)
 
 
 @pytest.mark.parametrize("name", [NAME, "c-abcde-rl-xyz_2020-01-01T00:00:00Z", "a.zip", "x@y+z=1"])
 def test_valid_snapshot_names_are_accepted(name: str) -> None:
-    assert check_name(name) == name.removesuffix(".zip")
+    assert validate_snapshot_name(name) == name.removesuffix(".zip")
 
 
 def test_the_format_is_recognised_from_the_first_bytes() -> None:
-    assert recognise(WHOLE[:128], len(WHOLE), "x") is ArchiveKind.BARE
+    assert identify_archive_kind(WHOLE[:128], len(WHOLE), "x") is ArchiveKind.BARE

@@ -14,12 +14,12 @@ import pytest
 
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.model import Fleet, Host
-from fleetrecover.snapshots.bucket import PART, BucketStore, obtain_url, upload_metadata
-from fleetrecover.snapshots.catalogue import SnapshotState, select, snapshot_finding
-from fleetrecover.snapshots.listing import bucket_problem, list_snapshots
-from fleetrecover.snapshots.prune import superfluous_in_bucket
-from fleetrecover.snapshots.store import StoreError, obtain
-from fleetrecover.snapshots.transfer import look_inside, sha256_of, silent
+from fleetrecover.snapshots.bucket import PART, BucketStore, fetch_snapshot_from_s3, build_upload_metadata
+from fleetrecover.snapshots.catalogue import SnapshotState, select_snapshot, snapshot_finding
+from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
+from fleetrecover.snapshots.prune import select_expired_uploads
+from fleetrecover.snapshots.store import StoreError, fetch_first_readable_copy
+from fleetrecover.snapshots.transfer import extract_and_inspect_db, sha256_of, ignore_progress
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
 from tests.snapshots.files import rke_zip, snapshot
@@ -43,7 +43,7 @@ def upload(server, tmp_path, day, cluster="prod", cluster_id=None):
     name = f"rke_etcd_snapshot_2020-01-{day:02}T00:00:00Z"
     path = tmp_path / f"{name}.zip"
     path.write_bytes(rke_zip(name, snapshot(day)))
-    metadata = upload_metadata(cluster, look_inside(path, path.name, tmp_path / "db"), cluster_id)
+    metadata = build_upload_metadata(cluster, extract_and_inspect_db(path, path.name, tmp_path / "db"), cluster_id)
     return BucketStore(server.settings, metadata=metadata).put(path, sha256_of(path))
 
 
@@ -58,17 +58,17 @@ def test_an_upload_is_listed_and_restorable_by_name_and_by_url(server, tmp_path)
     assert url == "s3://backups/prod/rke_etcd_snapshot_2020-01-01T00:00:00Z.zip"
     [row] = list_snapshots(fleet, LocalTransport()).rows
     assert (row.state, row.places) == (SnapshotState.WHOLE, ("s3://backups",))
-    unread = select(list_snapshots(fleet, LocalTransport(), downloads=0), "rke_etcd_snapshot_2020-01-01T00:00:00Z")
-    by_name = obtain(unread, {}, LocalTransport(), tmp_path, silent, BucketStore(server.settings))
+    unread = select_snapshot(list_snapshots(fleet, LocalTransport(), downloads=0), "rke_etcd_snapshot_2020-01-01T00:00:00Z")
+    by_name = fetch_first_readable_copy(unread, {}, LocalTransport(), tmp_path, ignore_progress, BucketStore(server.settings))
     assert by_name.path.read_bytes() == snapshot(1)
-    assert obtain_url(fleet, LocalTransport(), url, tmp_path).attachments.rke_state == b"secrets"
+    assert fetch_snapshot_from_s3(fleet, LocalTransport(), url, tmp_path).attachments.rke_state == b"secrets"
 
 
 def test_a_url_needs_no_table_in_the_inventory(server, tmp_path):
     """The endpoint then comes from AWS_ENDPOINT_URL, which the fixture points at its server."""
     (server.folder / "bare").write_bytes(snapshot())
     (server.folder / ".bare.members.json").write_bytes(b"{}")
-    assert obtain_url(fleet_of(None), LocalTransport(), "s3://backups/prod/bare", tmp_path).attachments.members == b"{}"
+    assert fetch_snapshot_from_s3(fleet_of(None), LocalTransport(), "s3://backups/prod/bare", tmp_path).attachments.members == b"{}"
 
 
 def test_more_than_one_page_is_listed_and_only_the_latest_are_downloaded(server):
@@ -140,7 +140,7 @@ def test_a_cut_download_is_resumed_and_leaves_no_file_if_it_keeps_failing(server
 )
 def test_a_wrong_key_is_named_but_not_shown(server, monkeypatch, variable, cause):
     monkeypatch.setenv(variable, "mistyped")
-    problem = bucket_problem(list_snapshots(fleet_of(server.settings), LocalTransport()))
+    problem = bucket_listing_error(list_snapshots(fleet_of(server.settings), LocalTransport()))
     assert cause in problem and variable in problem
     assert "mistyped" not in problem and server.secret not in problem
 
@@ -155,7 +155,7 @@ def test_a_wrong_key_is_named_but_not_shown(server, monkeypatch, variable, cause
 )
 def test_a_wrong_url_is_refused_and_leaves_no_file(server, tmp_path, url, cause):
     with pytest.raises(InputError, match=cause):
-        obtain_url(fleet_of(server.settings), LocalTransport(), url, tmp_path)
+        fetch_snapshot_from_s3(fleet_of(server.settings), LocalTransport(), url, tmp_path)
     assert not (tmp_path / "fetched").exists()
 
 
@@ -195,10 +195,10 @@ def test_prune_removes_only_our_own_uploads_for_this_cluster(server, tmp_path):
     upload(server, tmp_path, 2, cluster="staging")
     (server.folder / "2020-01-01T00:00:00Z_etcd.zip").write_bytes(rke_zip("2020-01-01T00:00:00Z_etcd", snapshot()))
     store, now = BucketStore(server.settings), datetime.now(UTC)
-    assert superfluous_in_bucket(store, "prod", 1, 0, now, revision=1).rows == (), "they are ahead of the cluster"
-    pruning = superfluous_in_bucket(store, "prod", 1, 0, now, revision=10**6)
-    assert [row.first.path for row in pruning.rows] == [ours[1], ours[0]]
-    store.remove([row.first for row in pruning.rows])
+    assert select_expired_uploads(store, "prod", 1, 0, now, revision=1).rows == (), "they are ahead of the cluster"
+    pruning = select_expired_uploads(store, "prod", 1, 0, now, revision=10**6)
+    assert [row.first_copy.path for row in pruning.rows] == [ours[1], ours[0]]
+    store.remove([row.first_copy for row in pruning.rows])
     assert sorted(file.time.day for file in store.files()) == [1, 2, 5]
 
 
@@ -206,14 +206,14 @@ def test_prune_removes_nothing_if_the_latest_upload_is_damaged(server, tmp_path)
     latest = [upload(server, tmp_path, day) for day in (1, 2)][-1]
     (server.folder / latest.rpartition("/")[2]).write_bytes(b"rot")
     with pytest.raises(Refused, match="the latest upload"):
-        superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), revision=10**6)
+        select_expired_uploads(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), revision=10**6)
 
 
 @pytest.mark.slow
 def test_prune_tells_clusters_of_one_name_apart_and_keeps_uploads_without_an_id(server, tmp_path):
     urls = [upload(server, tmp_path, day, cluster_id=of) for day, of in enumerate((None, 8, 7, 8, 7), start=1)]
-    pruning = superfluous_in_bucket(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), 10**6, 7)
-    assert [row.first.path for row in pruning.rows] == [urls[2]]
+    pruning = select_expired_uploads(BucketStore(server.settings), "prod", 1, 0, datetime.now(UTC), 10**6, 7)
+    assert [row.first_copy.path for row in pruning.rows] == [urls[2]]
 
 
 @pytest.mark.slow
@@ -223,13 +223,13 @@ def test_another_clusters_uploads_are_not_advised_and_do_not_hide_this_clusters(
     fleet, at_1 = fleet_of(server.settings), survey(replace(node(1), host=Host("etcd1", "1")))
     ours = upload(server, tmp_path, 1)
     listed = list_snapshots(fleet, LocalTransport(), survey=here, newest=2)
-    assert (listed.newest, [row.foreign for row in listed.rows]) == (None, [True])
+    assert (listed.newest_intact, [row.is_from_other_cluster for row in listed.rows]) == (None, [True])
     assert "snapshot restore" not in snapshot_finding(listed, log_readable=False).advice
     for day in range(2, 7):
         theirs = tmp_path / f"rke_etcd_snapshot_2020-01-{day:02}T00:00:00Z.zip"
         theirs.write_bytes(b"never downloaded")
         BucketStore(server.settings, metadata={"fleetrecover-peers": "https://2:2380"}).put(theirs, sha256_of(theirs))
-    assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).newest.first.path == ours
+    assert list_snapshots(fleet, LocalTransport(), survey=at_1, newest=2).newest_intact.first_copy.path == ours
 
 
 @pytest.mark.slow

@@ -19,12 +19,12 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotCopy,
     SnapshotState,
     make_catalogue,
-    named_time,
-    select,
+    parse_time_in_name,
+    select_snapshot,
     snapshot_finding,
 )
-from fleetrecover.snapshots.prune import PREFIX, superfluous
-from fleetrecover.snapshots.store import list_local
+from fleetrecover.snapshots.prune import PREFIX, select_expired_snapshots
+from fleetrecover.snapshots.store import list_local_snapshots
 from tests.snapshots.files import rke_zip, snapshot
 
 
@@ -61,35 +61,35 @@ FILES = (
     ],
 )
 def test_times_are_parsed_from_snapshot_names(name: str, moment: str | None) -> None:
-    time = named_time(name)
+    time = parse_time_in_name(name)
     assert (time.isoformat() if time else None) == moment
 
 
 def test_identical_snapshots_on_several_hosts_share_a_row() -> None:
     made = make_catalogue(FILES, BEST)
     assert len(made.rows) == 6
-    assert made.newest is not None
-    assert made.newest.first.identity == "c" * 64
-    assert made.newest.places == ("etcd1", "(here)")
-    assert made.newest.loss is not None
-    assert (made.newest.loss.revisions, made.newest.loss.minutes) == (10, 1440.0)
-    both = next(row for row in made.rows if row.first.identity == "b" * 64)
+    assert made.newest_intact is not None
+    assert made.newest_intact.first_copy.identity == "c" * 64
+    assert made.newest_intact.places == ("etcd1", "(here)")
+    assert made.newest_intact.loss is not None
+    assert (made.newest_intact.loss.revisions, made.newest_intact.loss.minutes) == (10, 1440.0)
+    both = next(row for row in made.rows if row.first_copy.identity == "b" * 64)
     assert both.places == ("etcd2", "etcd3")
 
 
 def test_select_finds_a_snapshot_by_name_and_refuses_damaged_ones() -> None:
     made = make_catalogue(FILES, BEST)
-    assert select(made, "2020-01-01T00:00:00Z_etcd").first.identity == "b" * 64
-    assert select(made, "2020-01-01T00:00:00Z_etcd@etcd1").first.identity == "a" * 64
-    assert select(made, "2020-01-02T00:00:00Z_etcd.zip").first.identity == "c" * 64
-    assert select(made, "aaaaaaaaaa").first.identity == "a" * 64
+    assert select_snapshot(made, "2020-01-01T00:00:00Z_etcd").first_copy.identity == "b" * 64
+    assert select_snapshot(made, "2020-01-01T00:00:00Z_etcd@etcd1").first_copy.identity == "a" * 64
+    assert select_snapshot(made, "2020-01-02T00:00:00Z_etcd.zip").first_copy.identity == "c" * 64
+    assert select_snapshot(made, "aaaaaaaaaa").first_copy.identity == "a" * 64
     with pytest.raises(InputError) as mistyped:
-        select(made, "2020-01-02T00:00:00_etcd")
+        select_snapshot(made, "2020-01-02T00:00:00_etcd")
     assert "2020-01-02T00:00:00Z_etcd" in str(mistyped.value.hint)
     with pytest.raises(Refused, match="cut"):
-        select(made, "2020-01-02T12:00:00Z_etcd")
+        select_snapshot(made, "2020-01-02T12:00:00Z_etcd")
     with pytest.raises(Refused, match="empty"):
-        select(made, "odd")
+        select_snapshot(made, "odd")
 
 
 def test_a_snapshot_is_advised_only_if_it_is_ahead_or_no_wal_is_readable() -> None:
@@ -110,10 +110,10 @@ def test_a_snapshot_is_advised_only_if_it_is_ahead_or_no_wal_is_readable() -> No
 
 def test_prune_counts_points_in_time_and_never_removes_the_latest() -> None:
     made = make_catalogue(FILES, BEST)
-    gone = superfluous(made, 1, 0, datetime(2020, 1, 3, tzinfo=UTC))
-    assert {row.first.identity[0] for row in gone.rows} == {"a", "b"}
-    assert not superfluous(made, 2, 0, datetime(2020, 1, 3, tzinfo=UTC)).rows
-    assert not superfluous(made, 1, 86400 * 9, datetime(2020, 1, 3, tzinfo=UTC)).rows
+    gone = select_expired_snapshots(made, 1, 0, datetime(2020, 1, 3, tzinfo=UTC))
+    assert {row.first_copy.identity[0] for row in gone.rows} == {"a", "b"}
+    assert not select_expired_snapshots(made, 2, 0, datetime(2020, 1, 3, tzinfo=UTC)).rows
+    assert not select_expired_snapshots(made, 1, 86400 * 9, datetime(2020, 1, 3, tzinfo=UTC)).rows
 
 
 def test_a_local_directory_is_listed_with_each_files_state(tmp_path: Path) -> None:
@@ -127,7 +127,7 @@ def test_a_local_directory_is_listed_with_each_files_state(tmp_path: Path) -> No
     (tmp_path / "pki.bundle.tar.gz").write_bytes(b"x")
     (tmp_path / ".hidden").write_bytes(b"x")
     (tmp_path / "link").symlink_to(tmp_path / "bare")
-    by_name = {file.name: file for file in list_local(tmp_path)}
+    by_name = {file.name: file for file in list_local_snapshots(tmp_path)}
     assert set(by_name) == {"a.zip", "bare", "flipped", "cut", "empty", "raw", "link"}
     assert by_name["a.zip"].state is by_name["bare"].state is by_name["link"].state is SnapshotState.WHOLE
     assert by_name["a.zip"].identity == by_name["bare"].identity == by_name["raw"].identity
@@ -154,11 +154,11 @@ def test_no_restore_is_advised_if_the_wal_of_an_older_database_reaches_the_snaps
 
 
 def test_latest_is_the_newest_intact_snapshot_unless_one_has_that_name() -> None:
-    assert select(make_catalogue(FILES), "latest").first.revision == 90
-    assert select(make_catalogue(FILES[:3]), "latest").first.revision == 12
-    assert select(make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest").first.revision == 5
+    assert select_snapshot(make_catalogue(FILES), "latest").first_copy.revision == 90
+    assert select_snapshot(make_catalogue(FILES[:3]), "latest").first_copy.revision == 12
+    assert select_snapshot(make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest").first_copy.revision == 5
     with pytest.raises(InputError, match="no snapshot called latest"):
-        select(make_catalogue([replace(FILES[0], foreign=True)]), "latest")
+        select_snapshot(make_catalogue([replace(FILES[0], foreign=True)]), "latest")
 
 
 def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
@@ -168,6 +168,6 @@ def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
         for node in (1, 2, 3)
     ]
     out = Console(file=io.StringIO(), width=80)
-    print_catalogue(out, make_catalogue(files, BEST), whole=False)
+    print_catalogue(out, make_catalogue(files, BEST), verbose=False)
     _title, newest, older, _measured = out.file.getvalue().splitlines()
     assert ("2020-01-02T00:00:03Z (newest)" in newest, "2020-01-01T00:00:03Z" in older) == (True, True)

@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from pathlib import Path
 
-from fleetrecover.snapshots.kubernetes import KubernetesContent, read_content
+from fleetrecover.snapshots.kubernetes import KubernetesContent, read_kubernetes_content
 from tests.etcd.writers import bytes_field, varint_field
 from tests.snapshots.files import database_of
 
 
 def content(tmp_path: Path, *writes: tuple[bytes, bytes | None]) -> KubernetesContent:
     (tmp_path / "db").write_bytes(database_of(*writes))
-    return read_content(tmp_path / "db")
+    return read_kubernetes_content(tmp_path / "db")
 
 
 def test_only_the_keys_of_live_objects_count(tmp_path: Path) -> None:

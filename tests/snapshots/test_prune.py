@@ -19,8 +19,8 @@ from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
-from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, loss, make_catalogue
-from fleetrecover.snapshots.prune import Pruning, automatic, points_in_time, superfluous
+from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, estimate_restore_loss, make_catalogue
+from fleetrecover.snapshots.prune import Pruning, has_generated_name, group_by_point_in_time, select_expired_snapshots
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
 
@@ -49,8 +49,8 @@ def fleet_of(period: int, times: int, offsets: dict[str, float]) -> Catalogue:
 def test_keep_counts_points_in_time_not_files_of_the_schedule(offsets: tuple[int, ...], keep: int) -> None:
     """`--keep 6` kept two points in time of three nodes: each node names its own second."""
     made = fleet_of(HOURS, 10, {f"etcd{n}": float(offset) for n, offset in enumerate(offsets, 1)})
-    found = superfluous(made, keep, 0, NOW, HOURS)
-    contents = {row.first.identity for row in found.kept}
+    found = select_expired_snapshots(made, keep, 0, NOW, HOURS)
+    contents = {row.first_copy.identity for row in found.kept}
     assert len(contents) == 3 * keep
     for name in ("etcd1", "etcd2", "etcd3"):
         mine = sorted(row.time for row in found.kept if name in row.places)
@@ -65,10 +65,10 @@ def test_random_fleets_keep_the_newest_of_each_node() -> None:
         offsets = {f"etcd{n}": rng.uniform(0, period) for n in range(1, rng.randint(1, 7) + 1)}
         times, keep = rng.randint(1, 8), rng.randint(1, 8)
         made = fleet_of(period, times, offsets)
-        found = superfluous(made, keep, 0, NOW, period)
+        found = select_expired_snapshots(made, keep, 0, NOW, period)
         assert len(found.rows) + len(found.kept) == len(made.rows)
-        assert made.newest in found.kept
-        for point in points_in_time(made.rows, period, NOW):
+        assert made.newest_intact in found.kept
+        for point in group_by_point_in_time(made.rows, period, NOW):
             places = [place for row in point for place in row.places]
             assert len(places) == len(set(places)), "one of each node"
 
@@ -76,42 +76,42 @@ def test_random_fleets_keep_the_newest_of_each_node() -> None:
 def test_snapshots_ahead_of_the_live_cluster_are_not_pruned() -> None:
     """All disks were emptied, and the schedule has gone on since: these are what is left of it."""
     files = [replace(file("etcd1", scheduled(k * HOURS)), revision=9 if k < 3 else 2) for k in range(8)]
-    found = superfluous(make_catalogue(files), 2, 0, NOW, HOURS, 4)
-    assert [row.first.revision for row in found.ahead] == [9, 9, 9]
+    found = select_expired_snapshots(make_catalogue(files), 2, 0, NOW, HOURS, 4)
+    assert [row.first_copy.revision for row in found.ahead] == [9, 9, 9]
     assert set(found.ahead) < set(found.kept)
     assert len(found.rows) == 3
-    assert superfluous(make_catalogue(files), 2, 0, NOW, HOURS, 9).ahead == ()
+    assert select_expired_snapshots(make_catalogue(files), 2, 0, NOW, HOURS, 9).ahead == ()
 
 
 def test_two_snapshots_of_one_node_are_always_two_points_in_time() -> None:
     made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(1)), file("etcd2", scheduled(1))])
-    assert [len(point) for point in points_in_time(made.rows, HOURS, NOW)] == [2, 1]
+    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, NOW)] == [2, 1]
 
 
 def test_one_name_on_several_nodes_is_one_point() -> None:
     name = "2026-01-01T00:00:00Z_etcd.zip"
     other = "2026-01-02T00:00:00Z_etcd.zip"
     made = make_catalogue([file(place, each) for place in ("etcd1", "etcd2") for each in (name, other)])
-    assert [len(point) for point in points_in_time(made.rows, HOURS, NOW)] == [2, 2]
-    assert {row.names[0] for row in superfluous(made, 1, 0, NOW).rows} == {name}
+    assert [len(point) for point in group_by_point_in_time(made.rows, HOURS, NOW)] == [2, 2]
+    assert {row.names[0] for row in select_expired_snapshots(made, 1, 0, NOW).rows} == {name}
 
 
 def test_differently_named_foreign_snapshots_are_not_grouped_by_time() -> None:
     made = make_catalogue([file("etcd1", "a_2026-01-01T00:00:00Z"), file("etcd2", "b_2026-01-01T00:00:01Z")])
-    assert len(points_in_time(made.rows, HOURS, NOW)) == 2
+    assert len(group_by_point_in_time(made.rows, HOURS, NOW)) == 2
 
 
 @pytest.mark.parametrize("keep", [0, -1, 1])
 def test_the_newest_snapshot_is_never_pruned(keep: int) -> None:
     made = fleet_of(HOURS, 3, {"etcd1": 0.0})
-    found = superfluous(made, keep, 0, NOW, HOURS)
-    assert made.newest in found.kept
+    found = select_expired_snapshots(made, keep, 0, NOW, HOURS)
+    assert made.newest_intact in found.kept
     assert len(found.kept) == 1
 
 
 def test_the_newest_intact_snapshot_stays_if_a_damaged_one_is_newer() -> None:
     made = make_catalogue([file("etcd1", scheduled(0)), file("etcd1", scheduled(HOURS), state=SnapshotState.DAMAGED)])
-    found = superfluous(made, 1, 0, NOW, HOURS)
+    found = select_expired_snapshots(made, 1, 0, NOW, HOURS)
     assert not found.rows
     assert [row.state for row in found.kept] == [SnapshotState.WHOLE], "damaged ones are left alone"
 
@@ -132,21 +132,21 @@ def test_the_newest_intact_snapshot_stays_if_a_damaged_one_is_newer() -> None:
 )
 def test_automatic_snapshot_names_are_recognised(name: str, program: bool) -> None:
     [row] = make_catalogue([file("etcd1", name)]).rows
-    assert automatic(row) is program
+    assert has_generated_name(row) is program
 
 
 def test_manually_named_snapshots_are_pruned_only_on_request() -> None:
     files = [file("etcd1", "before-upgrade_2020-01-01T00:00:00Z"), *(file("etcd1", scheduled(n)) for n in range(3))]
-    found = superfluous(make_catalogue(files), 1, 0, NOW, HOURS)
+    found = select_expired_snapshots(make_catalogue(files), 1, 0, NOW, HOURS)
     assert [row.names[0] for row in found.by_hand] == ["before-upgrade_2020-01-01T00:00:00Z"]
     assert len(found.rows) == 2
     assert len(found.kept) == 1
-    assert len(found.with_named().rows) == 3
-    assert not found.with_named().by_hand
-    assert len(found.without_named().kept) == 2
-    assert not found.without_named().by_hand
+    assert len(found.delete_manually_named_too().rows) == 3
+    assert not found.delete_manually_named_too().by_hand
+    assert len(found.retain_manually_named().kept) == 2
+    assert not found.retain_manually_named().by_hand
     both = make_catalogue([*files, file("etcd2", "copy of it", identity=files[1].identity)])
-    assert len(superfluous(both, 1, 0, NOW, HOURS).by_hand) == 2, "a scheduled one of which somebody has a copy, too"
+    assert len(select_expired_snapshots(both, 1, 0, NOW, HOURS).by_hand) == 2, "a scheduled one of which somebody has a copy, too"
 
 
 # --- what it rests on ---
@@ -161,7 +161,7 @@ def looked(monkeypatch: pytest.MonkeyPatch, *nodes: Any, problems: tuple[tuple[s
     monkeypatch.setattr(flow, "take_survey", lambda *_, **__: seen)
     monkeypatch.setattr(flow, "list_snapshots", lambda *_, **__: made)
     monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: rows)
-    return flow.plan(seen.fleet, None, 1, 0, lambda *_: None)  # type: ignore[arg-type]
+    return flow.plan_pruning(seen.fleet, None, 1, 0, lambda *_: None)  # type: ignore[arg-type]
 
 
 def test_prune_uses_the_schedule_interval_of_the_nodes(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -187,7 +187,7 @@ def test_prune_is_refused_without_quorum_or_a_complete_listing(monkeypatch: pyte
 def prune(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> Iterator[Any]:
     """Runs the command on two superfluous ones, one of them named by hand; gives what was removed, and what was said."""
     files = [file("etcd1", "mine_2020-01-01T00:00:00Z"), file("etcd1", scheduled(0)), file("etcd1", scheduled(9))]
-    plan = superfluous(make_catalogue(files), 1, 0, NOW, 5)
+    plan = select_expired_snapshots(make_catalogue(files), 1, 0, NOW, 5)
     removed: list[Pruning] = []
 
     class Reached:
@@ -242,10 +242,10 @@ def test_yes_spares_manually_named_snapshots_without_the_by_hand_option(prune: A
 
 def test_a_revision_bump_does_not_hide_that_a_snapshot_is_ahead() -> None:
     files = [replace(file("etcd1", scheduled(k * HOURS)), revision=9 if k < 3 else 2) for k in range(8)]
-    found = superfluous(make_catalogue(files), 2, 0, NOW, HOURS, BUMP + 4)
-    assert [row.first.revision for row in found.ahead] == [9, 9, 9]
+    found = select_expired_snapshots(make_catalogue(files), 2, 0, NOW, HOURS, BUMP + 4)
+    assert [row.first_copy.revision for row in found.ahead] == [9, 9, 9]
 
 
 def test_a_revision_bump_is_no_loss_even_after_its_record_was_cleaned() -> None:
     [row] = make_catalogue([replace(file("etcd1", scheduled(0)), revision=200)]).rows
-    assert loss(row, LatestData("etcd1", BUMP + 348, None)).revisions == 148
+    assert estimate_restore_loss(row, LatestData("etcd1", BUMP + 348, None)).revisions == 148

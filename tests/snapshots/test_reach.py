@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.checks.base import HistoryReach
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.reach import history_reach
+from fleetrecover.snapshots.reach import probe_history_reach
 from tests.fakes import surveys
 from tests.fakes.nodes import make_log
 from tests.fakes.transport import FakeTransport, failed
@@ -27,7 +27,7 @@ def transport_with(*listings):
 
 def reach(transport):
     nodes = [surveys.node(n, make_log(n, 3, 20), status=surveys.status(n, healthy=True, leader=1)) for n in (1, 2, 3)]
-    return history_reach(surveys.survey(*nodes), transport, Catalogue((SnapshotRow((SNAPSHOT,), newest=True),), None))
+    return probe_history_reach(surveys.survey(*nodes), transport, Catalogue((SnapshotRow((SNAPSHOT,), newest=True),), None))
 
 
 def test_the_members_are_listed_in_parallel_and_the_longest_wal_counts(monkeypatch):

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.snapshots import prune
 from fleetrecover.snapshots.catalogue import make_catalogue, snapshot_finding
-from fleetrecover.snapshots.prune import superfluous
+from fleetrecover.snapshots.prune import select_expired_snapshots
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.snapshots.test_prune import HOURS, START, file, scheduled
@@ -26,8 +26,8 @@ def test_prune_keeps_the_last_snapshots_from_before_the_cluster_was_wiped(monkey
     monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue([*good, *empty]))
     monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: [])
     assert datetime.now(UTC) - START > timedelta(hours=12)
-    gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
-    assert not [row.first.revision for row in gone if (row.first.revision or 0) > 3]
+    gone = prune.plan_pruning(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
+    assert not [row.first_copy.revision for row in gone if (row.first_copy.revision or 0) > 3]
 
 
 def test_prune_treats_future_dated_snapshots_as_the_oldest() -> None:
@@ -35,8 +35,8 @@ def test_prune_treats_future_dated_snapshots_as_the_oldest() -> None:
     ahead = [replace(file("etcd1", scheduled((hour + 8760) * HOURS)), revision=100 + hour) for hour in range(6)]
     since = [replace(file("etcd1", scheduled(hour * HOURS)), revision=100 + hour) for hour in range(6, 18)]
     found = make_catalogue([*ahead, *since])
-    gone = superfluous(found, 6, 0, START + timedelta(hours=18), HOURS).rows
-    assert max(row.first.revision or 0 for row in gone) < 117, "the last snapshot that was taken goes"
+    gone = select_expired_snapshots(found, 6, 0, START + timedelta(hours=18), HOURS).rows
+    assert max(row.first_copy.revision or 0 for row in gone) < 117, "the last snapshot that was taken goes"
 
 
 def test_the_latest_snapshot_is_also_named_if_an_older_one_has_a_higher_revision() -> None:
@@ -63,5 +63,5 @@ def test_prune_keeps_the_last_snapshots_though_this_machines_clock_is_late(monke
     monkeypatch.setattr(prune, "require_snapshot_dir_access", lambda *_: None)
     monkeypatch.setattr(prune, "list_snapshots", lambda *_, **__: make_catalogue(files, now=now))
     monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: [])
-    gone = prune.plan(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
-    assert 100 not in [row.first.revision for row in gone], "the last snapshot that was taken goes"
+    gone = prune.plan_pruning(seen.fleet, LocalTransport(), 6, 0, lambda *_: None).rows
+    assert 100 not in [row.first_copy.revision for row in gone], "the last snapshot that was taken goes"

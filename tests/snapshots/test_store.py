@@ -13,9 +13,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.errors import FormatError, Refused
-from fleetrecover.snapshots.catalogue import SnapshotState, make_catalogue, select, snapshot_finding
-from fleetrecover.snapshots.listing import list_path
-from fleetrecover.snapshots.store import ContentCache, HostStore, list_local, obtain_local
+from fleetrecover.snapshots.catalogue import SnapshotState, make_catalogue, select_snapshot, snapshot_finding
+from fleetrecover.snapshots.listing import list_snapshots_at_path
+from fleetrecover.snapshots.store import ContentCache, HostStore, list_local_snapshots, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, sha256_of
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
@@ -39,7 +39,7 @@ def tar_of(mode: str, *databases: bytes) -> bytes:
 
 def obtained(tmp_path: Path, name: str, data: bytes) -> Obtained:
     (tmp_path / name).write_bytes(data)
-    return obtain_local(tmp_path / name, tmp_path)
+    return unpack_local_snapshot(tmp_path / name, tmp_path)
 
 
 PACKERS: dict[str, Callable[[bytes], bytes]] = {
@@ -87,11 +87,11 @@ def test_a_wrong_checksum_and_an_ambiguous_tar_are_refused(tmp_path: Path) -> No
 
 def test_a_copy_is_selected_and_advised_only_where_no_snapshot_is(tmp_path: Path) -> None:
     (tmp_path / "nightly.gz").write_bytes(gzip.compress(COPY))
-    alone = make_catalogue(list_local(tmp_path))
-    assert select(alone, "nightly").state is SnapshotState.UNCHECKED
+    alone = make_catalogue(list_local_snapshots(tmp_path))
+    assert select_snapshot(alone, "nightly").state is SnapshotState.UNCHECKED
     assert "snapshot restore nightly.gz" in snapshot_finding(alone, log_readable=False).advice
     (tmp_path / "nightly").write_bytes(snapshot(5))
-    assert select(make_catalogue(list_local(tmp_path)), "nightly").state is SnapshotState.WHOLE
+    assert select_snapshot(make_catalogue(list_local_snapshots(tmp_path)), "nightly").state is SnapshotState.WHOLE
 
 
 def test_a_file_is_found_anywhere_on_the_nodes(tmp_path: Path) -> None:
@@ -100,7 +100,7 @@ def test_a_file_is_found_anywhere_on_the_nodes(tmp_path: Path) -> None:
 
     def places(wanted: str) -> list[tuple[tuple[str, ...], tuple[str, ...]]]:
         return [
-            (row.names, row.places) for row in list_path(survey(node(1), node(2)).fleet, LocalTransport(), wanted).rows
+            (row.names, row.places) for row in list_snapshots_at_path(survey(node(1), node(2)).fleet, LocalTransport(), wanted).rows
         ]
 
     assert places(f"{tmp_path}/db") == [(("db",), ("etcd1", "etcd2"))]
@@ -114,7 +114,7 @@ def test_a_checked_snapshot_is_downloaded_again_only_if_it_has_changed(tmp_path:
 
     def listed():
         transport = LocalTransport()
-        with ContentCache.kept_in(cache) as contents:
+        with ContentCache.persist_in_file(cache) as contents:
             [found] = HostStore(node(1).host, transport, str(file.parent), contents=contents).files()
         return found, transport.names.count("snapshot-fetch")
 

@@ -18,9 +18,9 @@ from fleetrecover.commands.schedule import (
     SchedulePaths,
     install_schedule,
     remove_schedule,
-    schedule_status,
-    scheduler,
-    systemd_units,
+    read_schedule_status,
+    detect_scheduler,
+    build_timer_unit_files,
 )
 from tests.commands.test_snapshots import Node
 from tests.snapshots.systemd import NotPossible, systemd
@@ -29,13 +29,13 @@ from tests.snapshots.systemd import NotPossible, systemd
 def test_the_service_and_timer_units_have_the_expected_settings() -> None:
     """It looks every minute at the most, however long the interval, so that a node that was off catches up."""
     paths = SchedulePaths("/opt/rke/etcd-snapshots")
-    units = systemd_units(paths, 12 * 3600)
+    units = build_timer_unit_files(paths, 12 * 3600)
     assert set(units) == {f"/etc/systemd/system/{UNIT}.service", f"/etc/systemd/system/{UNIT}.timer"}
     service, timer = (units[f"/etc/systemd/system/{UNIT}.{kind}"] for kind in ("service", "timer"))
     assert "ExecStart=/bin/sh /opt/rke/fleetrecover/snapshot.sh due" in service
     assert "Type=oneshot" in service
     assert "OnUnitInactiveSec=60s" in timer
-    assert "OnUnitInactiveSec=5s" in systemd_units(paths, 5)[f"/etc/systemd/system/{UNIT}.timer"]
+    assert "OnUnitInactiveSec=5s" in build_timer_unit_files(paths, 5)[f"/etc/systemd/system/{UNIT}.timer"]
     script = install_schedule(paths, "#!/bin/sh\n", SYSTEMD, 60).command.script
     assert "systemctl enable --now" in script
     for other in (CRON, LOOP):
@@ -47,7 +47,7 @@ def test_the_service_and_timer_units_have_the_expected_settings() -> None:
 def test_systemd_finds_no_fault_with_the_units(tmp_path: Path, directory: str) -> None:
     paths = SchedulePaths(directory)
     files = []
-    for name, text in systemd_units(paths, 60).items():
+    for name, text in build_timer_unit_files(paths, 60).items():
         file = tmp_path / Path(name).name
         file.write_text(text)
         files.append(str(file))
@@ -75,7 +75,7 @@ def test_the_schedule_runs_under_real_systemd(tmp_path: Path) -> None:
     script = Path(node.paths.script).read_text()
     try:
         with systemd(shared) as machine:
-            found = machine.run("sh", script=scheduler("docker").command.script)
+            found = machine.run("sh", script=detect_scheduler("docker").command.script)
             assert found.stdout.strip() == SYSTEMD
 
             install = install_schedule(node.paths, script, SYSTEMD, 1).command.script
@@ -90,9 +90,9 @@ def test_the_schedule_runs_under_real_systemd(tmp_path: Path) -> None:
             wait(lambda: taken(4), "four have been taken")
             wait(lambda: len({n for n in node.names if not n.startswith(".")}) == 2, "two are kept")
 
-            status = schedule_status(node.paths)
+            status = read_schedule_status(node.paths)
             (shared / "unhealthy").touch()
-            state = Path(node.paths.state)
+            state = Path(node.paths.state_file)
             wait(lambda: "outcome=failed" in state.read_text(), "without quorum it fails")
             kept = node.names
             failures = state.read_text()
@@ -130,7 +130,7 @@ def test_the_schedule_runs_under_real_cron(tmp_path: Path) -> None:
             done = machine.run("sh", script=install_schedule(node.paths, script, CRON, 1).command.script)
             assert done.returncode == 0, done.stderr
             wait(lambda: bool(node.names), "cron has run it", 150)
-            status = schedule_status(node.paths).command.script
+            status = read_schedule_status(node.paths).command.script
             assert "means=cron" in machine.run("sh", script=status).stdout
             machine.run("sh", script=remove_schedule(node.paths).command.script)
             assert "means=" not in machine.run("sh", script=status).stdout

@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.report.snapshots import print_saved, saved_document
+from fleetrecover.report.snapshots import print_save_result, save_result_document
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.snapshots.catalogue import make_catalogue, named_time, select
-from fleetrecover.snapshots.listing import local_file, named_by_path
+from fleetrecover.snapshots.catalogue import make_catalogue, parse_time_in_name, select_snapshot
+from fleetrecover.snapshots.listing import resolve_local_file, snapshot_name_from_path
 from fleetrecover.snapshots.save import SavedSnapshot
 from tests.snapshots.test_prune import file
 
@@ -42,7 +42,7 @@ MADE = make_catalogue(
     ],
 )
 def test_a_path_on_the_nodes_selects_the_snapshot_stored_there(wanted: str, identity: str) -> None:
-    assert select(MADE, named_by_path(MADE, wanted, DIRECTORY)).first.identity == identity * 64
+    assert select_snapshot(MADE, snapshot_name_from_path(MADE, wanted, DIRECTORY)).first_copy.identity == identity * 64
 
 
 @pytest.mark.parametrize(
@@ -60,17 +60,17 @@ def test_a_path_on_the_nodes_selects_the_snapshot_stored_there(wanted: str, iden
 )
 def test_an_unknown_path_suggests_the_bare_snapshot_name(wanted: str) -> None:
     with pytest.raises(InputError, match="no such file here") as caught:
-        named_by_path(MADE, wanted, DIRECTORY)
+        snapshot_name_from_path(MADE, wanted, DIRECTORY)
     assert "snapshot list" in str(caught.value.hint)
     assert "name without the path" in str(caught.value.hint)
 
 
 def test_only_an_existing_regular_file_counts_as_a_local_snapshot(tmp_path: Path) -> None:
     (tmp_path / "x.zip").write_bytes(b"x")
-    assert local_file(str(tmp_path / "x.zip")) == tmp_path / "x.zip"
-    assert local_file(str(tmp_path / "y.zip")) is None
-    assert local_file(ZIP) is None
-    assert local_file(str(tmp_path)) is None
+    assert resolve_local_file(str(tmp_path / "x.zip")) == tmp_path / "x.zip"
+    assert resolve_local_file(str(tmp_path / "y.zip")) is None
+    assert resolve_local_file(ZIP) is None
+    assert resolve_local_file(str(tmp_path)) is None
 
 
 @pytest.mark.parametrize(
@@ -91,7 +91,7 @@ def test_only_an_existing_regular_file_counts_as_a_local_snapshot(tmp_path: Path
     ],
 )
 def test_times_in_other_tools_snapshot_names_are_parsed(name: str, moment: str | None) -> None:
-    time = named_time(name)
+    time = parse_time_in_name(name)
     assert (time.isoformat() if time else None) == moment
 
 
@@ -102,8 +102,8 @@ def test_a_save_says_host_and_path(capsys: pytest.CaptureFixture[str]) -> None:
     saved = SavedSnapshot(
         "sn", "etcd1", True, content, 99, "b", {"etcd1": "", "etcd2": "no room"}, None, f"{DIRECTORY}/sn.zip"
     )
-    print_saved(SafeConsole(highlight=False, width=200), saved)
+    print_save_result(SafeConsole(highlight=False, width=200), saved)
     out = capsys.readouterr().out
     assert f"etcd1:{DIRECTORY}/sn.zip" in out
     assert "etcd2: not stored: no room" in out
-    assert saved_document("prod", saved)["path"] == f"{DIRECTORY}/sn.zip"
+    assert save_result_document("prod", saved)["path"] == f"{DIRECTORY}/sn.zip"

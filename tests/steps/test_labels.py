@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import closed_runs, find_run
+from fleetrecover.cluster.runs import closed_run_ids, find_run_id_on_nodes
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.facts import Problem, RunDir, RunManifest
@@ -18,28 +18,28 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
-from fleetrecover.steps.labels import kinds, limit_of, name_of
-from fleetrecover.util.run_names import LAST, MIN_SUFFIX, match_run, nearest
-from fleetrecover.util.text import counted
+from fleetrecover.steps.labels import list_step_classes, step_time_limit, step_display_name
+from fleetrecover.util.run_names import LAST, MIN_SUFFIX, match_run_id, find_similar_run_ids
+from fleetrecover.util.text import pluralize
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
 
 
 def test_every_step_has_a_name_of_its_own() -> None:
-    assert {SendSnapshot, MarkUndone} <= set(kinds())
-    assert [kind for kind in kinds() if not kind.words] == []
-    names = [kind.words for kind in kinds()]
+    assert {SendSnapshot, MarkUndone} <= set(list_step_classes())
+    assert [kind for kind in list_step_classes() if not kind.words] == []
+    names = [kind.words for kind in list_step_classes()]
     assert len(set(names)) == len(names)
-    ours = {kind.__name__ for kind in kinds()}
+    ours = {kind.__name__ for kind in list_step_classes()}
     assert not any(name in " ".join(names) for name in ours - {"Fence", "Join", "Promote", "Adopt"})
 
 
 def test_every_step_explains_itself_and_a_task_of_fab_is_one_that_exists() -> None:
-    for kind in kinds():
+    for kind in list_step_classes():
         assert kind.explain is not Step.explain, kind
         assert set(kind.tasks) <= set(single_step.TASKS), kind
         if issubclass(kind, ActionStep):
-            assert kind.actions is not ActionStep.actions and kind.told is not ActionStep.told, kind
+            assert kind.actions is not ActionStep.actions and kind.describe_result is not ActionStep.describe_result, kind
 
 
 def plans() -> Iterator[tuple[Fleet, Plan]]:
@@ -54,8 +54,8 @@ def plans() -> Iterator[tuple[Fleet, Plan]]:
 def test_every_step_of_every_plan_has_a_limit_and_a_task_of_fab() -> None:
     for fleet, plan in plans():
         for step in plan.steps:
-            assert isinstance(step, EnsureImage) or limit_of(step, fleet), name_of(step)
-            assert step.tasks, name_of(step)
+            assert isinstance(step, EnsureImage) or step_time_limit(step, fleet), step_display_name(step)
+            assert step.tasks, step_display_name(step)
 
 
 def test_retry_policies_use_the_declared_limits() -> None:
@@ -66,23 +66,23 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
     """What is told to be next can be done, and leads to the end."""
     for _, plan in plans():
         done: list[Step] = []
-        told = single_step.what_next(plan, done)
+        told = single_step.describe_next_command(plan, done)
         while "fab" in told:
             task = told.split("`")[1].removeprefix("fab ")
             left = [step for step in plan.steps if not any(step is each for each in done)]
             first = next((step for step in left if not isinstance(step, OwnAffair)), left[0])
             assert task in first.tasks
             done.append(first)
-            told = single_step.what_next(plan, done)
+            told = single_step.describe_next_command(plan, done)
         assert len(done) == len(plan.steps)
         assert told == "every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run"
 
 
 def test_a_prerequisite_is_named_as_a_fab_task() -> None:
     for _, plan in plans():
-        _, first = single_step.ready(plan, "promote", None)
+        _, first = single_step.find_ready_task_steps(plan, "promote", None)
         assert first.startswith(("`fab fence` (", "`fab start` (")), first
-        assert not any(kind.__name__ in first for kind in kinds())
+        assert not any(kind.__name__ in first for kind in list_step_classes())
 
 
 # --- runs ---
@@ -93,30 +93,30 @@ WHERE = "on this workstation"
 
 @pytest.mark.parametrize("wanted", [RUNS[3], "33ab", "Z-33ab", RUNS[3][:19]])
 def test_a_run_is_named_by_its_id_its_beginning_or_its_end(wanted: str) -> None:
-    assert match_run(wanted, RUNS, where=WHERE) == RUNS[3]
+    assert match_run_id(wanted, RUNS, where=WHERE) == RUNS[3]
 
 
 def test_an_exact_run_id_wins_and_last_means_the_latest() -> None:
-    assert match_run("r1", ["r1", "r11", "r111"], where=WHERE) == "r1"
-    assert match_run(LAST, [*RUNS[3:], *RUNS[:3]], where=WHERE) == RUNS[6]
+    assert match_run_id("r1", ["r1", "r11", "r111"], where=WHERE) == "r1"
+    assert match_run_id(LAST, [*RUNS[3:], *RUNS[:3]], where=WHERE) == RUNS[6]
 
 
 @pytest.mark.parametrize("wanted", ["ab", "r2026", "3ab"])
 def test_a_too_short_or_ambiguous_run_id_is_refused(wanted: str) -> None:
     assert len(wanted) < MIN_SUFFIX or wanted.startswith("r")
     with pytest.raises(InputError) as caught:
-        match_run(wanted, RUNS, where=WHERE)
+        match_run_id(wanted, RUNS, where=WHERE)
     assert caught.value.hint is not None and caught.value.hint.count("r20260102") <= 5
 
 
 def test_an_unknown_run_lists_the_five_nearest() -> None:
     with pytest.raises(InputError, match="run 34ab is not known on this workstation") as caught:
-        match_run("34ab", RUNS, where=WHERE)
+        match_run_id("34ab", RUNS, where=WHERE)
     hint = caught.value.hint or ""
     assert hint.count("r20260102") == 5
     assert hint.index("33ab") < hint.index("00ab") if "00ab" in hint else True
     with pytest.raises(InputError, match="there is no run on this workstation"):
-        match_run("x", [], where=WHERE)
+        match_run_id("x", [], where=WHERE)
 
 
 @pytest.mark.parametrize(
@@ -128,13 +128,13 @@ def test_an_unknown_run_lists_the_five_nearest() -> None:
 )
 def test_an_unmatched_run_id_is_refused_with_the_reason(wanted: str, runs: list[str], told: str) -> None:
     with pytest.raises(InputError, match=told):
-        match_run(wanted, runs, where=WHERE)
+        match_run_id(wanted, runs, where=WHERE)
 
 
 def test_similar_runs_are_ranked_by_suffix_and_then_by_recency() -> None:
     ends, timed = "r20260101T000000Z-1235", "r20260102T123400Z-12ff"
-    assert nearest("1234", [timed, ends]) == (ends, timed)
-    assert nearest("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
+    assert find_similar_run_ids("1234", [timed, ends]) == (ends, timed)
+    assert find_similar_run_ids("xxxx", RUNS) == tuple(reversed(RUNS[2:]))
 
 
 def keep(run: str, **more: bool) -> RunDir:
@@ -148,17 +148,17 @@ def test_last_selects_the_latest_run_that_is_not_undone() -> None:
         node(2, keeps=(keep("r3", undone=True),)),
     )
     looked = survey(first, second)
-    assert find_run(looked, LAST) == "r2"
-    assert find_run(looked, "r3") == "r3"
-    assert closed_runs(looked) == ("r1", "r3")
+    assert find_run_id_on_nodes(looked, LAST) == "r2"
+    assert find_run_id_on_nodes(looked, "r3") == "r3"
+    assert closed_run_ids(looked) == ("r1", "r3")
     with pytest.raises(InputError):
-        find_run(survey(node(1, keeps=(keep("r3", undone=True),))), LAST)
+        find_run_id_on_nodes(survey(node(1, keeps=(keep("r3", undone=True),))), LAST)
 
 
 def test_unreachable_nodes_are_not_reported_as_an_unknown_run() -> None:
     away = node(1, reachable=False, problem=Problem("unreachable", "etcd1: no route"))
     with pytest.raises(Undetermined, match="etcd1: no route"):
-        find_run(survey(away), "r1")
+        find_run_id_on_nodes(survey(away), "r1")
 
 
 @pytest.mark.parametrize(
@@ -166,4 +166,4 @@ def test_unreachable_nodes_are_not_reported_as_an_unknown_run() -> None:
     [(0, "entry", "0 entries"), (1, "entry", "1 entry"), (2, "day", "2 days"), (1000, "member", "1,000 members")],
 )
 def test_counts_use_singular_and_plural(number: int, noun: str, told: str) -> None:
-    assert counted(number, noun) == told
+    assert pluralize(number, noun) == told

@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.commands.evidence import host_addresses
+from fleetrecover.commands.evidence import read_host_addresses
 from fleetrecover.model import Host, Result
-from fleetrecover.survey.addresses import with_etcd_addresses
+from fleetrecover.survey.addresses import discover_etcd_addresses
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import members, node, survey
 
@@ -39,16 +39,16 @@ def bare(number, **host):
 )
 def test_an_address_is_taken_only_if_it_is_the_one_choice(second, third, expected):
     seen = survey(node(1, members=members(1, 2, 3)), bare(2), bare(3))
-    found = with_etcd_addresses(seen, Hosts(etcd2=second, etcd3=third))
+    found = discover_etcd_addresses(seen, Hosts(etcd2=second, etcd3=third))
     assert [each.host.etcd_address for each in found.nodes[1:]] == expected
 
 
 def test_no_host_is_queried_if_the_inventory_has_its_peer_address():
     seen = survey(node(1, members=members(1, 2, 3)), node(2, containers=()), bare(3, etcd_address="10.0.0.3"))
-    assert with_etcd_addresses(seen, Hosts()) is seen
+    assert discover_etcd_addresses(seen, Hosts()) is seen
 
 
 def test_the_probe_reads_this_machines_addresses():
-    probe = host_addresses()
+    probe = read_host_addresses()
     [result] = LocalTransport().batch(Host("here", "127.0.0.1"), [probe.command])
     assert "127.0.0.1" in probe.parse(result).interfaces

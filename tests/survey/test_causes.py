@@ -9,10 +9,10 @@ from fleetrecover.commands import _hosts, _stops
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.model import Fleet, Host, Result
-from fleetrecover.planning.repair import has_forgotten_entries
+from fleetrecover.planning.repair import has_panicked_on_lost_entries
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.systemd.unit import UnitSpec
-from fleetrecover.util.clock import now
+from fleetrecover.util.clock import utc_now_iso
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.fakes.nodes import make_container
 from tests.fakes.transport import FakeTransport, failed
@@ -54,7 +54,7 @@ def test_a_log_that_does_not_cover_the_running_etcd_is_unknown(log, flag, reason
 
 def test_a_quiet_log_and_that_of_an_etcd_that_has_just_started_are_known():
     assert doubts_about_the_log(surveyed(recent_log="2026-01-01T00:00:01.0Z end of the log\n")) == []
-    assert doubts_about_the_log(surveyed(started=now(), recent_log="")) == []
+    assert doubts_about_the_log(surveyed(started=utc_now_iso(), recent_log="")) == []
 
 
 @pytest.mark.parametrize(
@@ -151,6 +151,6 @@ def test_a_member_that_panics_for_lack_of_entries_is_known_at_any_moment_of_its_
     status, log, is_young, is_replaced
 ):
     survey = surveyed(
-        started=now() if is_young else STARTED, recent_log=log, container_logs=log, endpoint_status=status
+        started=utc_now_iso() if is_young else STARTED, recent_log=log, container_logs=log, endpoint_status=status
     )
-    assert has_forgotten_entries(survey.nodes[0]) is is_replaced
+    assert has_panicked_on_lost_entries(survey.nodes[0]) is is_replaced

@@ -12,13 +12,13 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.run_data import backup_is_evidence
+from fleetrecover.cluster.run_data import should_read_from_backup
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError, RemoteError, Unreachable
 from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
-from fleetrecover.survey.collect import REREADS, just_started, read_again, read_early, take_survey
+from fleetrecover.survey.collect import REREADS, find_just_started_nodes, reread_lagging_nodes, find_nodes_read_too_early, take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
@@ -33,7 +33,7 @@ STOPPED = {"containers": (container("exited"),)}
 
 def early(*nodes: NodeFacts) -> set[str]:
     """Which of them are read again."""
-    return set(read_early(survey(*nodes).fleet, nodes, dict.fromkeys((node.name for node in nodes), 0)))
+    return set(find_nodes_read_too_early(survey(*nodes).fleet, nodes, dict.fromkeys((node.name for node in nodes), 0)))
 
 
 @pytest.mark.parametrize("leader_then", [0, 1])
@@ -67,7 +67,7 @@ def test_a_member_that_seems_to_skip_writes_is_asked_for_its_commit_index_again(
     }
     transport = FakeTransport({"etcd2": sound(2) | live(2) | answers})
     [seen] = take_survey(Fleet("prod", (Host("etcd2", "10.0.0.2"),)), transport).nodes
-    assert (seen.status and seen.status.commit, Replica.of(seen).skips_writes) == (commit_then, skips)
+    assert (seen.status and seen.status.commit, Replica.from_node(seen).is_skipping_writes) == (commit_then, skips)
 
 
 @pytest.mark.parametrize(("applied", "written", "read_twice"), [(20, 2**40, False), (22, 0, False), (22, 2**40, True)])
@@ -79,7 +79,7 @@ def test_a_stopped_member_that_writes_its_database_past_its_wal_is_read_again(
     started = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
     surveys = iter([stopped, started])
     monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
-    assert bool(take_survey(stopped.fleet, FakeTransport({})).healthy) is read_twice
+    assert bool(take_survey(stopped.fleet, FakeTransport({})).healthy_nodes) is read_twice
 
 
 class TestReadAgain:
@@ -108,7 +108,7 @@ def test_a_member_that_just_started_beside_healthy_ones_counts_as_starting() -> 
     def young(began: str, *others: NodeFacts, **more: object) -> frozenset[str]:
         it = replace(container(), started_at=began)
         seen = survey(*(others or (serving,)), node(2, log(2, [(1, 3)]), containers=(it,), **more))
-        return just_started(replace(seen, taken_at="2026-01-02T12:00:10.000Z"))
+        return find_just_started_nodes(replace(seen, taken_at="2026-01-02T12:00:10.000Z"))
 
     assert young("2026-01-02T12:00:06.123456789Z") == {"etcd2"}
     assert young("2026-01-02T12:00:01Z") == young("") == young("0001-01-01T00:00:00Z") == frozenset()
@@ -146,7 +146,7 @@ def test_rereading_one_wal_can_trigger_a_reread_of_its_peer() -> None:
         return {name: node(int(name[-1]), log(int(name[-1]), [(1, 3)], term=terms[name].pop(0))) for name in names}
 
     first = {name: found for name, found in look(terms).items() if isinstance(found, NodeFacts)}
-    fresh = read_again(survey(*first.values()).fleet, first, look)
+    fresh = reread_lagging_nodes(survey(*first.values()).fleet, first, look)
     assert not any(terms.values()), "each was read until they agreed"
     assert {n.log.hard_state.term for n in fresh.values() if isinstance(n, NodeFacts) and n.log} == {6}
 
@@ -160,7 +160,7 @@ def test_a_wal_that_still_lags_is_reread_only_once() -> None:
         asked.append(names)
         return {"etcd1": old}
 
-    read_again(survey(old, new).fleet, {"etcd1": old, "etcd2": new}, look)
+    reread_lagging_nodes(survey(old, new).fleet, {"etcd1": old, "etcd2": new}, look)
     assert asked == [frozenset({"etcd1"})]
 
 
@@ -174,7 +174,7 @@ def test_rereads_are_limited_during_endless_elections() -> None:
         return {name: node(int(name[-1]), log(int(name[-1]), [(1, 3)], term=next(terms[name]))) for name in names}
 
     first = {name: found for name, found in look(terms).items() if isinstance(found, NodeFacts)}
-    read_again(survey(*first.values()).fleet, first, look)
+    reread_lagging_nodes(survey(*first.values()).fleet, first, look)
     assert asked == 1 + REREADS
 
 
@@ -217,7 +217,7 @@ def test_after_a_restore_the_installed_data_is_read_on_the_source_host_too() -> 
 
     def moved(name: str, kind: str) -> bool:
         pin = RunManifest("r1", "prod", "etcd1", "2026-12-18", kind)
-        return backup_is_evidence(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
+        return should_read_from_backup(node(int(name[-1]), log(1, [(1, 3)])), RunDir("r1", "/d/r1", pin, original=True))
 
     assert [moved("etcd1", RESTORE), moved("etcd2", RESTORE)] == [False, False]
     assert [moved("etcd1", RESET), moved("etcd2", RESET)] == [True, False], "a reset's copy is proven first"
@@ -267,7 +267,7 @@ def test_other_work_is_done_while_a_host_is_waited_for_and_only_then(monkeypatch
 
     hosts = (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))
     transport, memory = Late({"etcd1": sound(1)}), ReadCache(meanwhile=lambda _: worked.set())
-    take_survey(Fleet("prod", hosts[:1]), transport, memory=memory)
+    take_survey(Fleet("prod", hosts[:1]), transport, cache=memory)
     assert not worked.is_set()
-    take_survey(Fleet("prod", hosts), transport, memory=memory)
+    take_survey(Fleet("prod", hosts), transport, cache=memory)
     assert waits == [True]

@@ -11,12 +11,12 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.commands.shell import printf
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import with_contents_compared
+from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.errors import FormatError, TooMuch
 from fleetrecover.facts import Hashes, KeyComparison
 from fleetrecover.model import Result
-from fleetrecover.planning.conclusion import conclude
-from fleetrecover.report.data_loss import data_loss
+from fleetrecover.planning.conclusion import diagnose_and_verify
+from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
 from tests.fakes import history
@@ -109,7 +109,7 @@ def test_pages_shrink_where_the_values_are_large():
             return [Result(command, 0, json.dumps({"header": {"revision": 41}, "kvs": rows}).encode(), b"")]
 
     survey = seen(SAME)
-    assert sorted(dict(RunningMember(survey, Etcd(), survey.nodes[0]).contents())) == keys
+    assert sorted(dict(RunningMember(survey, Etcd(), survey.nodes[0]).read_all_keys())) == keys
 
 
 def test_keys_with_large_values_are_looked_up_a_few_at_a_time():
@@ -124,21 +124,21 @@ def test_keys_with_large_values_are_looked_up_a_few_at_a_time():
             return Result(command, 0, json.dumps({"responses": [{"kvs": rows}]}).encode(), b"")
 
     survey = seen(SAME)
-    assert [key for key, _ in RunningMember(survey, Etcd(), survey.nodes[0]).stored(keys)] == keys
+    assert [key for key, _ in RunningMember(survey, Etcd(), survey.nodes[0]).read_keys(keys)] == keys
 
 
 def compared(keys, survivor=None, alarms=(), revision=41):
     survey = seen(SAME | {"n3": revision})
     survey = replace(survey, nodes=tuple(replace(node, alarms=alarms) for node in survey.nodes))
     hashes = Hashes(41, {"n1": (7, -1), "n2": (7, -1), "n3": (8, -1)}, keys={"n3": keys})
-    return with_contents_compared(survey, hashes, survivor)
+    return apply_hash_comparison(survey, hashes, survivor)
 
 
 @pytest.mark.parametrize("alarms", [(), ("CORRUPT 0",)])
 @pytest.mark.parametrize("keys", [KeyComparison(1, 1), KeyComparison(1, ahead=True), KeyComparison(problem="timeout")])
 def test_a_member_that_may_have_more_stays_and_the_advice_names_both_sides(keys, alarms):
     survey = compared(keys, alarms=alarms, revision=30)
-    found = conclude(survey, RecoverOptions(), survey.hashes).diagnosis
+    found = diagnose_and_verify(survey, RecoverOptions(), survey.hashes).diagnosis
     assert found.remedy in (Remedy.NONE, Remedy.BLOCKED)
     advice = " ".join(each.advice for each in found.findings)
     assert "snapshot save everything --from n3`" in advice and "recover --survivor n1`" in advice
@@ -146,11 +146,11 @@ def test_a_member_that_may_have_more_stays_and_the_advice_names_both_sides(keys,
 
 def test_the_diagnosis_names_keys_and_the_check_for_the_journal_does_not():
     survey = compared(KeyComparison(5, 2, names=("/shop/a",)))
-    told = conclude(survey, RecoverOptions(), survey.hashes)
+    told = diagnose_and_verify(survey, RecoverOptions(), survey.hashes)
     assert "2 keys are newer on n3 or only there ('/shop/a', …)" in told.diagnosis.why
-    [check] = [each for each in told.judgement.checks if each.compares_content]
+    [check] = [each for each in told.verification.checks if each.compares_content]
     assert check.detail == "the hashes at revision 41 differ: 7 on n1, n2; 8 on n3"
-    assert "/shop/a" not in check.cure
+    assert "/shop/a" not in check.hint
 
 
 @pytest.mark.parametrize(
@@ -161,4 +161,4 @@ def test_the_data_loss_of_a_replacement_follows_the_keys_and_not_the_counters(ke
     survey = compared(keys, survivor, revision=50)
     found = diagnose(survey, RecoverOptions(survivor=survivor))
     assert found.remedy is Remedy.REPAIR
-    assert data_loss(survey, found)[0].split()[0] == loss
+    assert describe_data_loss(survey, found)[0].split()[0] == loss

@@ -20,10 +20,10 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Refused, Unsupported
 from fleetrecover.etcd.config_file import MOST_BYTES
 from fleetrecover.facts import Container, Survey
-from fleetrecover.flows.run_config import read_config
+from fleetrecover.flows.run_config import read_run_config
 from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.planning.planner import make_plan
-from fleetrecover.runtime.container_facts import container_facts
+from fleetrecover.runtime.container_facts import parse_container_facts
 from fleetrecover.survey.collect import take_survey
 from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
@@ -57,7 +57,7 @@ def inspected(
 
 
 def facts(*words: str, file: str | None = None, **more: Any) -> Container:
-    return container_facts(inspected(*words, **more), None, file)
+    return parse_container_facts(inspected(*words, **more), None, file)
 
 
 INSIDE: dict[str, tuple[Container, str]] = {
@@ -103,7 +103,7 @@ def test_a_wal_dir_at_the_default_path_is_not_separate() -> None:
     found = facts("etcd", "--data-dir=/data", "--wal-dir=/data/member/wal/")
     assert found.wal_path is None
     assert found.config is not None
-    assert (found.config.wal_dir, found.config.wal_apart) == ("/data/member/wal", "")
+    assert (found.config.wal_dir, found.config.separate_wal_dir) == ("/data/member/wal", "")
 
 
 def test_a_command_that_cannot_be_rewritten_is_still_read_and_gives_the_reason() -> None:
@@ -199,10 +199,10 @@ def place() -> Iterator[Path]:
 
 
 def listed(shell: list[str], data: Path, wal: str = "", *, root: bool = False) -> DataListing:
-    script = probes.data_listing(str(data), wal).command.script
+    script = probes.list_data_dir(str(data), wal).command.script
     who: dict[str, Any] = {"user": NOBODY, "group": NOBODY, "extra_groups": []} if os.getuid() == 0 and not root else {}
     said = subprocess.run(shell, input=script.encode(), capture_output=True, check=True, cwd="/", **who).stdout.decode()
-    return probes.parse_listing(str(data), said)
+    return probes.parse_data_listing(str(data), said)
 
 
 @pytest.mark.sampled(first=2)
@@ -299,7 +299,7 @@ def found_by_run_config(answer: str, container: str | None = None) -> str:
 
     answers = {"containers": answer, "container-state": one, "images": "[]", "engine-info": "null", "*": ""}
     transport = FakeTransport({"etcd1": answers})
-    return read_config(Fleet("prod", (node,)), transport, "etcd1").name
+    return read_run_config(Fleet("prod", (node,)), transport, "etcd1").name
 
 
 def test_run_config_finds_the_etcd_container_under_any_name() -> None:

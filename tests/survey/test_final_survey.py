@@ -14,7 +14,7 @@ from fleetrecover.facts import Certificate, FileFault, Problem, Survey
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AddMember, SeedData, Stage, Step
-from fleetrecover.survey.verify import reads_all
+from fleetrecover.survey.verify import needs_full_final_survey
 from tests.fakes.nodes import FakeFleet
 from tests.planning.builders import ETCD_SUPERVISOR, RESEED_OPTIONS, with_database, with_log, with_node
 
@@ -46,7 +46,7 @@ def test_a_full_final_survey_is_needed_after_joins_that_may_leave_stale_members(
     version: str, wish: RecoverOptions, reads: bool
 ) -> None:
     seen = with_node(broken(version), "n2", certificates=(GOOD,))
-    assert reads_all(seen, planned(seen, wish)) is reads
+    assert needs_full_final_survey(seen, planned(seen, wish)) is reads
 
 
 @pytest.mark.parametrize(
@@ -62,7 +62,7 @@ def test_a_full_final_survey_is_needed_after_joins_that_may_leave_stale_members(
 )
 def test_an_earlier_finding_about_the_host_forces_a_full_final_survey(around: dict[str, Any]) -> None:
     seen = broken("3.4.23")
-    assert reads_all(with_node(seen, "n2", **around), planned(seen))
+    assert needs_full_final_survey(with_node(seen, "n2", **around), planned(seen))
 
 
 def test_a_membership_flaw_of_the_survivor_forces_a_full_final_survey() -> None:
@@ -71,12 +71,12 @@ def test_a_membership_flaw_of_the_survivor_forces_a_full_final_survey() -> None:
     assert chief is not None
     first, *rest = chief.configuration_at_end.members
     for odd in (replace(first, learner=True), replace(first, id=99), replace(first, peer_urls=("https://old:2380",))):
-        assert reads_all(with_database(seen, members=(odd, *rest)), plan)
+        assert needs_full_final_survey(with_database(seen, members=(odd, *rest)), plan)
     learns = replace(chief.configuration_at_end, members=(replace(first, learner=True), *rest), learners=frozenset({1}))
-    assert reads_all(with_log(with_database(seen, members=learns.members), "n1", configuration_at_end=learns), plan)
-    assert reads_all(with_log(seen, "n1", v2=V2Left(kept=True)), plan)
-    assert reads_all(with_node(seen, "n1", log=None), plan)
-    assert reads_all(with_node(with_node(seen, "n2", db=seen.node("n1").db), "n1", db=None), plan)
+    assert needs_full_final_survey(with_log(with_database(seen, members=learns.members), "n1", configuration_at_end=learns), plan)
+    assert needs_full_final_survey(with_log(seen, "n1", v2=V2Left(kept=True)), plan)
+    assert needs_full_final_survey(with_node(seen, "n1", log=None), plan)
+    assert needs_full_final_survey(with_node(with_node(seen, "n2", db=seen.node("n1").db), "n1", db=None), plan)
 
 
 def test_membership_changes_or_unseeded_hosts_force_a_full_final_survey() -> None:
@@ -84,7 +84,7 @@ def test_membership_changes_or_unseeded_hosts_force_a_full_final_survey() -> Non
     plan = planned(seen)
 
     def reads(*steps: Step) -> bool:
-        return reads_all(seen, replace(plan, stages=(Stage("all", "all", (steps,)),)))
+        return needs_full_final_survey(seen, replace(plan, stages=(Stage("all", "all", (steps,)),)))
 
     seeds = [step for step in plan.steps if isinstance(step, SeedData)]
     assert not reads(*seeds)

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.lineage import ahead_of_serving
+from fleetrecover.cluster.lineage import compare_backups_with_cluster
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
-from fleetrecover.etcd.history import encode_row
+from fleetrecover.etcd.history import encode_key_value_row
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.planning.clean import AcceptedLoss, check_kept
-from fleetrecover.survey.kept_data import look_at_kept
+from fleetrecover.planning.clean import AcceptedLoss, refuse_unaccepted_loss
+from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.live import RunningMember
 from tests.etcd.writers import DbWriter, revision
 from tests.fakes.nodes import CLUSTER
@@ -27,7 +27,7 @@ WRITES = {number: b"value %d" % number for number in range(2, 12)}
 
 
 def database(writes: Mapping[int, bytes]) -> bytes:
-    rows = {revision(n): encode_row(b"k%d" % n, n, n, 1, value, 0) for n, value in writes.items()}
+    rows = {revision(n): encode_key_value_row(b"k%d" % n, n, n, 1, value, 0) for n, value in writes.items()}
     return DbWriter().build({b"key": rows, b"meta": {}})
 
 
@@ -55,14 +55,14 @@ class Fleet:
         said = replace(status(1, healthy=True, leader=1, commit=99), revision=11, cluster_id=cluster)
         serves = served_from(self.serving.parent, node(1, None, status=said, members=members(1, 2, 3)))
         keeps = (RunDir(RUN, str(self.keep), None, original=True),)
-        return look_at_kept(survey(serves, *more, node(2, None, keeps=keeps)), transport or LocalShell(), RUN)  # type: ignore[arg-type]
+        return probe_run_backups(survey(serves, *more, node(2, None, keeps=keeps)), transport or LocalShell(), RUN)  # type: ignore[arg-type]
 
     def differs(self, **more: object) -> int | None:
         [data] = self.data(self.look(**more))  # type: ignore[arg-type]
         return data.differs
 
     def data(self, found: Survey) -> tuple[KeptData, ...]:
-        keep = found.node("etcd2").keep(RUN)
+        keep = found.node("etcd2").run_dir(RUN)
         assert keep is not None
         return keep.kept or ()
 
@@ -94,8 +94,8 @@ def test_a_backups_keys_are_looked_up_back_to_the_last_write_that_the_cluster_ha
 
 def test_heartbeats_on_many_pages_do_not_hide_the_keys_before_them(fleet: Fleet) -> None:
     lease = b"/registry/leases/kube-system/scheduler"
-    rows = {revision(n): encode_row(lease, 12, n, n, b"x" * 1000, 0) for n in range(12, 300)}
-    rows |= {revision(n): encode_row(b"k%d" % n, n, n, 1, value, 0) for n, value in WRITES.items()}
+    rows = {revision(n): encode_key_value_row(lease, 12, n, n, b"x" * 1000, 0) for n in range(12, 300)}
+    rows |= {revision(n): encode_key_value_row(b"k%d" % n, n, n, 1, value, 0) for n, value in WRITES.items()}
     (fleet.kept / "snap" / "db").write_bytes(DbWriter().build({b"key": dict(sorted(rows.items())), b"meta": {}}))
     fleet.write(fleet.serving, {400: b"since"})
     fleet.live = {b"k10": StoredKey(WRITES[10], 1, 10)}
@@ -114,7 +114,7 @@ def test_only_the_keys_since_the_shared_write_are_read_and_once_for_all_hosts(fl
 
     monkeypatch.setattr(RunningMember, "read_keys", stored)
     found = fleet.look(node(3, None, keeps=(RunDir(RUN, str(fleet.keep), None, original=True),)))
-    assert [data.unmatched for host in ("etcd2", "etcd3") for data in found.node(host).keep(RUN).kept] == [1, 1]
+    assert [data.unmatched for host in ("etcd2", "etcd3") for data in found.node(host).run_dir(RUN).kept] == [1, 1]
     assert asked == [b"k11", b"k10"]
 
 
@@ -122,19 +122,19 @@ def test_a_backup_contained_in_the_live_data_may_be_cleaned(fleet: Fleet) -> Non
     assert fleet.differs() is None
     fleet.write(fleet.serving, WRITES | {12: b"since"})
     assert fleet.differs() is None
-    check_kept(fleet.look(), RUN, AcceptedLoss())
+    refuse_unaccepted_loss(fleet.look(), RUN, AcceptedLoss())
 
 
 def test_a_different_write_at_the_same_revision_blocks_clean(fleet: Fleet) -> None:
     """The cluster was begun anew beside it: the same id, as many revisions, a higher term, and other writes."""
     fleet.write(fleet.serving, WRITES | {9: b"of others", 10: b"of others", 11: b"of others"})
     assert fleet.differs() == 9
-    assert ahead_of_serving(fleet.look(), RUN).unknown == (
+    assert compare_backups_with_cluster(fleet.look(), RUN).unknown == (
         f"etcd2: {fleet.keep}/original: the running cluster has a different write at revision 9",
     )
     with pytest.raises(Refused, match="cannot tell whether the backups are ahead of the live cluster"):
-        check_kept(fleet.look(), RUN, AcceptedLoss())
-    check_kept(fleet.look(), RUN, AcceptedLoss(unknown=True))
+        refuse_unaccepted_loss(fleet.look(), RUN, AcceptedLoss())
+    refuse_unaccepted_loss(fleet.look(), RUN, AcceptedLoss(unknown=True))
 
 
 def test_compacted_revisions_do_not_count_as_a_difference(fleet: Fleet) -> None:

@@ -74,7 +74,7 @@ def sighted(pki, role, certificate, answer, *, own="ours", path=None):
         closed.bind(("127.0.0.1", 0))
         place = Sighting(address="127.0.0.1", client_port=closed.getsockname()[1], peer_port=closed.getsockname()[1])
         [found] = probe_targets_from_nodes(survey(witness), transport, [replace(place, **{f"{role}_port": port})])
-    assert found.etcd_answers
+    assert found.has_open_etcd_port
     return found.is_this_cluster, found.is_other_cluster
 
 

@@ -18,7 +18,7 @@ def test_the_root_page_is_read_with_the_meta_pages_and_the_revision_comes_from_e
     write_member_dir(tmp_path / "member", ORIGINAL_WAL)
     path = tmp_path / "member/snap/db"
     with path.open("rb") as opened:
-        meta, facts = bbolt.read_meta(snapshot.reader(opened)), bbolt.read_facts(snapshot.reader(opened))
+        meta, facts = bbolt.read_meta(snapshot.file_range_reader(opened)), bbolt.read_db_facts(snapshot.file_range_reader(opened))
     whole, root = path.read_bytes(), meta.root * meta.page_size
     reused = whole[:root] + bytes(meta.page_size) + whole[root + meta.page_size :]
 

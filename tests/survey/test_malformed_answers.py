@@ -9,16 +9,16 @@ import pytest
 from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.commands import actions
-from fleetrecover.commands.probes import machine
+from fleetrecover.commands.probes import read_machine_identity
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined
 from fleetrecover.facts import NodeFacts
 from fleetrecover.model import Fleet, Host
-from fleetrecover.remote import fan_out, look_at
+from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import verify
+from fleetrecover.survey.verify import verify_cluster
 from tests.fakes.transport import FakeTransport, failed
 from tests.survey.builders import INSPECT, odd, sound
 
@@ -33,7 +33,7 @@ def fleet_with(answers: Any) -> FakeTransport:
 
 def fine(node: NodeFacts) -> bool:
     """Whether a sound node was seen as it is."""
-    return node.accessible and node.hostname == node.name and len(node.containers) == 1 and node.data is not None
+    return node.is_accessible and node.hostname == node.name and len(node.containers) == 1 and node.data is not None
 
 
 @pytest.mark.sampled(first=12)
@@ -53,11 +53,11 @@ def test_a_node_with_malformed_responses_still_has_a_survey_row(seed: int) -> No
 def test_snapshot_list_status_and_verify_tolerate_a_malformed_node(seed: int) -> None:
     listed = list_snapshots(FLEET, fleet_with(odd(f"list {seed}")))
     assert {name for name, _ in listed.problems} <= {"etcd2"}
-    rows = schedule.status(FLEET, fleet_with(odd(f"status {seed}")))
+    rows = schedule.query_schedule_statuses(FLEET, fleet_with(odd(f"status {seed}")))
     assert [row.node for row in rows] == ["etcd1", "etcd2", "etcd3"]
     assert not rows[0].problem
     assert not rows[2].problem
-    seen, judgement = verify(FLEET, fleet_with(odd(f"verify {seed}")))
+    seen, judgement = verify_cluster(FLEET, fleet_with(odd(f"verify {seed}")))
     assert not judgement.ok
     assert fine(seen.nodes[0])
 
@@ -80,17 +80,17 @@ def test_the_problem_names_the_probe(probe: str, answer: str) -> None:
     problems = [p for p in (node.problem, node.cli_problem, node.log_problem, node.status_problem) if p is not None]
     told = " ".join(p.message for p in problems)
     if probe == "machine":
-        assert node.accessible, "its name and clock are not needed"
+        assert node.is_accessible, "its name and clock are not needed"
     else:
         assert any(word in told for word in (probe, "inspect", "data listing")), told
     if probe in ("containers", "images"):
-        assert not node.accessible, "what runs there is not known, so nothing there can be stopped"
+        assert not node.is_accessible, "what runs there is not known, so nothing there can be stopped"
 
 
 def test_a_node_that_sends_too_much_is_reachable_and_not_accessible() -> None:
     node = take_survey(FLEET, fleet_with(TooMuch("etcd2", "containers printed more than 1 bytes"))).node("etcd2")
     assert node.reachable
-    assert not node.accessible
+    assert not node.is_accessible
     assert node.cli_problem is not None
     assert "printed more than" in node.cli_problem.message
 
@@ -101,7 +101,7 @@ def test_an_internal_error_fails_one_node_in_a_read_and_the_command_in_a_write()
             raise ZeroDivisionError("a fault of ours")
         return "fine"
 
-    found = look_at(HOSTS, work)
+    found = probe_hosts(HOSTS, work)
     assert [found["etcd1"], found["etcd3"]] == ["fine", "fine"]
     error = found["etcd2"]
     assert isinstance(error, OddAnswer)
@@ -115,7 +115,7 @@ def test_an_internal_error_fails_one_node_in_a_read_and_the_command_in_a_write()
 def test_a_failed_probe_is_a_remote_error_naming_node_and_probe() -> None:
     reader = NodeReader(HOSTS[1], fleet_with({"*": failed(3, "no luck")}))
     with pytest.raises(FormatError, match="etcd2: machine: exit code 3: no luck") as caught:
-        reader.read(machine())
+        reader.read(read_machine_identity())
     assert isinstance(caught.value, RemoteError)
     assert caught.value.code == 12
 

@@ -13,7 +13,7 @@ import pytest
 
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Fleet, Host
-from fleetrecover.survey.collect import begin_survey, take_survey
+from fleetrecover.survey.collect import start_background_survey, take_survey
 from fleetrecover.survey.reader import ReadCache
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
@@ -74,11 +74,11 @@ def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
             document[0]["State"]["Status"] = "running" if serves else "exited"
             answers.update({"containers": json.dumps(document)} | (live(number) if serves else {}))
         with in_series(monkeypatch) as row:
-            survey = take_survey(Fleet("prod", HOSTS), Counting(FakeTransport(nodes)), memory=memory)
+            survey = take_survey(Fleet("prod", HOSTS), Counting(FakeTransport(nodes)), cache=memory)
         for node in survey.nodes:
             assert node.log is not None and node.db is not None, (node.log_problem, node.db_problem)
             assert node.signs
-            assert node.healthy is serves
+            assert node.is_healthy is serves
         return survey, row.named
 
     return take
@@ -112,10 +112,10 @@ def test_a_prefetched_survey_is_used_only_once() -> None:
     """The rest of the program is imported meanwhile. The one after it asks anew."""
     fleet, memory = Fleet("prod", HOSTS), ReadCache()
     transport = FakeTransport({host.name: sound(number) for number, host in enumerate(HOSTS, 1)})
-    begin_survey(fleet, transport, memory)
-    assert [node.reachable for node in take_survey(fleet, transport, memory=memory).nodes] == [True] * 3
+    start_background_survey(fleet, transport, memory)
+    assert [node.reachable for node in take_survey(fleet, transport, cache=memory).nodes] == [True] * 3
     asked = len(transport.asked)
-    take_survey(fleet, transport, memory=memory)
+    take_survey(fleet, transport, cache=memory)
     assert len(transport.asked) > asked
 
 

@@ -56,7 +56,7 @@ def test_a_node_is_not_asked_about_an_address_that_would_be_its_own():
 def test_a_silent_address_is_waited_for_once_in_a_command():
     answers = {**sound(1), "peer-ports": "0 silent\n1 silent\n2 silent\n"}
     transport, memory = FakeTransport({"etcd1": answers, "etcd2": _NoGreeting("etcd2", "no greeting")}), ReadCache()
-    kinds = [take_survey(FLEET, transport, memory=memory).node("etcd2").problem.kind for _ in range(2)]
+    kinds = [take_survey(FLEET, transport, cache=memory).node("etcd2").problem.kind for _ in range(2)]
     asked = [each for each in transport.asked if "10.0.0.2 22 " in each.command.script]
     assert (kinds, len(asked)) == (["unreachable"] * 2, 1)
 
@@ -85,10 +85,10 @@ def test_a_silent_address_is_tried_again_after_the_prompt(monkeypatch):
     answers = {**sound(1), "peer-ports": lambda *_: ports[0]}
     transport = FakeTransport({"etcd1": answers, "etcd2": Unreachable("etcd2", "no answer")})
     flow = Mock(cache=ReadCache(), unasked=False)
-    flow.survey_and_plan = lambda _: Observation(take_survey(FLEET, transport, memory=flow.cache), "r1", None)
+    flow.survey_and_plan = lambda _: Observation(take_survey(FLEET, transport, cache=flow.cache), "r1", None)
     flow.confirm = lambda _: ports.insert(0, "0 open\n1 open\n2 open\n")
     flow.refuse_changed_plan.side_effect = Refused("changed")
     monkeypatch.setattr(session, "lock_nodes", lambda *_: nullcontext(Mock()))
     with pytest.raises(Refused):
-        session.carry_out(flow, Mock())
+        session.run_flow(flow, Mock())
     assert [ssh_responds(seen.survey.node("etcd2")) for seen in flow.refuse_changed_plan.call_args.args] == [False, True]

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
@@ -43,13 +43,13 @@ def found(
 )
 def test_only_the_hosts_own_key_is_copied(there: CertificateBytes, is_copied: bool) -> None:
     paths = there.files.cert, there.files.key, there.files.ca
-    assert _may_be_copied(HOST, paths, there, read_certificate(there, datetime.now(UTC))) is is_copied
+    assert _may_be_copied(HOST, paths, there, parse_and_check_certificate(there, datetime.now(UTC))) is is_copied
 
 
 def test_the_key_of_a_ca_is_not_copied_even_if_it_names_the_host() -> None:
     named = Authority(HOST.host.address)
     there = found(named.certificate, named.key, named.certificate)
-    assert not _may_be_copied(HOST, [FILES.key], there, read_certificate(there, datetime.now(UTC)))
+    assert not _may_be_copied(HOST, [FILES.key], there, parse_and_check_certificate(there, datetime.now(UTC)))
 
 
 @pytest.mark.parametrize(
@@ -77,7 +77,7 @@ def test_a_key_is_roots_unless_etcd_has_a_user(spec: ContainerSpec, directory: s
     ],
 )
 def test_a_stored_certificate_counts_only_if_it_fits(there: CertificateBytes, at: datetime, why: str) -> None:
-    host = replace(HOST, certificates=(read_certificate(there, at),))
+    host = replace(HOST, certificates=(parse_and_check_certificate(there, at),))
     told = _describe_certificate_problem(survey(host), host, "the state")
     assert told.endswith(why) and bool(told) == bool(why)
 
@@ -85,7 +85,7 @@ def test_a_stored_certificate_counts_only_if_it_fits(there: CertificateBytes, at
 def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
     def trusting(number: int, ca: Authority):
         pair = ca.issue("kube-etcd", [node(number).host.address], [])
-        read = read_certificate(found(pair.certificate, pair.key, ca.certificate), datetime.now(UTC))
+        read = parse_and_check_certificate(found(pair.certificate, pair.key, ca.certificate), datetime.now(UTC))
         return replace(node(number), certificates=(read,))
 
     assert not _describe_certificate_problem(survey(trusting(1, CA), HOST), trusting(3, CA), "the state")

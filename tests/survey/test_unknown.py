@@ -9,20 +9,20 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.checks.base import Observed
-from fleetrecover.checks.table import check_all
-from fleetrecover.cluster.obstacles import runs_without_mount
+from fleetrecover.checks.table import run_all_checks
+from fleetrecover.cluster.obstacles import has_run_without_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import containers, probes
 from fleetrecover.commands.base import NO_PROGRAM, TIMED_OUT
-from fleetrecover.commands.distributions import readiness
+from fleetrecover.commands.distributions import probe_server_readiness
 from fleetrecover.commands.node_programs import Need
-from fleetrecover.commands.paths import spare_root
+from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.unknown import program_findings
+from fleetrecover.diagnosis.rules.unknown import missing_host_program_findings
 from fleetrecover.errors import FormatError
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, Problem
 from fleetrecover.model import Fleet, Host, Result
-from fleetrecover.planning.conclusion import combine
+from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from fleetrecover.survey.collect import take_survey
 from tests.commands.shells import EACH_SHELL, program, run
 from tests.etcd.writers import DbWriter
@@ -63,7 +63,7 @@ def test_a_probe_that_lacks_a_program_leaves_only_a_finding_that_names_it(probe)
 def test_check_calls_certificates_unknown_if_their_probe_timed_out():
     survey = surveyed(certificates=failed(TIMED_OUT), programs="diff\nperl\nbase64\n")
     wish = RecoverOptions()
-    report = check_all(Observed(survey, combine(survey, diagnose(survey, wish), None, wish)))
+    report = run_all_checks(Observed(survey, conclude_from_diagnosis(survey, diagnose(survey, wish), None, wish)))
     rows = {each.check.name: each for each in report.checked}
     assert rows["certificates"].status == "unknown"
     assert [(each.severity, each.message.split()[0]) for each in rows["programs"].findings] == [
@@ -73,7 +73,7 @@ def test_check_calls_certificates_unknown_if_their_probe_timed_out():
 
 
 @pytest.mark.parametrize(
-    "probe", [containers.has_image("docker", "etcd"), containers.container_state("docker", "etcd")]
+    "probe", [containers.read_image_id("docker", "etcd"), containers.inspect_container("docker", "etcd")]
 )
 def test_an_object_is_absent_only_if_the_runtime_says_so(probe):
     assert probe.parse(Result(probe.command, 1, b"[]\n", b"Error: No such object: etcd")) is None
@@ -86,7 +86,7 @@ def test_a_read_error_is_neither_the_end_of_a_file_nor_zeros(tmp_path):
     file.write_bytes(b"x" * (3 << 20))
     for name in ("tail", "cmp"):
         program(tmp_path / "bin", name, f"echo '{name}: Input/output error' >&2; exit 2")
-    pages, segment = probes.ranges(str(file), [(0, 16)]), probes.wal_file(str(file))
+    pages, segment = probes.read_byte_ranges(str(file), [(0, 16)]), probes.read_wal_file(str(file))
     done = run(["sh"], pages.command, tmp_path / "bin")
     with pytest.raises(FormatError, match="Input/output error"):
         pages.parse(Result(pages.command, done.returncode, done.stdout, done.stderr))
@@ -110,9 +110,9 @@ def test_a_database_that_never_had_a_commit_is_missing_and_not_damaged(tmp_path,
 
 
 def absent_disk(shell, data, etc):
-    script = probes.data_listing(str(data)).command.script.replace("/etc/", f"{etc}/")
+    script = probes.list_data_dir(str(data)).command.script.replace("/etc/", f"{etc}/")
     listing = subprocess.run(shell, input=script, capture_output=True, check=True, text=True).stdout
-    return probes.parse_listing(str(data), listing).data.absent
+    return probes.parse_data_listing(str(data), listing).data.absent
 
 
 @pytest.fixture
@@ -197,7 +197,7 @@ def test_files_below_an_absent_mount_are_read_if_the_member_last_ran_on_them(
     node = FakeFleet.broken(3).survey().node("n1")
     disk = AbsentDisk("/var/lib/etcd", "/etc/fstab", at_boot=at_boot, written=written)
     node = replace(node, data=replace(node.data, absent=disk), db=SimpleNamespace(revision=revision))
-    assert runs_without_mount(node, replace(node.containers[0], started_at=started)) is is_own
+    assert has_run_without_mount(node, replace(node.containers[0], started_at=started)) is is_own
 
 
 @pytest.mark.parametrize(("at_boot", "remedy"), [(True, Remedy.BLOCKED), (False, Remedy.RESET)])
@@ -221,7 +221,7 @@ def test_a_missing_optional_program_is_noted_only_where_it_would_be_used(missing
     survey = surveyed()
     [node] = survey.nodes
     node = replace(node, missing_programs=missing, data=replace(node.data, label=label))
-    notes = program_findings(replace(survey, nodes=(node,)), Need.OPTIONAL)
+    notes = missing_host_program_findings(replace(survey, nodes=(node,)), Need.OPTIONAL)
     assert [note.message.split()[0] for note in notes] == noted
 
 
@@ -229,17 +229,17 @@ def test_a_missing_optional_program_is_noted_only_where_it_would_be_used(missing
     ("answer", "ready"), [("200 0", True), ("503 0", False), ("000 7", False), ("000 58", None), (" 2", None)]
 )
 def test_a_failure_of_curl_itself_leaves_the_api_server_of_k3s_unknown(answer, ready):
-    probe = readiness("k3s", "/server", 6443)
+    probe = probe_server_readiness("k3s", "/server", 6443)
     assert probe.parse(Result(probe.command, 0, f"active\n{answer}\n".encode(), b"")).ready is ready
 
 
 def test_runs_are_recorded_away_from_an_absent_disk():
     listing = "real=/data/etcd\nunwritable=/data\n"
-    absent, spare = "unmounted=/data\nunmounted-by=/etc/fstab\n", spare_root("/data/etcd")
-    found = probes.parse_listing("/data/etcd", f"{listing}{absent}keep={spare}/r1\n").data
-    assert (found.keep_root, found.unwritable) == (spare, "")
-    mounted = probes.parse_listing("/data/etcd", f"{listing}keep={spare}/r1\n")
-    assert (mounted.data.keep_root, [each.run for each in mounted.keeps]) == ("/data/etcd.fleetrecover", ["r1"])
+    absent, spare = "unmounted=/data\nunmounted-by=/etc/fstab\n", runs_root_for_absent_disk("/data/etcd")
+    found = probes.parse_data_listing("/data/etcd", f"{listing}{absent}keep={spare}/r1\n").data
+    assert (found.backup_root, found.unwritable) == (spare, "")
+    mounted = probes.parse_data_listing("/data/etcd", f"{listing}keep={spare}/r1\n")
+    assert (mounted.data.backup_root, [each.run for each in mounted.keeps]) == ("/data/etcd.fleetrecover", ["r1"])
 
 
 def with_unmounted(survey, *names):

@@ -10,12 +10,12 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import with_contents_compared
-from fleetrecover.diagnosis.verification import judge, whole_fleet
+from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
+from fleetrecover.diagnosis.verification import run_verification_checks, expect_all_hosts_as_members
 from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.survey.reader import ReadCache
-from fleetrecover.survey.verify import foretell, take_hashes
+from fleetrecover.survey.verify import prepare_verification_batch, collect_member_hashes
 from tests.diagnosis.builders import healthy_survey
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}
@@ -58,7 +58,7 @@ def seen(revisions: dict[str, int]) -> Survey:
 
 
 def hashes(revisions: dict[str, int], etcds: Any) -> Any:
-    return take_hashes(seen(revisions), etcds)
+    return collect_member_hashes(seen(revisions), etcds)
 
 
 def test_members_lacking_a_revision_fail_the_content_check() -> None:
@@ -66,7 +66,7 @@ def test_members_lacking_a_revision_fail_the_content_check() -> None:
     less = {"n1": 41, "n2": 1, "n3": 1}
     found = hashes(less, Etcds(less))
     assert (found.revision, found.behind) == (41, ("n2", "n3"))
-    judgement = judge(seen(less), found, whole_fleet(seen(less)))
+    judgement = run_verification_checks(seen(less), found, expect_all_hosts_as_members(seen(less)))
     [check] = [each for each in judgement.checks if each.name == "same content"]
     assert (check.ok, judgement.hash_equal, judgement.ok) == (False, False, False)
     assert "n2, n3 lack revision 41, which n1 has" in check.detail
@@ -94,8 +94,8 @@ def test_the_member_that_gave_the_proof_is_hashed_at_the_proofs_revision(
 ) -> None:
     etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
     survey = seen(etcds.revisions)
-    who = survey.serving[-1].member_id if member else 0
-    found = take_hashes(survey, etcds, Proof(revision, 7, -1, who, 9, "3.4.23"))
+    who = survey.healthy_statuses[-1].member_id if member else 0
+    found = collect_member_hashes(survey, etcds, Proof(revision, 7, -1, who, 9, "3.4.23"))
     assert found is not None
     assert found.then == ((7, -1) if member else None)
     assert sorted(name for name, _ in etcds.asked) == ["n1", "n2", *["n3"] * asked]
@@ -136,7 +136,7 @@ def test_a_hash_that_etcd_remembers_from_before_its_compaction_is_asked_for_agai
 )
 def test_a_member_that_differs_from_an_agreeing_quorum_is_marked_for_repair(revision: int, own, replaced: bool) -> None:
     found = Hashes(41, {"n1": (7, -1), "n2": (7, -1), "n3": own}, () if own else ("n3",))
-    survey = with_contents_compared(seen({"n1": 41, "n2": 41, "n3": revision}), found, None)
+    survey = apply_hash_comparison(seen({"n1": 41, "n2": 41, "n3": revision}), found, None)
     assert [node.name for node in survey.nodes if node.damage] == ["n3"] * replaced
     assert (diagnose(survey, RecoverOptions()).remedy is Remedy.REPAIR) is replaced
 
@@ -145,12 +145,12 @@ def test_a_member_that_differs_from_an_agreeing_quorum_is_marked_for_repair(revi
 def test_prefetched_hashes_are_used_unless_there_was_a_write_since(surveyed: int, more: int) -> None:
     survey, memory = seen(dict.fromkeys(REVISIONS, surveyed)), ReadCache()
     etcds: Any = Etcds(dict.fromkeys(REVISIONS, 41))
-    foretell(memory, survey, list(REVISIONS))
+    prepare_verification_batch(memory, survey, list(REVISIONS))
     for node in survey.nodes:
-        reader = memory.reader(node.host, etcds)
-        reader.expect(memory.likely(node.name, logs=False)[-1:])
-        memory.note(reader, logs=False)
-    found = take_hashes(survey, etcds, None, memory)
+        reader = memory.make_reader(node.host, etcds)
+        reader.prefetch_commands(memory.expected_commands(node.name, logs=False)[-1:])
+        memory.record_sent_commands(reader, logs=False)
+    found = collect_member_hashes(survey, etcds, None, memory)
     assert found is not None
     assert (set(found.found.values()), len(etcds.asked)) == ({(7, -1)}, 3 + more)
 

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import members_of, voter_hosts
+from fleetrecover.cluster.members import members_of_configuration, possible_voter_hosts
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.rules.reachability import unresponsive_finding
 from fleetrecover.facts import NodeFacts, Problem
 from fleetrecover.model import Host
 from fleetrecover.survivor import accounting
-from fleetrecover.survivor.evidence import candidates_of, may_be_electing
+from fleetrecover.survivor.evidence import build_survivor_candidates, may_be_electing
 from tests.diagnosis.builders import unreachable_node
 from tests.fakes.logs import configuration, log
 from tests.fakes.nodes import make_container
@@ -74,8 +74,8 @@ def test_voters_of_a_newly_bootstrapped_cluster_need_not_be_accounted_for() -> N
     there = survey(
         node(1, log(1, [(2, 20)]), containers=(container("exited"),)), node(2, empty, containers=(container("exited"),))
     )
-    known = members_of(there, configuration((1, 2, 3)))
-    assert [seat.id for seat in accounting.accountable(there, RecoverOptions(), known)] == [1, 2, 3]
+    known = members_of_configuration(there, configuration((1, 2, 3)))
+    assert [seat.id for seat in accounting.members_to_account_for(there, RecoverOptions(), known)] == [1, 2, 3]
 
 
 def test_a_voter_counts_as_running_only_with_a_running_etcd_and_its_own_wal() -> None:
@@ -84,7 +84,7 @@ def test_a_voter_counts_as_running_only_with_a_running_etcd_and_its_own_wal() ->
 
     anew = node(3, None)
     there = survey(runs(1), runs(2, containers=(container("exited"),)), anew, node(4, log(9, [(2, 20)])))
-    assert accounting.running_voters(there, members_of(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
+    assert accounting.running_voter_hosts(there, members_of_configuration(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
 
 
 def test_the_unresponsive_finding_gives_the_error_of_the_first_member() -> None:
@@ -110,7 +110,7 @@ def test_no_fsync_or_a_corrupt_or_newer_database_disqualifies_a_wal_as_evidence(
         node(5, log(5, [(2, 20)])),
     )
     found = {
-        each.host: (each.honest, each.usable) for each in candidates_of(there, RecoverOptions(frozenset({"etcd5"})))
+        each.host: (each.honest, each.usable) for each in build_survivor_candidates(there, RecoverOptions(frozenset({"etcd5"})))
     }
     assert found == {
         "etcd1": (True, True),
@@ -137,24 +137,24 @@ def test_a_removed_member_whose_disk_was_read_leaves_no_host_unaccounted_for() -
         *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))),
         unreachable_node(3),
     )
-    assert accounting.unaccounted(there, RecoverOptions(), members_of(there, configuration((1,)))) == ()
+    assert accounting.find_unaccounted_voters(there, RecoverOptions(), members_of_configuration(there, configuration((1,)))) == ()
 
 
 def test_a_removed_member_with_a_known_host_is_accounted_for_despite_other_inventory_addresses() -> None:
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), unreachable_node(3))
-    assert accounting.unaccounted(there, RecoverOptions(), members_of(there, configuration((1,)))) == ()
+    assert accounting.find_unaccounted_voters(there, RecoverOptions(), members_of_configuration(there, configuration((1,)))) == ()
 
 
 def test_a_voter_with_an_unlisted_address_is_matched_to_a_host_by_name_or_by_a_misplaced_disk() -> None:
     voters = configuration((3,))
     name = voters.members[0].name
     named, other = (replace(unreachable_node(3), host=Host(each, "node3.example.com")) for each in (name, "third"))
-    assert voter_hosts(survey(named, unreachable_node(4)), voters) == {name}
+    assert possible_voter_hosts(survey(named, unreachable_node(4)), voters) == {name}
     elsewhere = (make_container(2, 3),)
     for holder, homes in (
         (node(2, log(3, [(2, 20)]), containers=elsewhere), {"third"}),
         (node(2, log(2, [(2, 20)]), containers=elsewhere), set()),  # its disk is not at hand: it is asked for by its id
         (node(2, log(3, [(2, 20)])), set()),  # nothing says that this is not its host
     ):
-        assert voter_hosts(survey(holder, other), voters) == homes
+        assert possible_voter_hosts(survey(holder, other), voters) == homes

@@ -9,8 +9,8 @@ import pytest
 
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
 from fleetrecover.survivor.candidates import Candidate
-from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, certainly_unacknowledged, choose_survivor
-from fleetrecover.survivor.electorates import electorates
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, count_unacknowledged_entries, choose_survivor
+from fleetrecover.survivor.electorates import possible_voter_sets
 from tests.fakes.logs import FIVE, candidate, log
 from tests.fakes.nodes import make_log
 
@@ -279,7 +279,7 @@ def test_a_cluster_that_has_regrown_since_a_reset_is_provably_complete() -> None
 def test_the_voters_before_a_recent_membership_change_are_also_an_electorate() -> None:
     """A leader that has not applied the removal of etcd3 can still commit with etcd3, so one WAL is too few."""
     found = log(1, [(2, 20)], voters=(1, 2), removed=(3,), voters_before=(1, 2, 3))
-    assert set(electorates(found)) == {frozenset({1, 2}), frozenset({1, 2, 3})}
+    assert set(possible_voter_sets(found)) == {frozenset({1, 2}), frozenset({1, 2, 3})}
     choice = chosen([candidate(found)])
     assert choice.proof is ProofKind.BEST
     assert any("hold a membership change" in doubt for doubt in choice.doubts)
@@ -289,19 +289,19 @@ def test_the_voters_before_a_recent_membership_change_are_also_an_electorate() -
 def test_each_uncommitted_membership_change_adds_an_electorate() -> None:
     above = [ConfChange(21, 2, "add", 4, Member(4)), ConfChange(22, 2, "remove", 1)]
     found = log(1, [(2, 22)], commit=20, above=above, voters_at_end=(2, 3, 4))
-    assert set(electorates(found)) == {frozenset({1, 2, 3}), frozenset({1, 2, 3, 4}), frozenset({2, 3, 4})}
+    assert set(possible_voter_sets(found)) == {frozenset({1, 2, 3}), frozenset({1, 2, 3, 4}), frozenset({2, 3, 4})}
 
 
 def test_a_rejected_change_or_a_new_learner_adds_no_electorate() -> None:
     above = [ConfChange(21, 2, "add", 8, Member(8), "Peer URLs exist"), ConfChange(22, 2, "add-learner", 4, Member(4))]
-    assert electorates(log(1, [(2, 22)], commit=20, above=above)) == (frozenset({1, 2, 3}),)
+    assert possible_voter_sets(log(1, [(2, 22)], commit=20, above=above)) == (frozenset({1, 2, 3}),)
 
 
 # --- entries above the commit ---
 
 
 def certain(logs: Sequence[Candidate]) -> int:
-    return certainly_unacknowledged(logs[0], logs, electorates(logs[0].log))
+    return count_unacknowledged_entries(logs[0], logs, possible_voter_sets(logs[0].log))
 
 
 def test_entries_that_no_quorum_can_have_held_are_unacknowledged() -> None:
@@ -344,12 +344,12 @@ def test_a_tail_of_300_000_uncommitted_entries_is_counted() -> None:
 def test_entries_committed_in_a_wal_that_is_not_evidence_are_not_counted_as_unacknowledged() -> None:
     """The commit index of a learner or of a member without fsync is valid, although its WAL proves nothing."""
     logs = [candidate(log(n, [(2, end)], commit=10)) for n, end in ((1, 20), (2, 12), (3, 12))]
-    possible = electorates(logs[0].log)
-    assert certainly_unacknowledged(logs[0], logs, possible) == 8
+    possible = possible_voter_sets(logs[0].log)
+    assert count_unacknowledged_entries(logs[0], logs, possible) == 8
     learner = candidate(log(4, [(2, 18)], commit=17, learners=(4,)))
-    assert certainly_unacknowledged(logs[0], logs, possible, [*logs, learner]) == 3
+    assert count_unacknowledged_entries(logs[0], logs, possible, [*logs, learner]) == 3
     lazy = Candidate("etcd5", log(5, [(2, 18)], commit=17, voters=(1, 2, 3, 5)), honest=False)
-    assert certainly_unacknowledged(logs[0], [*logs, lazy], possible) == 3
+    assert count_unacknowledged_entries(logs[0], [*logs, lazy], possible) == 3
 
 
 def test_an_override_reports_only_committed_entries_as_known_to_be_acknowledged() -> None:
@@ -421,7 +421,7 @@ def test_the_wal_of_a_non_voter_does_not_change_the_unacknowledged_count() -> No
         log(9, [(2, 3)], commit=2),
     ]
     assert (
-        certainly_unacknowledged(candidate(logs[0]), [candidate(each) for each in logs], (frozenset({1, 2, 3}),)) == 10
+        count_unacknowledged_entries(candidate(logs[0]), [candidate(each) for each in logs], (frozenset({1, 2, 3}),)) == 10
     )
 
 
@@ -432,9 +432,9 @@ def test_a_wal_behind_a_snapshot_is_blank_only_without_writes_and_at_revision_1(
     writes: int, revision: int | None, blank: bool
 ) -> None:
     found = log(1, [(2, 5)], first=101, snapshot=(2, 100), writes=writes)
-    assert candidate(found, revision=revision).blank is blank
+    assert candidate(found, revision=revision).has_no_client_writes is blank
 
 
 @pytest.mark.parametrize(("honest", "usable"), [(True, True), (True, False), (False, True)])
 def test_a_candidate_is_evidence_if_it_is_honest_and_usable(honest: bool, usable: bool) -> None:
-    assert Candidate("n1", make_log(1, 3, 5), honest=honest, usable=usable).evidence is (honest and usable)
+    assert Candidate("n1", make_log(1, 3, 5), honest=honest, usable=usable).counts_as_evidence is (honest and usable)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.diagnosis.rules.replicas import choice_findings
+from fleetrecover.diagnosis.rules.replicas import survivor_choice_findings
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.survivor import evidence
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
@@ -27,7 +27,7 @@ def without_data(**more: Any) -> NodeFacts:
 
 
 def beside(*nodes: NodeFacts) -> tuple[bool, tuple[str, ...]]:
-    choice = evidence.discount_earlier_runs(survey(*nodes), COMPLETE_CHOICE)
+    choice = evidence.weaken_proof_for_earlier_runs(survey(*nodes), COMPLETE_CHOICE)
     assert isinstance(choice, Choice)
     return choice.proof is ProofKind.COMPLETE, choice.may_miss
 
@@ -76,7 +76,7 @@ def test_a_disqualified_wal_is_reported_with_the_severity_and_advice_for_its_rea
     damaged = survey(node(1, log(1, [(2, 20)]), db_problem=Problem("corrupt", "a page is cut off")))
 
     def told(code: str, there: Survey = there) -> tuple[Severity, str, str]:
-        [found] = choice_findings(there, NoChoice("none", aside=(Disqualified("etcd1", code, "it is so"),)))
+        [found] = survivor_choice_findings(there, NoChoice("none", aside=(Disqualified("etcd1", code, "it is so"),)))
         assert (found.node, found.code) == ("etcd1", code)
         return found.severity, found.message, found.advice
 

@@ -6,12 +6,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.logs import has_extra_writes, lacks_entry
+from fleetrecover.cluster.logs import has_extra_uncommitted_writes, lacks_entry
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import _last_shared_committed_index, _lowest_covered_index, before_last_change, combined_commit, electorates
+from fleetrecover.survivor.electorates import _last_shared_committed_index, _lowest_covered_index, voters_before_last_change, combine_commit_knowledge, possible_voter_sets
 from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)
@@ -139,7 +139,7 @@ def test_only_client_writes_beyond_another_wal_count_as_extra_writes(
     above: dict[str, int], end: int, beyond: bool
 ) -> None:
     other = log(2, [(3, 13), *([(4, end - 13)] if end > 13 else [])], commit=13)
-    assert has_extra_writes(ending(above), other) is beyond
+    assert has_extra_uncommitted_writes(ending(above), other) is beyond
 
 
 def test_a_membership_change_and_a_leaders_empty_entry_are_not_extra_writes() -> None:
@@ -148,7 +148,7 @@ def test_a_membership_change_and_a_leaders_empty_entry_are_not_extra_writes() ->
     for count, beyond in ((2, False), (3, True)):
         longer = log(3, [(3, 14), (4, count)], commit=13, above=[ConfChange(14 + count, 4, "remove", 9)])
         assert (
-            has_extra_writes(replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other)
+            has_extra_uncommitted_writes(replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other)
             is beyond
         )
 
@@ -257,18 +257,18 @@ def test_an_entry_behind_the_reference_wals_snapshot_is_not_reported_as_lacking(
 
 def test_the_voters_before_a_snapshot_are_an_electorate_when_known() -> None:
     known = log(1, [(5, 10)], first=101, snapshot=(5, 100), voters_before=FOUR)
-    assert frozenset(FOUR) in electorates(known)
-    assert before_last_change(known, 110) == (frozenset(FOUR),)
-    assert frozenset(FOUR) in electorates(replace(known, voter_changes=(VoterChange(105, 3, joined=True),)))
-    assert before_last_change(replace(known, voters_before=None), 110) == ()
-    assert before_last_change(replace(known, voter_changes=(VoterChange(105, 3, joined=True),)), 110) == (
+    assert frozenset(FOUR) in possible_voter_sets(known)
+    assert voters_before_last_change(known, 110) == (frozenset(FOUR),)
+    assert frozenset(FOUR) in possible_voter_sets(replace(known, voter_changes=(VoterChange(105, 3, joined=True),)))
+    assert voters_before_last_change(replace(known, voters_before=None), 110) == ()
+    assert voters_before_last_change(replace(known, voter_changes=(VoterChange(105, 3, joined=True),)), 110) == (
         frozenset({1, 2}),
     )
 
 
 def test_a_wal_without_known_voters_gives_no_electorate() -> None:
-    assert electorates(log(1, [(2, 9)], voters=())) == ()
-    assert combined_commit([log(1, [(2, 9)], voters=())]).electorates == ()
+    assert possible_voter_sets(log(1, [(2, 9)], voters=())) == ()
+    assert combine_commit_knowledge([log(1, [(2, 9)], voters=())]).electorates == ()
 
 
 def test_two_wals_agree_up_to_their_last_common_committed_entry() -> None:
@@ -286,7 +286,7 @@ def changed(number: int, runs: tuple[int, int], changes: list[VoterChange], **mo
 def test_only_the_last_committed_change_adds_an_earlier_electorate() -> None:
     """A WAL that ends at the previous change adds no electorate."""
     nine, ten = VoterChange(9, 8, joined=False), VoterChange(10, 7, joined=False)
-    found = combined_commit([changed(1, (2, 30), [nine, ten]), changed(2, (2, 9), [nine])])
+    found = combine_commit_knowledge([changed(1, (2, 30), [nine, ten]), changed(2, (2, 9), [nine])])
     assert set(found.electorates) == {frozenset({1, 2, 3}), frozenset({1, 2, 3, 7})}
     assert found.unknown == ""
 
@@ -295,7 +295,7 @@ def test_only_the_last_committed_change_adds_an_earlier_electorate() -> None:
 def test_a_gap_of_one_unread_entry_makes_the_earlier_voters_unknown(snapshot: int, known: bool) -> None:
     early = changed(2, (2, 10), [VoterChange(10, 7, joined=False)])
     late = log(1, [(2, 30)], first=snapshot + 1, snapshot=(2, snapshot))
-    found = combined_commit([late, early])
+    found = combine_commit_knowledge([late, early])
     assert (found.unknown == "") is known
     assert (frozenset({1, 2, 3, 7}) in found.electorates) is known
     if not known:
@@ -305,7 +305,7 @@ def test_a_gap_of_one_unread_entry_makes_the_earlier_voters_unknown(snapshot: in
 def test_unknown_voters_are_reported_from_the_first_entry_read_behind_the_snapshot() -> None:
     assert (
         "shows the voters before entry 4001"
-        in combined_commit([log(1, [(2, 2000)], first=4001, snapshot=(2, 5000), commit=6000)]).unknown
+        in combine_commit_knowledge([log(1, [(2, 2000)], first=4001, snapshot=(2, 5000), commit=6000)]).unknown
     )
 
 

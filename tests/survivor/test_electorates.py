@@ -13,7 +13,7 @@ from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import electorates as module
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import Committed, before_last_change, combined_commit, electorates
+from fleetrecover.survivor.electorates import Committed, voters_before_last_change, combine_commit_knowledge, possible_voter_sets
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 from tests.fakes.logs import candidate, log
 
@@ -50,38 +50,38 @@ def two_changes(commit: int) -> Log:
 def test_the_electorates_are_the_voters_before_the_last_committed_change_and_after_each_later_one(
     commit: int, expected: set[frozenset[int]]
 ) -> None:
-    assert set(electorates(two_changes(commit))) == expected
+    assert set(possible_voter_sets(two_changes(commit))) == expected
 
 
 def test_the_bootstrap_entries_form_a_single_electorate() -> None:
-    assert electorates(read_log(cluster(3).entries(2, 4, 9).state(2, 1, 9).done())) == (frozenset({1, 2, 3}),)
+    assert possible_voter_sets(read_log(cluster(3).entries(2, 4, 9).state(2, 1, 9).done())) == (frozenset({1, 2, 3}),)
 
 
 def test_membership_changes_behind_the_snapshot_are_read_from_retained_entries() -> None:
     writer = cluster(3).entries(2, 4, 4).change(2, 5, add(4)).entries(2, 6, 9).state(2, 1, 9).snapshot(2, 7)
     found = read_log(writer.done(), [snap(2, 7, MEMBERS)])
-    assert found.changes_known_from == 1
-    assert set(electorates(found)) == sets((1, 2, 3, 4), (1, 2, 3))
+    assert found.first_index_of_voter_history == 1
+    assert set(possible_voter_sets(found)) == sets((1, 2, 3, 4), (1, 2, 3))
 
 
 def test_an_uncertain_removal_adds_an_electorate_beside_that_of_the_previous_change() -> None:
     changes = [VoterChange(5, 4, joined=True), VoterChange(8, 9, joined=False, certain=False)]
     found = log(1, [(2, 20)], voters=(1, 2, 3, 4), changes=changes)
-    assert set(before_last_change(found, 20)) == sets((1, 2, 3, 4, 9), (1, 2, 3))
-    assert set(before_last_change(found, 7)) == sets((1, 2, 3))
-    assert before_last_change(found, 20, 8) == ()
+    assert set(voters_before_last_change(found, 20)) == sets((1, 2, 3, 4, 9), (1, 2, 3))
+    assert set(voters_before_last_change(found, 7)) == sets((1, 2, 3))
+    assert voters_before_last_change(found, 20, 8) == ()
 
 
 def test_uncertain_changes_are_followed_up_to_a_limit() -> None:
     many = [VoterChange(n, 1000 + n, joined=False, certain=False) for n in range(1, 500)]
-    assert len(before_last_change(log(1, [(2, 600)], changes=many), 600)) == module.MAX_CHANGES
+    assert len(voters_before_last_change(log(1, [(2, 600)], changes=many), 600)) == module.MAX_CHANGES
 
 
 def test_too_many_uncommitted_membership_changes_prevent_the_proof() -> None:
     above = [ConfChange(n, 2, "update", 3) for n in range(10, 10 + module.MAX_CHANGES + 1)]
     many = log(1, [(2, 200)], commit=9, above=above)
-    assert "more than 100 uncommitted membership changes" in combined_commit([many]).unknown
-    assert combined_commit([log(1, [(2, 200)], commit=9, above=above[:-1])]).unknown == ""
+    assert "more than 100 uncommitted membership changes" in combine_commit_knowledge([many]).unknown
+    assert combine_commit_knowledge([log(1, [(2, 200)], commit=9, above=above[:-1])]).unknown == ""
     assert chosen(many, log(2, [(2, 150)])).proof is ProofKind.BEST
 
 
@@ -100,8 +100,8 @@ def added(snapshot: bool = True) -> tuple[Log, Log]:
 
 def test_a_change_hidden_by_one_wals_snapshot_is_read_from_another_wal() -> None:
     one, four = added()
-    assert (four.changes_known_from, one.changes_known_from) == (5001, 4001)
-    found = combined_commit([one, four])
+    assert (four.first_index_of_voter_history, one.first_index_of_voter_history) == (5001, 4001)
+    found = combine_commit_knowledge([one, four])
     assert (found.index, found.by, found.unknown) == (5000, four, "")
     assert set(found.electorates) == sets((1, 2, 3, 4), (1, 2, 3))
     for order in ((one, four), (four, one)):
@@ -111,62 +111,62 @@ def test_a_change_hidden_by_one_wals_snapshot_is_read_from_another_wal() -> None
 def test_unknown_voters_before_a_snapshot_make_the_choice_best_available_with_a_reason() -> None:
     _, four = added()
     two = log(2, [(2, 3)], first=4998, snapshot=(2, 4997), voters=(1, 2, 3))
-    assert "shows the voters before the snapshot at 5000" in combined_commit([four]).unknown
+    assert "shows the voters before the snapshot at 5000" in combine_commit_knowledge([four]).unknown
     others = [log(n, [], snapshot=(2, 5000), voters=(1, 2, 3, 4)) for n in (1, 2, 3)]
     choice = chosen(four, *others)
     assert (choice.proof, choice.logs_read, choice.missing) == (ProofKind.BEST, 4, ())
     assert any("no readable WAL shows the voters before" in doubt for doubt in choice.doubts)
     assert choice.unacknowledged == 0
     # an entry right before the snapshot tells of three entries, which are not enough
-    assert "shows the voters before" in combined_commit([four, two]).unknown
+    assert "shows the voters before" in combine_commit_knowledge([four, two]).unknown
 
 
 @pytest.mark.parametrize(("entries", "known"), [(module.MAX_UNAPPLIED - 1, False), (module.MAX_UNAPPLIED, True)])
 def test_changes_older_than_the_unapplied_entry_limit_need_not_be_known(entries: int, known: bool) -> None:
     logs = [log(n, [(2, entries)], first=9001, snapshot=(2, 9000)) for n in (1, 2)]
     assert (chosen(*logs).proof is ProofKind.COMPLETE) is known
-    assert (combined_commit(logs).unknown == "") is known
+    assert (combine_commit_knowledge(logs).unknown == "") is known
 
 
 def test_a_wal_that_starts_at_entry_1_shows_every_electorate() -> None:
-    assert combined_commit([log(1, [(2, 20)])]).unknown == ""
-    assert combined_commit([log(1, [(2, 20)], snapshot=(2, 18))]).unknown == ""
-    assert combined_commit([log(1, [(2, 19)], snapshot=(2, 18), first=2)]).unknown != ""
+    assert combine_commit_knowledge([log(1, [(2, 20)])]).unknown == ""
+    assert combine_commit_knowledge([log(1, [(2, 20)], snapshot=(2, 18))]).unknown == ""
+    assert combine_commit_knowledge([log(1, [(2, 19)], snapshot=(2, 18), first=2)]).unknown != ""
 
 
 def test_a_certain_membership_change_shows_every_later_electorate() -> None:
     change = VoterChange(15, 3, joined=True)
     known = log(1, [(2, 20)], first=15, snapshot=(2, 18), changes=[change])
-    assert set(combined_commit([known]).electorates) == sets((1, 2, 3), (1, 2))
-    assert combined_commit([known]).unknown == ""
+    assert set(combine_commit_knowledge([known]).electorates) == sets((1, 2, 3), (1, 2))
+    assert combine_commit_knowledge([known]).unknown == ""
     doubtful = log(1, [(2, 20)], first=15, snapshot=(2, 18), changes=[VoterChange(15, 3, joined=True, certain=False)])
-    assert combined_commit([doubtful]).unknown != ""
+    assert combine_commit_knowledge([doubtful]).unknown != ""
 
 
 def test_a_gap_between_two_wals_makes_the_electorate_unknown() -> None:
     """A membership change may be in the gap."""
     one = log(1, [(2, 10)], first=31, snapshot=(2, 30))
-    assert combined_commit([one, log(2, [(2, 30)])]).unknown == ""
-    assert combined_commit([one, log(2, [(2, 29)])]).unknown != ""
+    assert combine_commit_knowledge([one, log(2, [(2, 30)])]).unknown == ""
+    assert combine_commit_knowledge([one, log(2, [(2, 29)])]).unknown != ""
 
 
 def test_uncommitted_entries_of_another_term_do_not_show_the_electorate() -> None:
     """Entries 31 to 40 of etcd2 are not the ones that were committed."""
     one = log(1, [(3, 10)], first=41, snapshot=(3, 40), voters=(1, 2, 3))
     other = log(2, [(2, 40)], commit=30, term=3, changes=[VoterChange(35, 3, joined=True)], voters=(1, 2))
-    assert combined_commit([one, other]).unknown != ""
-    assert set(combined_commit([one, other]).electorates) == sets((1, 2, 3))
+    assert combine_commit_knowledge([one, other]).unknown != ""
+    assert set(combine_commit_knowledge([one, other]).electorates) == sets((1, 2, 3))
 
 
 def test_uncommitted_entries_that_another_wal_has_committed_show_the_electorate() -> None:
     change = VoterChange(35, 4, joined=True)
     top = log(1, [(2, 10)], first=41, snapshot=(2, 40), voters=(1, 2, 3, 4))
     behind = log(2, [(2, 40), (3, 2)], commit=30, changes=[change])
-    found = combined_commit([top, behind])
+    found = combine_commit_knowledge([top, behind])
     assert set(found.electorates) == sets((1, 2, 3, 4), (1, 2, 3))
     overlapping = log(1, [(2, 12)], first=39, snapshot=(2, 30), voters=(1, 2, 3, 4), changes=())
     short = log(2, [(2, 38), (2, 2), (4, 9)], commit=30, changes=[change])
-    assert set(combined_commit([overlapping, short]).electorates) == sets((1, 2, 3, 4), (1, 2, 3))
+    assert set(combine_commit_knowledge([overlapping, short]).electorates) == sets((1, 2, 3, 4), (1, 2, 3))
 
 
 # --- committed entries ---
@@ -227,4 +227,4 @@ def test_a_wal_lacks_an_entry_if_it_ends_earlier_or_has_another_term_there() -> 
     assert lacks_entry(log(2, [(2, 10), (3, 4)]), top, 15)
     assert lacks_entry(log(2, [(2, 20)]), top, 15)
     assert not lacks_entry(log(2, [(3, 5)], first=17, snapshot=(3, 16)), top, 15)
-    assert Committed(top, 15, ()).held_by(top)
+    assert Committed(top, 15, ()).is_held_by(top)

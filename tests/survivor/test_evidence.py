@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 from cryptography.x509.oid import NameOID
 
-from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import evidence
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
@@ -23,8 +23,8 @@ from fleetrecover.facts import LastWrite, PeerPort
 from fleetrecover.model import Result
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.survivor.evidence import may_be_electing
-from fleetrecover.survivor.loss import last_seen
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.survivor.loss import find_last_seen_alive
+from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.fakes.logs import FIVE, log
 from tests.fakes.surveys import container, members, node, status, survey
 from tests.survivor.builders import NOON, certificate
@@ -221,25 +221,25 @@ def test_certificates_are_read_and_compared_without_the_private_key() -> None:
     digest.update(der)
     files = CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
     cert, authority = issue("etcd1", key.public_key()), issue("ca", authority_key.public_key())
-    good = read_certificate(CertificateBytes(files, cert, authority, digest.finalize().hex()), now)
+    good = parse_and_check_certificate(CertificateBytes(files, cert, authority, digest.finalize().hex()), now)
     assert (good.subject, good.expired, good.key_matches, good.ca_matches) == ("etcd1", False, True, True)
-    late = read_certificate(CertificateBytes(files, cert, cert, "00"), now + timedelta(2))
+    late = parse_and_check_certificate(CertificateBytes(files, cert, cert, "00"), now + timedelta(2))
     assert (late.expired, late.key_matches, late.ca_matches) == (True, False, False)
-    assert read_certificate(CertificateBytes(files, b"", b"", None), now).problem
-    assert read_certificate(CertificateBytes(files, b"junk", b"", None), now).problem
+    assert parse_and_check_certificate(CertificateBytes(files, b"", b"", None), now).problem
+    assert parse_and_check_certificate(CertificateBytes(files, b"junk", b"", None), now).problem
 
 
 def test_the_file_time_and_port_probes_parse_valid_lines_and_skip_others() -> None:
-    signs = evidence.signs("/var/lib/etcd/member")
+    signs = evidence.read_last_write_times("/var/lib/etcd/member")
     assert signs.parse(Result(signs.command, 0, b"100 db\njunk\n", b"")) == (LastWrite("db", 100),)
-    ports = evidence.ports([("etcd2", "10.0.0.2", 2380)])
+    ports = evidence.probe_tcp_ports([("etcd2", "10.0.0.2", 2380)])
     assert ports.parse(Result(ports.command, 0, b"0 silent\n", b"")) == (PeerPort("etcd2", "10.0.0.2", 2380, "silent"),)
 
 
 def test_the_port_probe_distinguishes_open_from_refused_in_a_real_shell() -> None:
     with socket.create_server(("127.0.0.1", 0)) as listens, socket.socket() as deaf:
         deaf.bind(("127.0.0.1", 0))
-        probe = evidence.ports([("a", *deaf.getsockname()), ("b", *listens.getsockname())])
+        probe = evidence.probe_tcp_ports([("a", *deaf.getsockname()), ("b", *listens.getsockname())])
         said = subprocess.run(["sh", "-c", probe.command.script], capture_output=True, check=True).stdout
         assert probe.parse(Result(probe.command, 0, said, b"")) == (
             PeerPort("a", "127.0.0.1", deaf.getsockname()[1], "refused"),
@@ -250,5 +250,5 @@ def test_the_port_probe_distinguishes_open_from_refused_in_a_real_shell() -> Non
 def test_the_last_seen_time_is_corrected_for_the_hosts_clock_offset() -> None:
     ended = container("exited", finished_at="2026-01-02T11:30:00Z")
     seen = node(1, containers=(ended,), clock_offset=600.0, signs=(LastWrite("db", 1),))
-    moment, what = last_seen(survey(seen), seen) or (0.0, "")
-    assert (moment, what) == (seconds("2026-01-02T11:20:00Z"), "its container exited")
+    moment, what = find_last_seen_alive(survey(seen), seen) or (0.0, "")
+    assert (moment, what) == (parse_iso_timestamp("2026-01-02T11:20:00Z"), "its container exited")

@@ -10,8 +10,8 @@ import pytest
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.facts import LastWrite, NodeFacts, RunDir, RunManifest
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry, last_seen, loss_window, may_miss
-from fleetrecover.util.timestamps import seconds
+from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry_time, find_last_seen_alive, find_loss_window, possible_loss_sentences
+from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.builders import NOON
@@ -38,7 +38,7 @@ def told(survivor: NodeFacts, *missing: NodeFacts, voters: int = 3, proof: Proof
     names = tuple(each.name for each in missing)
     choice = Choice("etcd1", "", proof, 2, 1, voters, names, ("etcd1",))
     seats = [ClusterMember(number, name, (), False, name) for number, name in enumerate(names, 2)]
-    return list(may_miss(choice, survey(survivor, *missing), seats))
+    return list(possible_loss_sentences(choice, survey(survivor, *missing), seats))
 
 
 def test_no_loss_is_reported_with_a_complete_proof_or_without_missing_members() -> None:
@@ -154,22 +154,22 @@ def test_the_write_rate_is_estimated_from_wal_and_snapshot_file_names(
 def test_the_last_entry_is_dated_by_the_older_of_the_wal_and_the_database() -> None:
     """Elections write to the WAL and compactions to the database, both without a new entry."""
     both = LastWrite(NEXT, NOON - 5), LastWrite("db", NOON - 100)
-    assert last_entry(chief(*both)) == NOON - 100
-    assert last_entry(chief(both[0])) == NOON - 5
-    assert last_entry(chief(*both, clock_offset=7.0)) == NOON - 107
-    assert last_entry(chief(LastWrite("lock", NOON))) is None
+    assert last_entry_time(chief(*both)) == NOON - 100
+    assert last_entry_time(chief(both[0])) == NOON - 5
+    assert last_entry_time(chief(*both, clock_offset=7.0)) == NOON - 107
+    assert last_entry_time(chief(LastWrite("lock", NOON))) is None
 
 
 def test_a_running_container_is_last_seen_now_unless_its_disk_is_empty() -> None:
     runs = node(2, signs=(LastWrite(WAL, NOON - 9), LastWrite("db", NOON - 9)))
-    assert last_seen(survey(runs), runs) == (NOON, "its container is running")
+    assert find_last_seen_alive(survey(runs), runs) == (NOON, "its container is running")
     emptied = node(2, signs=(LastWrite("db", NOON - 9),))
-    assert last_seen(survey(emptied), emptied) is None
+    assert find_last_seen_alive(survey(emptied), emptied) is None
     unread = node(2, signs=(LastWrite("db", NOON - 9),), data=None)
-    assert last_seen(survey(unread), unread) == (NOON, "its container is running")
+    assert find_last_seen_alive(survey(unread), unread) == (NOON, "its container is running")
     assert emptied.data is not None
     closed = replace(emptied, data=replace(emptied.data, forbidden="/var/lib/etcd/member"))
-    assert last_seen(survey(closed), closed) == (NOON, "its container is running")
+    assert find_last_seen_alive(survey(closed), closed) == (NOON, "its container is running")
 
 
 def test_last_seen_is_the_later_of_file_write_and_container_exit_by_the_bastions_clock() -> None:
@@ -177,12 +177,12 @@ def test_last_seen_is_the_later_of_file_write_and_container_exit_by_the_bastions
     for behind, what in ((9, "its file db was written"), (11, "its container exited")):
         for offset in (0.0, 5.0):
             seen = node(2, signs=(LastWrite("db", NOON - behind),), containers=(stopped,), clock_offset=offset)
-            assert last_seen(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)
+            assert find_last_seen_alive(survey(seen), seen) == (NOON - min(behind, 10) - offset, what)
 
 
 def test_the_zero_timestamp_of_a_container_that_never_exited_is_parsed_as_none() -> None:
-    assert seconds("0001-01-01T00:00:00Z") is None
-    assert seconds("2026-01-02T12:00:00.5+00:00") == NOON
+    assert parse_iso_timestamp("0001-01-01T00:00:00Z") is None
+    assert parse_iso_timestamp("2026-01-02T12:00:00.5+00:00") == NOON
 
 
 @pytest.mark.parametrize(
@@ -199,4 +199,4 @@ def test_a_run_that_has_moved_data_keeps_its_recorded_loss_window(
 ) -> None:
     manifest = RunManifest("r1", "prod", "etcd1", "", "reset", **recorded)
     seen = survey(chief(*RESTARTED, keeps=(RunDir("r1", "/r1", manifest, original=True),)))
-    assert loss_window(None, seen, ()) == window
+    assert find_loss_window(None, seen, ()) == window

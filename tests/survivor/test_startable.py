@@ -9,19 +9,19 @@ from typing import Any
 import pytest
 
 import fleetrecover.survivor.startable as module
-from fleetrecover.cluster.members import members_of
+from fleetrecover.cluster.members import members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis import quorum_lost
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.quorum_lost import waits_for_files
+from fleetrecover.diagnosis.quorum_lost import block_if_start_is_obstructed
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.facts import NodeFacts, Problem
-from fleetrecover.survivor.accounting import unaccounted
-from fleetrecover.survivor.evidence import candidates_of
-from fleetrecover.survivor.startable import startable
+from fleetrecover.survivor.accounting import find_unaccounted_voters
+from fleetrecover.survivor.evidence import build_survivor_candidates
+from fleetrecover.survivor.startable import find_startable_hosts
 from tests.fakes.logs import configuration, log
 from tests.fakes.surveys import container, node, survey
 from tests.survivor.builders import COMPLETE_CHOICE
@@ -40,8 +40,8 @@ def stopped(number: int, found: Log | None = None, **more: Any) -> NodeFacts:
 def ready(*nodes: NodeFacts, aside: Sequence[str] = (), dead: Sequence[str] = ()) -> tuple[str, ...]:
     looked = survey(*nodes)
     best = next(each.log for each in nodes if each.log is not None)
-    known = members_of(looked, best.configuration_at_end)
-    return startable(looked, RecoverOptions(frozenset(dead)), known, frozenset(aside))
+    known = members_of_configuration(looked, best.configuration_at_end)
+    return find_startable_hosts(looked, RecoverOptions(frozenset(dead)), known, frozenset(aside))
 
 
 def three(**more: Any) -> list[NodeFacts]:
@@ -72,16 +72,16 @@ def test_a_host_with_another_members_data_is_not_started() -> None:
     swapped = [stopped(1, log(1, [(2, 20)])), stopped(2, log(3, [(2, 20)])), stopped(3, log(2, [(2, 20)]))]
     looked = survey(*swapped)
     known = tuple(
-        replace(seat, host=f"etcd{seat.id}") for seat in members_of(looked, log(1, [(2, 20)]).configuration_at_end)
+        replace(seat, host=f"etcd{seat.id}") for seat in members_of_configuration(looked, log(1, [(2, 20)]).configuration_at_end)
     )
-    assert startable(looked, RecoverOptions(), known) == ("etcd1",)
+    assert find_startable_hosts(looked, RecoverOptions(), known) == ("etcd1",)
 
 
 @pytest.mark.parametrize(("applied", "expected"), [(19, True), (20, True), (21, False)])
 def test_a_database_ahead_of_its_log_is_neither_started_nor_evidence(applied: int, expected: bool) -> None:
     nodes = three(db=database(applied))
     assert ("etcd2" in ready(*nodes)) is expected
-    found = {each.host: each for each in candidates_of(survey(*nodes), RecoverOptions())}
+    found = {each.host: each for each in build_survivor_candidates(survey(*nodes), RecoverOptions())}
     assert (found["etcd2"].usable, found["etcd2"].honest) == (expected, expected)
 
 
@@ -114,9 +114,9 @@ def test_a_member_whose_removal_is_uncommitted_must_be_accounted_for() -> None:
 def test_a_member_with_an_uncommitted_removal_and_no_host_can_be_declared_dead() -> None:
     one, two = stopped(1, removing(1)), stopped(2, log(2, [(2, 19)], voters=FOUR))
     looked = survey(one, two, stopped(3))
-    known = members_of(looked, removing(1).configuration_at_end)
-    assert unaccounted(looked, RecoverOptions(), known) == ("etcd4",)
-    assert unaccounted(looked, RecoverOptions(frozenset({"4"})), known) == ()
+    known = members_of_configuration(looked, removing(1).configuration_at_end)
+    assert find_unaccounted_voters(looked, RecoverOptions(), known) == ("etcd4",)
+    assert find_unaccounted_voters(looked, RecoverOptions(frozenset({"4"})), known) == ()
     assert diagnose(looked, RecoverOptions(frozenset({"etcd4"}))).remedy is Remedy.RESET
 
 
@@ -131,14 +131,14 @@ def holding(voters: Sequence[int], at_end: Sequence[int]) -> Log:
 def test_a_member_whose_own_wal_has_an_incompatible_membership_is_not_started() -> None:
     """It could serve its own history regardless of the leader that the others elect."""
     others = [stopped(n, log(n, [(2, 22)])) for n in (2, 3)]
-    known = members_of(survey(*others), log(2, [(2, 22)]).configuration_at_end)
+    known = members_of_configuration(survey(*others), log(2, [(2, 22)]).configuration_at_end)
     known = tuple(replace(seat, host=f"etcd{seat.id}") for seat in known)
     alone = stopped(1, holding((1,), (1,)))
     stranger = stopped(1, holding((2, 3), (1, 2, 3)))
-    assert startable(survey(stranger, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
+    assert find_startable_hosts(survey(stranger, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
     minority = stopped(1, holding((1, 8, 9), (1, 2, 3)))
-    assert startable(survey(minority, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
-    assert startable(survey(alone, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
+    assert find_startable_hosts(survey(minority, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
+    assert find_startable_hosts(survey(alone, *others), RecoverOptions(), known) == ("etcd2", "etcd3")
 
 
 def test_rolled_back_members_are_not_started_beside_the_member_with_the_data() -> None:
@@ -178,8 +178,8 @@ def test_files_are_awaited_on_a_startable_quorum_or_else_on_the_survivor(
     monkeypatch.setattr(quorum_lost, "find_startable_hosts", lambda *_, files=True: with_files if files else without)
     monkeypatch.setattr(quorum_lost, "block_if_etcd_cannot_run", lambda _, hosts, *rest: hosts)
     there = survey(*three())
-    known = members_of(there, configuration((1, 2, 3)))
+    known = members_of_configuration(there, configuration((1, 2, 3)))
     assert (
-        waits_for_files(there, RecoverOptions(survivor=survivor), known, frozenset(), COMPLETE_CHOICE, [], None)
+        block_if_start_is_obstructed(there, RecoverOptions(survivor=survivor), known, frozenset(), COMPLETE_CHOICE, [], None)
         == asked
     )

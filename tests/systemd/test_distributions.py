@@ -60,7 +60,7 @@ def test_a_servers_etcd_settings_come_from_its_generated_config() -> None:
     assert "--experimental-watch-progress-notify-interval=5000000000ns" in words, "a flag's duration has a unit"
     assert "--heartbeat-interval=500" in words and "--socket-reuse-port=true" in words
     copy = Systemd().quarantined(one.spec, name="copy", data="/keep/booted", wal=None, run="r1", force=False)
-    assert EtcdConfig.of(copy).data_dir == "/keep/booted"
+    assert EtcdConfig.from_spec(copy).data_dir == "/keep/booted"
 
 
 @pytest.mark.parametrize(("name", "own"), [("k3s", "k3s"), ("rke2-server", "rke2")])
@@ -178,14 +178,14 @@ def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
         assert [run(shell, action.command).returncode for _ in range(2)] == [0, 0]
         return [(top / name).read_text() for name in names if (top / name).exists()]
 
-    keep = distributions.keep_bootstrap(paths, str(data), str(top))
+    keep = distributions.back_up_bootstrap_files(paths, str(data), str(top))
     write("foreign")
     assert after(keep) == []
     (data / "member").mkdir(parents=True)
     write("from the datastore")
     assert after(keep) == ["from the datastore"] * 3
-    assert after(distributions.restore_bootstrap(services.quiet, paths, str(data), str(top))) == ["foreign"] * 3
-    assert Path(paths.at("server-files-withdrawn/token")).read_text() == "from the datastore"
+    assert after(distributions.restore_bootstrap_files(services.refuse_open_data_files, paths, str(data), str(top))) == ["foreign"] * 3
+    assert Path(paths.path_of("server-files-withdrawn/token")).read_text() == "from the datastore"
 
 
 @pytest.mark.parametrize(
@@ -204,11 +204,11 @@ def test_a_servers_ports_and_snapshot_directory_are_read(tmp_path, text, flags, 
 @pytest.mark.parametrize("shell", EACH_SHELL)
 def test_the_settings_for_a_join_are_private_and_go_away_again(tmp_path, shell):
     config = tmp_path / "k3s/config.yaml"
-    begin = distributions.begin_join(str(config), "https://[fd00::1]:6443").command
+    begin = distributions.write_join_config(str(config), "https://[fd00::1]:6443").command
     assert run(shell, replace(begin, script=f'echo "K10::it\'s" | ({begin.script})')).returncode == 0
     written = config.with_suffix(".yaml.d") / distributions.JOIN
     assert yaml.safe_load(written.read_text()) == {"server": "https://[fd00::1]:6443", "token": "K10::it's"}
     assert written.stat().st_mode & 0o777 == 0o600
     assert server(tmp_path, {}).server.joining
-    assert run(shell, distributions.end_join(str(config)).command).returncode == 0
+    assert run(shell, distributions.remove_join_config(str(config)).command).returncode == 0
     assert not server(tmp_path, {}).server.joining

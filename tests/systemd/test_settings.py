@@ -23,7 +23,7 @@ from fleetrecover.runtime.systemd import Systemd
 from fleetrecover.systemd import settings
 from tests.commands.shells import program, run
 
-HOSTS = layout.make_hosts("10.0.0.0/24", 3, ("systemd",) * 3)
+HOSTS = layout.build_host_specs("10.0.0.0/24", 3, ("systemd",) * 3)
 DEBIAN = (
     "ExecStart={ path=/usr/bin/etcd ; argv[]=/usr/bin/etcd $DAEMON_ARGS ; ignore_errors=no ; start_time=[n/a] }",
     'Environment=ETCD_DATA_DIR=/var/lib/etcd/default ETCD_NAME=node1 "DAEMON_ARGS=--name db1 --log-level=info"',
@@ -64,7 +64,7 @@ def found(*parts: str, files: Mapping[str, str] | None = None, wanted: str = "et
 
 
 def test_a_kubespray_unit_is_read() -> None:
-    [one] = found(part(*KUBESPRAY, file=kubespray.environment(HOSTS[0], HOSTS, "3.5.30")))
+    [one] = found(part(*KUBESPRAY, file=kubespray.render_etcd_env(HOSTS[0], HOSTS, "3.5.30")))
     assert (one.name, one.etcd_name, one.data_path, one.spec_problem) == ("etcd", "etcd1", "/var/lib/etcd", None)
     assert one.config is not None
     assert list(one.config.initial_cluster) == ["etcd1", "etcd2", "etcd3"]
@@ -98,7 +98,7 @@ def test_the_running_process_overrides_settings_edited_since_its_start() -> None
 
 def test_a_second_clusters_unit_is_ignored_unless_it_conflicts() -> None:
     """Kubespray's etcd-events: its own ports, data and members; an old unit on the same port is in the way."""
-    main = kubespray.environment(HOSTS[0], HOSTS, "3.5.30")
+    main = kubespray.render_etcd_env(HOSTS[0], HOSTS, "3.5.30")
     events = main.replace("/var/lib/etcd", "/var/lib/etcd-events").replace(":2380", ":2382").replace(":2379", ":2383")
     both = part(*KUBESPRAY, file=main), part(*KUBESPRAY, file=events, name="etcd-events")
     assert [one.name for one in found(*both)] == ["etcd"]
@@ -114,22 +114,22 @@ def test_a_script_named_etcd_is_not_taken_for_etcd() -> None:
 
 
 def test_an_empty_service_entry_is_ignored() -> None:
-    probe = services.listing("etcd")
+    probe = services.list_etcd_services("etcd")
     for said, told in ((b"instance=\ninstance=etcd.service\nname=etcd\n", ("etcd.service\nname=etcd\n",)), (b"", ())):
         assert probe.parse(Result(probe.command, 0, said, b"")) == told
 
 
 @pytest.mark.parametrize("value", ["plain", "a b", "q\"u'o$te`s\\", "#x", "é %d ${A}"])
 def test_a_written_environment_file_round_trips(value: str) -> None:
-    text = f"X={systemd_facts.quoted_value(value)}\n"
-    assert settings.environment_file(text) == {"X": value}
+    text = f"X={systemd_facts.quote_env_file_value(value)}\n"
+    assert settings.parse_environment_file(text) == {"X": value}
 
 
 def test_every_script_is_valid_sh(tmp_path: Path) -> None:
-    rt, [one] = Systemd(), found(part(*KUBESPRAY, file=kubespray.environment(HOSTS[0], HOSTS, "3.5.30")))
+    rt, [one] = Systemd(), found(part(*KUBESPRAY, file=kubespray.render_etcd_env(HOSTS[0], HOSTS, "3.5.30")))
     assert one.spec is not None
-    scripts = [services.listing("etcd").command.script, services.state("etcd").command.script, services.INSIDE]
-    scripts += [services.version().command.script, rt.launch(one.spec, "etcd").command.script]
+    scripts = [services.list_etcd_services("etcd").command.script, services.read_service_state("etcd").command.script, services.INSIDE]
+    scripts += [services.read_systemd_version().command.script, rt.launch(one.spec, "etcd").command.script]
     scripts += [each.command.script for each in (rt.fence("a", "b", "c"), rt.remove("a", "r"), rt.autostart("a", "no"))]
     for script in scripts:
         done = subprocess.run(["sh", "-n"], input=script, text=True, capture_output=True, check=False)
@@ -149,9 +149,9 @@ esac
 @pytest.mark.parametrize("wanted", ["etcd", "etcd2"])
 def test_an_alias_is_the_unit_itself(tmp_path, wanted):
     program(tmp_path, "pgrep", "exit 1")
-    probe = services.listing(wanted)
+    probe = services.list_etcd_services(wanted)
     done = run(["sh"], probe.command, program(tmp_path, "systemctl", ALIASED))
-    rows = [systemd_facts.row_of(text) for text in probe.parse(Result(probe.command, 0, done.stdout, b""))]
+    rows = [systemd_facts.parse_service_row(text) for text in probe.parse(Result(probe.command, 0, done.stdout, b""))]
     alias = "" if wanted == "etcd" else wanted
     assert {row.id: row.get("alias") for row in rows} == {"etcd-events.service": "", "etcd.service": alias}
     parts = part(*DEBIAN, f"alias={alias}"), part(*KUBESPRAY, name="etcd-events", file="ETCD_DATA_DIR=/events\n")
@@ -176,5 +176,5 @@ def test_the_services_user_can_access_the_isolated_copy(tmp_path, user, while_it
 
 def test_a_missing_parent_of_the_data_directory_is_created_open(tmp_path):
     paths = RunPaths(f"{tmp_path}/etcd/default.fleetrecover", "r1")
-    assert run(["sh"], actions.take_hold(paths, {}, "token").command).returncode == 0
-    assert [Path(each).stat().st_mode & 0o777 for each in (tmp_path / "etcd", paths.keep_root)] == [0o755, 0o700]
+    assert run(["sh"], actions.acquire_lock(paths, {}, "token").command).returncode == 0
+    assert [Path(each).stat().st_mode & 0o777 for each in (tmp_path / "etcd", paths.backup_root)] == [0o755, 0o700]

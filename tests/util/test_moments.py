@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.errors import UsageError
-from fleetrecover.util.moments import Moment, parse_moment, zoned
+from fleetrecover.util.moments import Moment, parse_revision_or_time, format_time_with_zone
 
 NOW = datetime(2026, 12, 26, 13, 30, tzinfo=UTC)
 
@@ -36,11 +36,11 @@ def _one_hour_east(monkeypatch):
     ],
 )
 def test_a_time_is_understood_in_the_local_zone_unless_it_names_one(typed, meant):
-    assert zoned(parse_moment(typed, "--at", NOW).time) == meant
+    assert format_time_with_zone(parse_revision_or_time(typed, "--at", NOW).time) == meant
 
 
 def test_digits_are_a_revision():
-    assert parse_moment("1000008812", "--at", NOW) == Moment(1_000_008_812)
+    assert parse_revision_or_time("1000008812", "--at", NOW) == Moment(1_000_008_812)
 
 
 @pytest.mark.parametrize(
@@ -48,4 +48,4 @@ def test_digits_are_a_revision():
 )
 def test_anything_else_and_the_future_are_refused(typed):
     with pytest.raises(UsageError, match="--at"):
-        parse_moment(typed, "--at", NOW)
+        parse_revision_or_time(typed, "--at", NOW)

@@ -17,13 +17,13 @@ from fleetrecover.commands import probes, seed, snapshots
 from fleetrecover.commands.base import TIMED_OUT, Probe
 from fleetrecover.errors import FormatError, Refused, Unreachable
 from fleetrecover.etcd import wal
-from fleetrecover.etcd.membership import MAX_STORE, members_from_v2store
+from fleetrecover.etcd.membership import MAX_STORE, parse_v2_store_members
 from fleetrecover.etcd.wal import Needed
 from fleetrecover.model import Host, Result
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import check_log_size
 from fleetrecover.util import parsing
-from fleetrecover.util.parsing import load_json, understood, unzipped
+from fleetrecover.util.parsing import load_json, parse_or_raise_format_error, gunzip_bounded
 from tests.etcd import fuzz
 from tests.fakes.transport import FakeTransport
 from tests.odd import answer
@@ -36,7 +36,7 @@ def test_a_fleetrecover_error_passes_through_unchanged() -> None:
             raise error
 
         with pytest.raises(type(error)) as caught:
-            understood("probe", raising)
+            parse_or_raise_format_error("probe", raising)
         assert caught.value is error
 
 
@@ -50,7 +50,7 @@ def test_any_other_exception_becomes_a_format_error_with_a_logged_traceback(
         raise error
 
     with caplog.at_level(logging.DEBUG, parsing.LOG.name), pytest.raises(FormatError, match=type(error).__name__):
-        understood("probe", raising)
+        parse_or_raise_format_error("probe", raising)
     assert caplog.records[0].exc_info is not None
 
 
@@ -59,7 +59,7 @@ def test_a_keyboard_interrupt_passes_through() -> None:
         raise KeyboardInterrupt
 
     with pytest.raises(KeyboardInterrupt):
-        understood("probe", raising)
+        parse_or_raise_format_error("probe", raising)
 
 
 class TestJson:
@@ -100,27 +100,27 @@ class TestJson:
     def test_the_v2_store_is_bounded(self) -> None:
         assert MAX_STORE == bounds.STORE
         with pytest.raises(FormatError, match="values"):
-            members_from_v2store(b'{"Root":[' + b"{}," * bounds.JSON_VALUES + b"{}]}", source="x")
+            parse_v2_store_members(b'{"Root":[' + b"{}," * bounds.JSON_VALUES + b"{}]}", source="x")
 
 
 class TestUnzipped:
     def test_gzip_data_within_the_limit_is_unpacked(self) -> None:
-        assert unzipped(gzip.compress(b"abc" * 100), 300, "x") == b"abc" * 100
-        assert unzipped(gzip.compress(b"abc"), 300, "x") == b"abc", "a piece past the end comes short"
+        assert gunzip_bounded(gzip.compress(b"abc" * 100), 300, "x") == b"abc" * 100
+        assert gunzip_bounded(gzip.compress(b"abc"), 300, "x") == b"abc", "a piece past the end comes short"
 
     def test_a_bomb_is_not_unpacked(self) -> None:
         """204 kB made 105 MB for 80 bytes that were asked for."""
         with pytest.raises(FormatError, match="more than the 80 bytes"):
-            unzipped(gzip.compress(bytes(10_000_000)), 80, "x")
+            gunzip_bounded(gzip.compress(bytes(10_000_000)), 80, "x")
 
     def test_truncated_or_invalid_gzip_data_is_refused(self) -> None:
         packed = gzip.compress(b"abc" * 100)
         for data in (packed[:-9], b"", b"x" * 30, zlib.compress(b"x")):
             with pytest.raises(FormatError, match="gzip"):
-                unzipped(data, 300, "x")
+                gunzip_bounded(data, 300, "x")
 
     def test_database_ranges_are_limited_to_the_requested_size(self) -> None:
-        probe = probes.ranges("/db", [(0, 80), (4096, 80)])
+        probe = probes.read_byte_ranges("/db", [(0, 80), (4096, 80)])
         bomb = gzip.compress(bytes(1_000_000)).hex()
         sound = gzip.compress(bytes(80)).hex()
         assert probe.parse(answer(probe, f"{sound}\n{sound}\n".encode())) == [bytes(80)] * 2
@@ -129,7 +129,7 @@ class TestUnzipped:
         assert probe.command.most < 2 * bounds.MIB
 
     def test_a_segment_is_bounded_by_its_size(self) -> None:
-        probe = probes.wal_file("/wal/0.wal")
+        probe = probes.read_wal_file("/wal/0.wal")
         assert probe.parse(Result(probe.command, 0, gzip.compress(b"abc"), b"a warning\n100 3 gzip\n")) == b"abc"
         for header in (f"{bounds.SEGMENT + 1} 3", f"{bounds.SEGMENT * 4} {bounds.SEGMENT * 4}", "3 4", "-1 -1"):
             with pytest.raises(FormatError, match="not those of a WAL segment"):
@@ -137,7 +137,7 @@ class TestUnzipped:
         with pytest.raises(FormatError, match="more than the 3 bytes"):
             probe.parse(Result(probe.command, 0, gzip.compress(bytes(9_000_000)), b"100 3 gzip\n"))
         assert probe.command.most <= bounds.SEGMENT + bounds.MIB
-        assert probes.wal_file("/snap/0.snap").command.most <= bounds.SNAP + bounds.MIB
+        assert probes.read_wal_file("/snap/0.snap").command.most <= bounds.SNAP + bounds.MIB
 
 
 def test_a_segment_reads_the_same_with_its_trailing_zeros_trimmed() -> None:
@@ -152,7 +152,7 @@ def test_a_segment_reads_the_same_with_its_trailing_zeros_trimmed() -> None:
             start = len(broken) & ~7
             broken[start:] = (chance.randrange(8, 8 * bounds.ZEROS) & ~7).to_bytes(8, "little")
             broken += chance.randbytes(chance.randrange(100))
-        probe = probes.wal_file("/wal/0.wal")
+        probe = probes.read_wal_file("/wal/0.wal")
         sent = bytes(broken) + bytes(bounds.ZEROS)
         cut = probe.parse(Result(probe.command, 0, sent, f"{size} {len(sent)} raw\n".encode()))
         said = [_read(data) for data in (bytes(broken).ljust(size, b"\0"), cut)]
@@ -193,17 +193,17 @@ class TestLogSize:
 @pytest.mark.parametrize(
     ("probe", "code"),
     [
-        (probes.wal_file("/f"), 1),
-        (probes.ranges("/f", [(0, 6)]), 1),
-        (seed.fetch("/d", []), 1),
-        (seed.contents("/d", [], []), 1),
-        (probes.data_listing("/d"), TIMED_OUT),
-        (probes.data_listing("/d"), 137),
+        (probes.read_wal_file("/f"), 1),
+        (probes.read_byte_ranges("/f", [(0, 6)]), 1),
+        (seed.fetch_ranges("/d", []), 1),
+        (seed.read_and_hash_ranges("/d", [], []), 1),
+        (probes.list_data_dir("/d"), TIMED_OUT),
+        (probes.list_data_dir("/d"), 137),
     ],
 )
 def test_partial_output_of_a_failed_read_is_not_quoted_in_the_error(probe: Probe[object], code: int) -> None:
     reader = NodeReader(Host("etcd1", "10.0.0.1"), FakeTransport({}))
-    _, problem = reader.attempt(probe, Result(probe.command, code, b"a secret", b""))
+    _, problem = reader.try_parse(probe, Result(probe.command, code, b"a secret", b""))
     assert problem is not None and f"exit code {code}" in problem.message and "secret" not in problem.message
 
 
@@ -211,9 +211,9 @@ def test_partial_output_of_a_failed_read_is_not_quoted_in_the_error(probe: Probe
 def test_an_oversized_number_is_a_format_error(huge: str) -> None:
     """Times 1,024, and divided for a person's eye, it ended the command."""
     for probe, said in (
-        (probes.data_listing("/d"), f"real=/d\nfree={huge}\n"),
-        (snapshots.listing("/d"), f"real=/d\nfree={huge}\n"),
-        (snapshots.file_size("/d"), huge),
+        (probes.list_data_dir("/d"), f"real=/d\nfree={huge}\n"),
+        (snapshots.list_snapshot_dir("/d"), f"real=/d\nfree={huge}\n"),
+        (snapshots.read_file_size("/d"), huge),
     ):
         with pytest.raises(FormatError):
             probe.parse(Result(probe.command, 0, said.encode(), b""))

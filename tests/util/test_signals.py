@@ -17,7 +17,7 @@ from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.cluster.run_ids import run_paths
 from fleetrecover.util import signals
-from fleetrecover.util.signals import HEEDED, Terminated, heed_signals, scratch
+from fleetrecover.util.signals import HEEDED, Terminated, install_signal_handlers, scratch_directory
 from tests.fakes.surveys import node
 from tests.fakes.transport import FakeTransport
 
@@ -77,10 +77,10 @@ def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -
 
 def test_a_directory_is_gone_after_its_use_and_after_an_error(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    with scratch() as one:
+    with scratch_directory() as one:
         (one / "x").write_text("secret")
         assert str(one) in signals._in_use
-    with pytest.raises(ZeroDivisionError), scratch() as two:
+    with pytest.raises(ZeroDivisionError), scratch_directory() as two:
         raise ZeroDivisionError
     assert not one.exists()
     assert not two.exists()
@@ -109,14 +109,14 @@ with scratch() as path:
         elsewhere.mkdir()
         (tmp_path / f"{signals.PREFIX}link").symlink_to(elsewhere)
         (tmp_path / f"{signals.PREFIX}file").write_text("a file")
-        signals.sweep()
+        signals.remove_stale_scratch_dirs()
         assert (left / "snapshot.db").read_text() == "secret", "it is in use"
         one.kill()
         one.wait(30)
         assert left.exists()
-        with scratch() as mine:
+        with scratch_directory() as mine:
             assert not left.exists()
-            signals.sweep()
+            signals.remove_stale_scratch_dirs()
             assert mine.exists()
     assert elsewhere.exists()
 
@@ -132,13 +132,13 @@ def test_a_signal_exits_with_128_plus_its_number(
 
     monkeypatch.setattr(root, "app", work)
     monkeypatch.setattr(settings, "json", True)
-    assert root.run([]) == 128 + number
+    assert root.run_command_line([]) == 128 + number
     assert json.loads(capsys.readouterr().out)["exit_code"] == 128 + number
 
 
 def test_an_ignored_signal_stays_ignored_and_a_second_signal_does_not_interrupt() -> None:
     signal.signal(signal.SIGHUP, signal.SIG_IGN)  # nohup
-    heed_signals()
+    install_signal_handlers()
     assert signal.getsignal(signal.SIGHUP) is signal.SIG_IGN
     with pytest.raises(Terminated) as caught:
         signal.raise_signal(signal.SIGTERM)
@@ -150,7 +150,7 @@ def test_a_signal_releases_the_node_locks() -> None:
     nodes = [node(1), node(2)]
     transport = FakeTransport({name: {"*": b""} for name in ("etcd1", "etcd2")})
     hold = NodeLease(transport, nodes, lambda n: run_paths(n, "r1"), LeaseHolder("t", "r1", "w", "h", 1, "1", "now"))
-    heed_signals()
+    install_signal_handlers()
     with pytest.raises(Terminated), hold:
         signal.raise_signal(signal.SIGTERM)
     for name in ("etcd1", "etcd2"):

@@ -9,7 +9,7 @@ from hypothesis import given, settings, strategies as st
 from rich.table import Table
 
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.util.text import dumps, harmful, visible
+from fleetrecover.util.text import dump_safe_json, has_control_chars, escape_control_chars
 
 NASTY = "\x1b[2J\x1b]0;title\x07\x9b31m\r\x08\x00\u202egnp.exe\u2066\udc80\ud800\x7f"
 
@@ -17,19 +17,19 @@ NASTY = "\x1b[2J\x1b]0;title\x07\x9b31m\r\x08\x00\u202egnp.exe\u2066\udc80\ud800
 @settings(deadline=None)
 @given(st.text(st.characters(), max_size=50))
 def test_escaped_text_has_no_control_characters_and_can_be_encoded(text: str) -> None:
-    shown = visible(text)
-    assert not harmful(shown)
+    shown = escape_control_chars(text)
+    assert not has_control_chars(shown)
     assert all(char.isprintable() or char in "\n\t" or ord(char) >= 0xA0 for char in shown)
     shown.encode()
-    assert visible(shown) == shown
+    assert escape_control_chars(shown) == shown
 
 
 @settings(deadline=None)
 @given(st.text(st.characters(), max_size=50))
 def test_json_reads_back_as_it_was(text: str) -> None:
-    shown = dumps({"key": [text]})
+    shown = dump_safe_json({"key": [text]})
     assert json.loads(shown) == {"key": [text]}
-    assert not harmful(shown)
+    assert not has_control_chars(shown)
     shown.encode()
 
 

@@ -15,7 +15,7 @@ import time
 from collections.abc import Callable
 from multiprocessing import get_context
 
-from fleetrecover.cli.entry import collect_seldom
+from fleetrecover.cli.entry import tune_garbage_collector
 from tests.worlds.harness import exchanged
 from tests.worlds.hosts import Host
 from tests.worlds.invariants import Count, judge_world
@@ -60,7 +60,7 @@ def many(first: int, worlds: int, jobs: int, some: Callable[[range], Count] = so
         for batch in batches:
             count.merge(some(batch))
         return count
-    with get_context("fork").Pool(jobs, collect_seldom) as pool:  # no other worker finds a function of __main__
+    with get_context("fork").Pool(jobs, tune_garbage_collector) as pool:  # no other worker finds a function of __main__
         for part in pool.imap_unordered(some, batches):
             count.merge(part)
     return count

@@ -174,9 +174,9 @@ def kept_of(survey: Survey, transport: World, run: str) -> Survey:
     """The survey, with what the data says that the run keeps."""
 
     def one(node: NodeFacts) -> NodeFacts:
-        keep = node.keep(run)
+        keep = node.run_dir(run)
         parts = transport.host(node.name).kept[run].parts if keep is not None else {}
-        copies = _COPIES[keep is not None and keep.pin is not None and keep.pin.method == RESEED :]
+        copies = _COPIES[keep is not None and keep.manifest is not None and keep.manifest.method == RESEED :]
         if not {"original", "work"} & parts.keys():
             copies = tuple(part for part in copies if part != "booted")
         found = tuple(
@@ -184,10 +184,10 @@ def kept_of(survey: Survey, transport: World, run: str) -> Survey:
             for part, disk in parts.items()
             if part not in copies
         )
-        keeps = tuple(replace(keep, kept=found) if keep.run == run else keep for keep in node.keeps)
+        keeps = tuple(replace(keep, kept=found) if keep.run == run else keep for keep in node.run_dirs)
         return replace(node, keeps=keeps)
 
-    return replace(survey, nodes=tuple(one(node) if node.accessible else node for node in survey.nodes))
+    return replace(survey, nodes=tuple(one(node) if node.is_accessible else node for node in survey.nodes))
 
 
 def _differs(world: World, disk: Disk) -> int | None:
@@ -242,7 +242,7 @@ class Clock:
 
     @classmethod
     def new_run(cls, survey: Survey | None = None) -> str:
-        known = max((keep.run for node in survey.nodes for keep in node.keeps), default="") if survey else ""
+        known = max((keep.run for node in survey.nodes for keep in node.run_dirs), default="") if survey else ""
         if known > "r20260101T":  # whose clock was ahead
             cls.count = max(cls.count, int(known[10:12]) * 60 + int(known[12:14]))
         cls.count += 1
@@ -375,16 +375,16 @@ def _means(world: World, answer: Answer) -> Any:
         sleep=_no_sleep,
         clock=lambda: 0.0,
         command="recover",
-        memory=ReadCache(),
+        cache=ReadCache(),
         unasked=False,
         links={},
     )
 
 
 def _diagnose(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
+    survey, wish = fleetrecover.flows.observe.survey_for_recovery(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
     diagnosis = diagnose(survey, wish)
-    told = fleetrecover.flows.observe.concluded(survey, diagnosis, world, wish)  # type: ignore[arg-type]
+    told = fleetrecover.flows.observe.check_and_conclude(survey, diagnosis, world, wish)  # type: ignore[arg-type]
     diagnosis = told.diagnosis
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
@@ -400,29 +400,29 @@ def _recover(world: World, command: Command, answer: Answer) -> None:
     report = fleetrecover.flows.recover.recover(_means(world, answer), command.wish)
     answer.report = report
     answer.code = getattr(report, "exit_code", 0)
-    answer.message, answer.judgement = report.outcome, report.judgement
+    answer.message, answer.judgement = report.outcome, report.verification
     following = getattr(report, "next", "")
     if following:
         answer.hints.append((following, None, "next"))
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.observe.survey_for(world.fleet, world, RecoverOptions(), _no_sleep)
-    told = fleetrecover.flows.observe.concluded(survey, diagnose(survey, wish), world, wish)
-    answer.judgement, answer.verdict, answer.code = told.judgement, told.verdict.value, told.exit_code
+    survey, wish = fleetrecover.flows.observe.survey_for_recovery(world.fleet, world, RecoverOptions(), _no_sleep)
+    told = fleetrecover.flows.observe.check_and_conclude(survey, diagnose(survey, wish), world, wish)
+    answer.judgement, answer.verdict, answer.code = told.verification, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
     answer.hints.append((told.next, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.undo(
+    done = fleetrecover.flows.undo.undo_run(
         _means(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.clean(_means(world, answer), command.run or "")
+    done = fleetrecover.flows.undo.delete_run_backups(_means(world, answer), command.run or "")
     answer.message = done.outcome
 
 

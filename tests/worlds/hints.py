@@ -145,7 +145,7 @@ def _one(world: World, host: Host, words: list[str]) -> bool:
     if words[0] != "docker" or not host.accessible:
         return False
     container = host.named(words[2] if words[1] == "rename" else words[-1]) or next(
-        (c for c in host.containers if c.running and words[-1] == "etcd"), None
+        (c for c in host.containers if c.is_running and words[-1] == "etcd"), None
     )
     if container is None:
         return False
@@ -159,7 +159,7 @@ def _one(world: World, host: Host, words: list[str]) -> bool:
         world.start(host, container.id)
     elif verb == "rename":
         host.change(container.id, name=words[-1])
-    elif verb == "rm" and not container.running:
+    elif verb == "rm" and not container.is_running:
         host.containers = [c for c in host.containers if c.id != container.id]
     world.settle()
     return True

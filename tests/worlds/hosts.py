@@ -8,7 +8,7 @@ from functools import cache
 from typing import Any, cast
 
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
@@ -22,7 +22,7 @@ from fleetrecover.facts import (
     Proof,
     RunDir,
     RunManifest,
-    settle,
+    mark_permanent_containers,
 )
 from fleetrecover.model import Host as Address
 from tests.fakes.nodes import DATA, address, make_container
@@ -39,7 +39,7 @@ def own_container(
 ) -> Container:
     """RKE's container of that host, with another `--initial-cluster-state`, the force flag, or another policy."""
     plain = make_container(number, hosts, version=version)
-    own = container_spec(plain.spec)
+    own = require_container_spec(plain.spec)
     assert own.command is not None
     command = [word.replace("cluster-state=new", f"cluster-state={state}") for word in own.command]
     spec = replace(
@@ -47,7 +47,7 @@ def own_container(
         command=tuple(command + ["--force-new-cluster"] * forced),
         restart=policy,
     )
-    return replace(plain, config=EtcdConfig.of(spec), spec=spec, forced=forced, restart_policy=policy, state="exited")
+    return replace(plain, config=EtcdConfig.from_spec(spec), spec=spec, forced=forced, restart_policy=policy, state="exited")
 
 
 @cache
@@ -200,7 +200,7 @@ class Host:
                 continue
             busy = any(part in kept.parts for part in ("partial", "work", "booted", "reset"))
             adopted = self.disk is not None and kept.proof is not None and not busy
-            if (kept.pin.chose(self.name) and not adopted) or (not kept.pin.chose(self.name) and self.disk is None):
+            if (kept.pin.is_on_survivor(self.name) and not adopted) or (not kept.pin.is_on_survivor(self.name) and self.disk is None):
                 return kept.parts["original"]
         return self.disk
 
@@ -210,7 +210,7 @@ class Host:
             return NodeFacts(host_address(self.number), reachable=False, problem=_PROBLEMS[self.trouble](self.name))
         keeps = tuple(self.kept[run].facts(run) for run in sorted(self.kept))
         engine = self.trouble != "engine"
-        containers = settle(self.containers, keeps) if engine else ()
+        containers = mark_permanent_containers(self.containers, keeps) if engine else ()
         status, problem = self._status(version) if engine else (None, None)
         disk = self.evidence() if logs else None
         has = self.disk is not None

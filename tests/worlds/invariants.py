@@ -248,7 +248,7 @@ def given_back(
 def _containers(host: Host, first: Host | None = None) -> list[tuple[str, str, str, bool]]:
     """What must be as it was; the restart policies those of `first`, where they are given."""
     policies = {c.id: c.restart_policy for c in (first or host).containers}
-    return [(c.id, c.name, policies.get(c.id, c.restart_policy), c.running) for c in host.containers]
+    return [(c.id, c.name, policies.get(c.id, c.restart_policy), c.is_running) for c in host.containers]
 
 
 def _caught_up(was: Disk, now: Host) -> bool:

@@ -51,7 +51,7 @@ def called(number: int) -> Address:
 @contextmanager
 def renaming() -> Iterator[None]:
     """While this lasts hosts are called as NAMES says, and undo's results are remembered."""
-    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.undo
+    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.undo_run
 
     def undone(*words: object) -> fleetrecover.flows.undo.UndoReport:
         DONE[:] = [undo(*words)]  # type: ignore[arg-type]
@@ -60,14 +60,14 @@ def renaming() -> Iterator[None]:
     Host.name = property(lambda host: NAMES.get(host.number, f"n{host.number}"))  # type: ignore[assignment,method-assign]
     for module in (hosts_of, world_of):
         setattr(module, "host_address", called)  # noqa: B010 - a type checker would see two functions there
-    fleetrecover.flows.undo.undo = undone  # type: ignore[assignment]
+    fleetrecover.flows.undo.undo_run = undone  # type: ignore[assignment]
     try:
         yield
     finally:
         Host.name = name  # type: ignore[method-assign]
         for module in (hosts_of, world_of):
             setattr(module, "host_address", at)  # noqa: B010 - the same
-        fleetrecover.flows.undo.undo = undo
+        fleetrecover.flows.undo.undo_run = undo
         NAMES.clear()
 
 

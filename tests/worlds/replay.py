@@ -37,7 +37,7 @@ def answer_lines(answer):
         method = plan.method and vars(plan.method)
         yield f"  plan {values(plan.stages)} {method} left out {dict(plan.left_out)} notes {list(plan.notes)}"
     if answer.judgement is not None:
-        yield from (f"  check {each.name} {each.ok}: {each.detail} {each.cure}" for each in answer.judgement.checks)
+        yield from (f"  check {each.name} {each.ok}: {each.detail} {each.hint}" for each in answer.judgement.checks)
 
 
 def write_file(directory, number):

@@ -25,14 +25,14 @@ Effect = Callable[[], None]
 
 
 class Hands(Driver):
-    """A driver whose `do` acts on the world that stands in the transport's place."""
+    """A driver whose `call_step_handler` acts on the world that stands in the transport's place."""
 
     @property
     def world(self) -> World:
         assert isinstance(self.transport, World)
         return self.transport
 
-    def do(self, step: s.Step) -> str | None:
+    def call_step_handler(self, step: s.Step) -> str | None:
         """Do a step, effect by effect."""
         host = self.world.host(step.node)
         if not host.accessible:
@@ -69,19 +69,19 @@ class Hands(Driver):
 
     # what the real one asks of the nodes in between
 
-    def tried_all(self, *_: object, **_more: object) -> int:
+    def try_action_batch(self, *_: object, **_more: object) -> int:
         """Nothing is sent ahead: each step is done by itself."""
         return 0
 
-    def taken_over(self, step: s.Step) -> Held | None:
+    def detect_lock_takeover(self, step: s.Step) -> Held | None:
         return None
 
-    def members(self, leader: str) -> tuple[Member, ...]:
+    def query_members(self, leader: str) -> tuple[Member, ...]:
         return tuple(Member(m.id, m.name, m.peer_urls, (), m.is_learner) for m in listed(self.world, leader))
 
-    def member_at(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
+    def find_member_by_peer_urls(self, leader: str, peer_urls: Sequence[str]) -> Member | None:
         try:
-            return next((m for m in self.members(leader) if set(m.peer_urls) & set(peer_urls)), None)
+            return next((m for m in self.query_members(leader) if set(m.peer_urls) & set(peer_urls)), None)
         except FleetRecoverError:
             return None
 
@@ -268,7 +268,7 @@ def _record(host: Host, step: s.OpenRun) -> None:
     record.recorded = True
     record.policies = {c.id: c.restart_policy for c in theirs}
     record.names = {c.id: c.name for c in theirs}
-    record.ran = frozenset(c.id for c in theirs if c.running)
+    record.ran = frozenset(c.id for c in theirs if c.is_running)
     record.no_data = host.disk is None
 
 
@@ -384,7 +384,7 @@ def _prove(world: World, host: Host, step: s.Quarantine) -> None:
 
 def _drop_ours(world: World, host: Host, run: str, role: Role) -> None:
     for container in list(host.containers):
-        if container.made_for is role and container.made_by == run:
+        if container.created_for_role is role and container.created_by_run == run:
             world.stop(host, container.id)
             host.containers = [c for c in host.containers if c.id != container.id]
 
@@ -393,7 +393,7 @@ def _remove_named(world: World, host: Host, name: str, run: str, unless: str) ->
     container = host.named(name)
     if container is None or container.id == unless:
         return
-    if container.made_by != run:
+    if container.created_by_run != run:
         raise _failed(host, f"remove-container: {name} is not of this run")
     world.stop(host, container.id)
     host.containers = [c for c in host.containers if c.id != container.id]
@@ -438,7 +438,7 @@ def _wait(world: World, names: Sequence[str], first: str = "") -> None:
         raise errors[names[0]]
     down = {name: errors[name] for name in names if not world.host(name).accessible or world.host(name).process is None}
     error = _failed(world.host(next(iter(down), first)), "it did not answer a linearizable read within 90 s")
-    raise error.after(down or {name: errors[name] for name in names if name != first})
+    raise error.record_failures(down or {name: errors[name] for name in names if name != first})
 
 
 def _create(world: World, host: Host, step: s.Preserve) -> None:
@@ -451,7 +451,7 @@ def _create(world: World, host: Host, step: s.Preserve) -> None:
 def _rebuild(world: World, host: Host, step: s.StartRebuilt | s.StartNew) -> None:
     labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.MEMBER.value}
     there = host.named(step.name)
-    if there is None or there.made_by != step.paths.run:
+    if there is None or there.created_by_run != step.paths.run:
         made = _container_like(world, host, f"rebuilt-{step.paths.run}-{host.number}", step.name, labels)
         host.containers.append(replace(made, state="created", restart_policy=step.restart_policy))
         there = host.containers[-1]
@@ -494,7 +494,7 @@ def _add_member(world: World, step: s.AddMember) -> None:
 def _join(world: World, host: Host, step: s.Join) -> None:
     run = step.paths.run
     there = host.named(step.name)
-    if there is not None and there.made_by == run and there.state == "running":
+    if there is not None and there.created_by_run == run and there.state == "running":
         return
     me = _me(world, step)
     _remove_named(world, host, step.name, run, "")

@@ -88,7 +88,7 @@ def test_a_member_returns_after_two_resets_with_more_than_the_first_one_kept():
     resets = [
         kept.parts["original"]
         for _, kept in sorted((pair for host in world.hosts for pair in host.kept.items()), key=lambda pair: pair[0])
-        if kept.finished and not kept.undone and kept.pin.chose("")
+        if kept.finished and not kept.undone and kept.pin.is_on_survivor("")
     ]
     returned = world.hosts[3]
     assert len(resets) == 2 and returned.accessible and not returned.kept
@@ -114,7 +114,7 @@ def test_a_container_is_recreated_after_an_open_run_recorded_it():
 def test_a_renamed_survivors_backup_is_found_beside_a_newly_bootstrapped_cluster():
     world, _ = before("recover", live_with_people(6001920))[-1]
     backup = open_run(world.hosts[1])
-    assert backup.pin.chose("") and backup.pin.survivor not in [host.name for host in world.fleet.hosts]
+    assert backup.pin.is_on_survivor("") and backup.pin.survivor not in [host.name for host in world.fleet.hosts]
     assert available(world) == {1, 2} and not backup.parts["original"].writes & world.hosts[1].disk.writes
 
 

@@ -9,7 +9,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.instances import renamed
+from fleetrecover.cluster.instances import find_renamed_instance
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import RUN_LABEL
@@ -90,8 +90,8 @@ def test_no_rename_is_planned_if_the_name_is_taken_or_another_etcd_runs() -> Non
     made = world("etcd-old", "etcd", "etcd")
     [first, *_] = made.hosts
     survey = made.survey()
-    assert renamed(survey, survey.node("n1")) is not None
-    assert renamed(survey, survey.node("n2")) is None
+    assert find_renamed_instance(survey, survey.node("n1")) is not None
+    assert find_renamed_instance(survey, survey.node("n2")) is None
     own = first.containers[0]
     for other in (
         replace(own, id="b", name="etcd-older"),
@@ -99,10 +99,10 @@ def test_no_rename_is_planned_if_the_name_is_taken_or_another_etcd_runs() -> Non
     ):
         first.containers = [own, other]
         survey = made.survey()
-        assert renamed(survey, survey.node("n1")) is None
+        assert find_renamed_instance(survey, survey.node("n1")) is None
     first.containers, first.process = [own], None
     survey = made.survey()
-    assert renamed(survey, survey.node("n1")) is None, "who does not serve is started, and named then"
+    assert find_renamed_instance(survey, survey.node("n1")) is None, "who does not serve is started, and named then"
 
 
 def test_names_are_restored_before_any_other_repair_step() -> None:

@@ -11,7 +11,7 @@ import pytest
 
 import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.survivor.evidence as chosen_module
-from fleetrecover.diagnosis.quorum_lost import without_quorum
+from fleetrecover.diagnosis.quorum_lost import diagnose_without_quorum
 from fleetrecover.errors import Refused
 from fleetrecover.flows import _replan
 from fleetrecover.flows.recover_run import RecoveryRun
@@ -159,7 +159,7 @@ def refuses_late(_self: Any, _plan: Any, _choice: Any) -> Any:
 
 def sees_nobody_serve(survey: Any, wish: Any, *_: Any) -> Any:
     """Takes a living cluster for a lost one."""
-    return without_quorum(survey, wish, [], None)
+    return diagnose_without_quorum(survey, wish, [], None)
 
 
 def without_hints(_answer: Any, _conclusion: Any) -> None:

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509.oid import NameOID
 
-from fleetrecover.cluster.certificates import read_certificate
+from fleetrecover.cluster.certificates import parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -50,7 +50,7 @@ def with_expired(seen: Survey) -> Survey:
                 status=None,
                 members=None,
                 alarms=None,
-                status_problem=mute if node.up else None,
+                status_problem=mute if node.running_containers else None,
             )
             for node in seen.nodes
         ),
@@ -64,7 +64,7 @@ def test_expired_certificates_are_renewed_before_anything_is_stopped_or_started(
     if not runs:
         stopped(made)
     found = diagnose(with_expired(made.survey()), RecoverOptions())
-    first = found.refusal or found.cause
+    first = found.forbidding_finding or found.cause
     assert first is not None and first.code == "certificate-expired", f"{found.remedy}: {first and first.advice}"
     assert found.verdict is (Verdict.UNDETERMINED if runs else Verdict.QUORUM_LOST)
     seen = with_expired(made.survey())
@@ -85,7 +85,7 @@ def test_an_expired_ca_is_reported_even_if_the_certificate_is_valid() -> None:
 
     files = CertificateFiles("/c.pem", "/k.pem", "/ca.pem")
     cert, ca = issue("kube-etcd", key.public_key(), 3000), issue("kube-ca", authority.public_key(), -1)
-    read = read_certificate(CertificateBytes(files, cert, ca, None), now)
+    read = parse_and_check_certificate(CertificateBytes(files, cert, ca, None), now)
     seen = surveys.survey(surveys.node(1, certificates=(read,)))
     assert [found.code for found in host_findings(seen) if found.code.startswith("certificate")]
 
@@ -108,5 +108,5 @@ def test_certificates_that_are_not_valid_yet_lead_to_advice_about_the_clock() ->
     behind = -6 * 365 * 86400.0
     seen = replace(seen, nodes=tuple(replace(node, certificates=(early,), clock_offset=behind) for node in seen.nodes))
     found = diagnose(seen, RecoverOptions())
-    first = found.refusal or found.cause
+    first = found.forbidding_finding or found.cause
     assert first is None or "chrony" in first.advice or "clock" in first.advice, f"{first.message} -> {first.advice}"

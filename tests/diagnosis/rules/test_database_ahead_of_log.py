@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, unlogged_finding
+from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, writes_missing_from_wal_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import NodeFacts
 from tests.fakes.logs import log
@@ -30,22 +30,22 @@ def judged(first: NodeFacts) -> Diagnosis:
 
 
 def test_revisions_beyond_the_wals_writes_are_unlogged() -> None:
-    assert [Replica.of(serving(revision)).unlogged_revisions for revision in (9, 10, 11, 15)] == [0, 0, 1, 5]
+    assert [Replica.from_node(serving(revision)).unlogged_revisions for revision in (9, 10, 11, 15)] == [0, 0, 1, 5]
 
 
 def test_a_member_that_committed_more_since_its_wal_was_read_has_no_unlogged_revisions() -> None:
     """A new member may receive the whole log between the two probes."""
     there = serving(1000)
     assert there.status is not None
-    assert Replica.of(there).unlogged_revisions > 0
-    assert Replica.of(replace(there, status=replace(there.status, commit=CUT.last.index + 1))).unlogged_revisions == 0
+    assert Replica.from_node(there).unlogged_revisions > 0
+    assert Replica.from_node(replace(there, status=replace(there.status, commit=CUT.last.index + 1))).unlogged_revisions == 0
 
 
 def test_unlogged_revisions_are_read_from_the_database_only_if_it_is_stable() -> None:
-    assert Replica.of(node(1, CUT, db=database(12), **STOPPED)).unlogged_revisions == 2
-    assert Replica.of(node(1, CUT, db=database(12, stable=False))).unlogged_revisions == 0
-    assert Replica.of(node(1, CUT)).unlogged_revisions == 0
-    assert Replica.of(replace(serving(10), db=database(12))).unlogged_revisions == 0, (
+    assert Replica.from_node(node(1, CUT, db=database(12), **STOPPED)).unlogged_revisions == 2
+    assert Replica.from_node(node(1, CUT, db=database(12, stable=False))).unlogged_revisions == 0
+    assert Replica.from_node(node(1, CUT)).unlogged_revisions == 0
+    assert Replica.from_node(replace(serving(10), db=database(12))).unlogged_revisions == 0, (
         "what its etcd says was asked before the log was read"
     )
 
@@ -61,8 +61,8 @@ def test_unlogged_revisions_are_read_from_the_database_only_if_it_is_stable() ->
     ],
 )
 def test_a_wal_that_is_not_read_from_entry_1_shows_no_unlogged_revisions(unknown: Log) -> None:
-    assert Replica.of(serving(99, unknown)).unlogged_revisions == 0
-    assert Replica.of(serving(99, log(1, [(2, 13)], first=2, voters=(1,), writes=9))).unlogged_revisions == 0, (
+    assert Replica.from_node(serving(99, unknown)).unlogged_revisions == 0
+    assert Replica.from_node(serving(99, log(1, [(2, 13)], first=2, voters=(1,), writes=9))).unlogged_revisions == 0, (
         "its first entry was not read"
     )
 
@@ -94,7 +94,7 @@ def test_unlogged_revisions_block_a_reset() -> None:
 
 
 def test_unlogged_revisions_leave_a_complete_cluster_healthy() -> None:
-    assert unlogged_finding([serving(10)]) is None
+    assert writes_missing_from_wal_finding([serving(10)]) is None
     alone = diagnose(survey(serving(12)), RecoverOptions())
     assert alone.verdict is Verdict.HEALTHY
 
@@ -102,13 +102,13 @@ def test_unlogged_revisions_leave_a_complete_cluster_healthy() -> None:
 def test_a_wal_that_ends_before_the_applied_index_has_lost_entries() -> None:
     """A running etcd is exempt, because its database is read after its WAL."""
     end = CUT.last.index
-    assert Replica.of(node(1, CUT, db=database(9, applied=end + 1))).lost_wal_entries
-    assert not Replica.of(node(1, CUT, db=database(9, applied=end))).lost_wal_entries
-    assert not Replica.of(node(1, CUT, db=database(9, applied=end + 1, stable=False))).lost_wal_entries
-    assert not Replica.of(replace(serving(9), db=database(9, applied=end + 1))).lost_wal_entries
+    assert Replica.from_node(node(1, CUT, db=database(9, applied=end + 1))).has_lost_wal_entries
+    assert not Replica.from_node(node(1, CUT, db=database(9, applied=end))).has_lost_wal_entries
+    assert not Replica.from_node(node(1, CUT, db=database(9, applied=end + 1, stable=False))).has_lost_wal_entries
+    assert not Replica.from_node(replace(serving(9), db=database(9, applied=end + 1))).has_lost_wal_entries
     assert (
-        not Replica.of(node(1, CUT)).lost_wal_entries
-        and not Replica.of(node(1, db=database(9, applied=99))).lost_wal_entries
+        not Replica.from_node(node(1, CUT)).has_lost_wal_entries
+        and not Replica.from_node(node(1, db=database(9, applied=99))).has_lost_wal_entries
     )
 
 

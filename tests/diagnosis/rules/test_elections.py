@@ -126,7 +126,7 @@ def test_an_error_is_quoted_unless_its_cause_is_known_to_be_gone(error, facts, q
 def test_members_that_cannot_be_queried_are_only_ever_restarted_and_only_for_an_old_ca():
     seen = cluster("running", status_problem=MUTE, runs_with_old_ca=True)
     plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r", started="")
-    changes = [type(step) for step in plan.stage("start").steps]
+    changes = [type(step) for step in plan.find_stage("start").steps]
     assert changes == [steps.OpenRun, steps.Fence, steps.StartOriginal] * 3
     assert diagnose(seen, RecoverOptions(survivor="n1")).cause.code == "not-asked"
     assert judged("running", [{"runs_with_old_ca": True}, {}, {}], status_problem=MUTE).cause.code == "not-asked"

@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.histories import wiped_cluster_finding
 from fleetrecover.facts import NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes import surveys
 from tests.golden.fleets import lost, recovered, serving
 
@@ -28,18 +28,18 @@ def at(survey: Survey, revision: int, writes: int | None = None) -> Survey:
 
 def proven(survey: Survey) -> int:
     """The revision with which the last run ended."""
-    return next(keep.proof.served for node in survey.nodes for keep in node.keeps if keep.proof is not None)
+    return next(keep.proof.served_revision for node in survey.nodes for keep in node.run_dirs if keep.proof is not None)
 
 
 def test_a_revision_below_the_last_runs_degrades_the_cluster() -> None:
     survey = recovered(lost()).survey()
     ended = proven(survey)
-    fine = conclude(at(survey, ended), RecoverOptions())
+    fine = diagnose_and_verify(at(survey, ended), RecoverOptions())
     assert fine.verdict is Verdict.HEALTHY and fine.diagnosis.findings[0].code == "kept-data"
-    undone = tuple(replace(n, keeps=tuple(replace(k, undone=True) for k in n.keeps)) for n in survey.nodes)
-    taken_back = conclude(at(replace(survey, nodes=undone), ended - 1), RecoverOptions())
+    undone = tuple(replace(n, keeps=tuple(replace(k, undone=True) for k in n.run_dirs)) for n in survey.nodes)
+    taken_back = diagnose_and_verify(at(replace(survey, nodes=undone), ended - 1), RecoverOptions())
     assert "less-than-before" not in {found.code for found in taken_back.diagnosis.findings}, "that was to be so"
-    less = conclude(at(survey, ended - 1), RecoverOptions())
+    less = diagnose_and_verify(at(survey, ended - 1), RecoverOptions())
     assert less.verdict is Verdict.DEGRADED
     assert less.diagnosis.findings[0].code == "less-than-before"
     assert "fleetrecover clean" not in " ".join(found.advice for found in less.diagnosis.findings)
@@ -48,9 +48,9 @@ def test_a_revision_below_the_last_runs_degrades_the_cluster() -> None:
 def test_an_empty_cluster_is_healthy_and_reported_as_empty() -> None:
     survey = serving().survey()
     assert not [
-        found for found in conclude(survey, RecoverOptions()).diagnosis.findings if found.code == "nothing-written"
+        found for found in diagnose_and_verify(survey, RecoverOptions()).diagnosis.findings if found.code == "nothing-written"
     ]
-    empty = conclude(at(survey, 1, writes=0), RecoverOptions())
+    empty = diagnose_and_verify(at(survey, 1, writes=0), RecoverOptions())
     assert empty.verdict is Verdict.HEALTHY
     assert empty.diagnosis.findings[0].message.endswith("is empty: nothing was ever written to it")
 

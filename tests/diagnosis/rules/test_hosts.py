@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, host_findings
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import (
@@ -280,7 +280,7 @@ def test_the_backups_of_closed_runs_are_reported_in_one_finding(
     """A run that is being undone is not closed, and an open run hides a missing restart policy."""
     only(told(node(1, keeps=first), node(2, keeps=second)), "kept-data" if says else None, says)
     loose = node(1, keeps=first, containers=(container(restart_policy="no"),))
-    under_way = any(keep.pin and not keep.finished and not keep.undone for keep in first)
+    under_way = any(keep.manifest and not keep.finished and not keep.undone for keep in first)
     assert ("no-restart-policy" in {code for code, _ in told(loose)}) is not under_way
 
 
@@ -299,6 +299,6 @@ def test_an_unreachable_host_gets_no_host_findings() -> None:
     ],
 )
 def test_a_database_near_its_quota_is_reported(quota, size, says):
-    config = EtcdConfig.of(from_argv(["docker", "run", "etcd:v3.4", "etcd", f"--quota-backend-bytes={quota}"]))
+    config = EtcdConfig.from_spec(parse_docker_run_argv(["docker", "run", "etcd:v3.4", "etcd", f"--quota-backend-bytes={quota}"]))
     seen = node(1, containers=(container(config=config),), db=replace(database(1), size=size))
     only(told(seen), "near-quota" if says else None, says)

@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules.instances import node_findings
+from fleetrecover.diagnosis.rules.instances import connection_and_runtime_findings
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem
 from tests.cluster.builders import reset_run_dir
 from tests.diagnosis.builders import unreachable_node
@@ -19,7 +19,7 @@ SERVES: dict[str, Any] = {"status": status(1, healthy=True, leader=1), "members"
 
 
 def told(found: NodeFacts, dead: str = "") -> list[Finding]:
-    return node_findings(survey(found), RecoverOptions(frozenset({dead} - {""})))
+    return connection_and_runtime_findings(survey(found), RecoverOptions(frozenset({dead} - {""})))
 
 
 def test_an_unreachable_host_is_an_error_unless_it_is_declared_dead() -> None:

@@ -9,14 +9,14 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.diagnose import barriers, diagnose
-from fleetrecover.diagnosis.finding import Severity, forbidding
+from fleetrecover.diagnosis.diagnose import remedy_blocking_findings, diagnose
+from fleetrecover.diagnosis.finding import Severity, find_error_forbidding_remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
-from fleetrecover.flows.observe import refuse
+from fleetrecover.flows.observe import refuse_blocked_diagnosis
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
@@ -30,7 +30,7 @@ def auto_removed(fleet: FakeFleet, *numbers: int) -> FakeFleet:
     for number in numbers:
         node = fleet.nodes[number - 1]
         assert node.container is not None
-        spec = replace(container_spec(node.container.spec), auto_remove=True, restart="")
+        spec = replace(require_container_spec(node.container.spec), auto_remove=True, restart="")
         node.container = replace(node.container, state="running", restart_policy="no", spec=spec)
     return fleet
 
@@ -50,7 +50,7 @@ def test_an_etcd_that_was_started_with_rm_is_never_fenced() -> None:
     found = diagnose(survey, RecoverOptions())
     assert found.remedy is Remedy.RESET
     with pytest.raises(Refused, match=r"n2: container etcd was started with --rm.*nothing was changed") as told:
-        refuse(found)
+        refuse_blocked_diagnosis(found)
     assert "run-config n2" in (told.value.hint or "")
     plan = make_plan(survey, found, RecoverOptions(), run=RUN, started="2026-01-01T00:00:00Z")
     assert not [step for step in plan.steps if isinstance(step, Fence) and step.node == "n2"]
@@ -61,10 +61,10 @@ def test_rm_on_a_healthy_member_is_only_a_note() -> None:
     finish(fleet, RecoverOptions())
     node = fleet.nodes[0]
     assert node.container is not None
-    spec = replace(container_spec(node.container.spec), auto_remove=True)
+    spec = replace(require_container_spec(node.container.spec), auto_remove=True)
     node.container = replace(node.container, spec=spec)
     found = diagnose(fleet.survey(), RecoverOptions())
-    assert (found.verdict, found.refusal) == (Verdict.HEALTHY, None)
+    assert (found.verdict, found.forbidding_finding) == (Verdict.HEALTHY, None)
     assert "auto-remove" in codes(found, Severity.INFO)
 
 
@@ -72,11 +72,11 @@ def test_authentication_forbids_a_reset_and_not_a_start() -> None:
     """Health checks, hashkv and member add need a user, but starting a member does not."""
     found = diagnose(with_auth(FakeFleet.broken(3, wiped=2).survey()), RecoverOptions())
     with pytest.raises(Refused, match="authentication is on") as told:
-        refuse(found)
+        refuse_blocked_diagnosis(found)
     assert "ETCDCTL_USER" in (told.value.hint or "")
     start = diagnose(with_auth(FakeFleet.broken(3, wiped=1).survey()), RecoverOptions())
-    assert (start.remedy, start.refusal) == (Remedy.START, None)
-    refuse(start)
+    assert (start.remedy, start.forbidding_finding) == (Remedy.START, None)
+    refuse_blocked_diagnosis(start)
 
 
 def test_authentication_without_a_user_forbids_a_repair() -> None:
@@ -89,11 +89,11 @@ def test_authentication_without_a_user_forbids_a_repair() -> None:
     found = diagnose(replace(seen, nodes=(*others, ill)), RecoverOptions())
     assert found.remedy is Remedy.REPAIR
     with pytest.raises(Refused, match="authentication is on") as told:
-        refuse(found)
+        refuse_blocked_diagnosis(found)
     assert "ETCDCTL_USER" in (told.value.hint or "")
     turned_off = tuple(replace(n, db=database_at(30)) for n in others)
     old = replace(ill, db=last.db)
-    refuse(
+    refuse_blocked_diagnosis(
         diagnose(replace(seen, nodes=(*turned_off, old)), RecoverOptions())
     )  # by the disk of one that is down it was on once
 
@@ -102,7 +102,7 @@ def test_a_healthy_cluster_with_authentication_stays_healthy() -> None:
     fleet = FakeFleet.broken(3, wiped=2)
     finish(fleet, RecoverOptions())
     found = diagnose(with_auth(fleet.survey()), RecoverOptions())
-    assert (found.verdict, found.refusal) == (Verdict.HEALTHY, None)
+    assert (found.verdict, found.forbidding_finding) == (Verdict.HEALTHY, None)
 
 
 @pytest.mark.parametrize(
@@ -126,8 +126,8 @@ def test_each_error_forbids_only_the_remedies_that_it_affects(code: str, remedy:
     def finding(severity: Severity) -> Any:
         return Finding(severity, None, code, "m", "a")
 
-    assert (forbidding(remedy, [finding(Severity.ERROR)]) is not None) is forbids
-    assert forbidding(remedy, [finding(Severity.INFO)]) is None
+    assert (find_error_forbidding_remedy(remedy, [finding(Severity.ERROR)]) is not None) is forbids
+    assert find_error_forbidding_remedy(remedy, [finding(Severity.INFO)]) is None
 
 
 @pytest.mark.parametrize(
@@ -146,10 +146,10 @@ def test_authentication_needs_a_user_with_the_root_role(user, certificates, prob
     fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, user=user))
     found = diagnose(replace(seen, fleet=fleet, nodes=nodes), RecoverOptions())
     if problem is None:
-        assert (found.remedy, found.refusal) == (Remedy.RESET, None)
+        assert (found.remedy, found.forbidding_finding) == (Remedy.RESET, None)
     else:
         with pytest.raises(Refused, match=problem):
-            refuse(found)
+            refuse_blocked_diagnosis(found)
 
 
 def test_of_two_interrupted_undos_the_later_is_reported_with_its_hosts() -> None:
@@ -165,14 +165,14 @@ def test_of_two_interrupted_undos_the_later_is_reported_with_its_hosts() -> None
 @pytest.mark.parametrize(("cluster", "found"), [("prod", []), ("", []), ("staging", ["other-name"])])
 def test_an_open_run_is_a_barrier_only_if_it_names_another_cluster(cluster: str, found: list[str]) -> None:
     run = ActiveRun("r1", "etcd1", "reset", True, ("etcd1",), "", (), cluster)
-    assert [each.code for each in barriers(survey(node(1)), run)] == found
+    assert [each.code for each in remedy_blocking_findings(survey(node(1)), run)] == found
 
 
 def test_the_authentication_state_is_read_from_healthy_members_first() -> None:
     old = node(2, db=replace(database_at(20), auth_enabled=True))
     serving = node(1, db=database_at(30), status=status(1, healthy=True))
-    assert "auth-enabled" in {each.code for each in barriers(survey(node(1), old), None)}
-    assert "auth-enabled" not in {each.code for each in barriers(survey(serving, old), None)}
+    assert "auth-enabled" in {each.code for each in remedy_blocking_findings(survey(node(1), old), None)}
+    assert "auth-enabled" not in {each.code for each in remedy_blocking_findings(survey(serving, old), None)}
 
 
 @pytest.mark.parametrize(
@@ -188,7 +188,7 @@ def test_rm_forbids_a_fence_only_if_nothing_recreates_the_container(
     labels: dict[str, str], units: tuple[Supervisor, ...], forbids: bool
 ) -> None:
     own = replace(fleeting(make_container(1, 3)), labels=labels)
-    found = barriers(survey(node(1, containers=(own,), starters=units)), None)
+    found = remedy_blocking_findings(survey(node(1, containers=(own,), starters=units)), None)
     assert ("auto-remove" in {each.code for each in found}) is forbids
 
 

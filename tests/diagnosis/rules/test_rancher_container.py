@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import DataCheck
-from fleetrecover.inventory.from_node import from_node
+from fleetrecover.inventory.from_node import draft_from_node
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, members, node, status, survey
@@ -39,4 +39,4 @@ def test_a_healthy_stand_in_gets_the_command_that_starts_rancher():
 
 def test_without_a_readable_wal_init_still_drafts_the_one_host(tmp_path):
     unreadable = node(1, containers=found(inspected(tmp_path)), hostname="rancher1")
-    assert [(row.name, row.address) for row in from_node(unreadable, "prod").rows] == [("rancher1", "10.0.0.1")]
+    assert [(row.name, row.address) for row in draft_from_node(unreadable, "prod").rows] == [("rancher1", "10.0.0.1")]

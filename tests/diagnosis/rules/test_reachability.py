@@ -8,14 +8,14 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.members import ClusterMember, members_of
+from fleetrecover.cluster.members import ClusterMember, members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.rules.reachability import (
     Again,
     disconnected_voter_advice,
-    unaccounted_finding,
+    unaccounted_voters_finding,
     unreachable_host_finding,
     unreachable_member_finding,
     unreachable_survivor_finding,
@@ -38,7 +38,7 @@ NO_HOST_HAS = "no host has the data of etcd9: find its disk; or, if it was overw
 
 
 def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
-    return members_of(there, configuration(voters))
+    return members_of_configuration(there, configuration(voters))
 
 
 @pytest.mark.parametrize(
@@ -112,19 +112,19 @@ def test_the_advice_for_an_unaccounted_voter_depends_on_why_it_is_missing(
     nodes: list[NodeFacts], away: list[str], voters: tuple[int, ...], dead: list[str], advice: str
 ) -> None:
     there = survey(*nodes)
-    assert unaccounted_finding(there, away, seats(there, *voters), dead=frozenset(dead)).advice == advice
+    assert unaccounted_voters_finding(there, away, seats(there, *voters), dead=frozenset(dead)).advice == advice
 
 
 def test_the_finding_names_each_unaccounted_voter_and_the_reason() -> None:
     there = survey(FIRST, unreachable_node(2), unreachable_node(3))
-    two = unaccounted_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
+    two = unaccounted_voters_finding(there, ["etcd2", "etcd3"], seats(there, 1, 2, 3), command="undo r1")
     assert (two.node, two.message) == (
         None,
         "etcd2, etcd3 are unreachable and not declared dead, and may still be running behind a network partition "
         "(etcd2: no route to it; etcd3: no route to it)",
     )
     assert two.advice.endswith("`fleetrecover undo r1 --dead etcd2 --dead etcd3`")
-    one = unaccounted_finding(there, ["etcd9"], seats(there, 1, 9))
+    one = unaccounted_voters_finding(there, ["etcd9"], seats(there, 1, 9))
     assert (one.node, one.message) == (
         "etcd9",
         "etcd9 is on no host of the inventory and not declared dead, and may still be running elsewhere",
@@ -240,26 +240,26 @@ def test_the_advice_begins_with_the_host_most_likely_to_have_the_members_data(
     others: list[NodeFacts], away: list[str], dead: list[str], begins: str
 ) -> None:
     there = survey(FIRST, *others)
-    assert unaccounted_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
+    assert unaccounted_voters_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
 
 
 def test_a_disk_is_not_called_unreadable_while_the_container_runtime_is_down() -> None:
     there = survey(FIRST, replace(UNREADABLE, cli_version=None))
-    advice = unaccounted_finding(there, ["etcd9"], seats(there, 1, 9)).advice
+    advice = unaccounted_voters_finding(there, ["etcd9"], seats(there, 1, 9)).advice
     assert "it may have the data of etcd9" in advice and "is unreadable" not in advice
 
 
 def test_a_member_with_the_name_of_a_live_member_is_declared_dead_by_its_id() -> None:
     both = with_member_name(log(1, [(2, 20)], voters=(1, 9)), "default", 1, 9)
     there = survey(node(1, both))
-    assert unaccounted_finding(there, ["default"], members_of(there, both.configuration)).advice.endswith("--dead 9`")
+    assert unaccounted_voters_finding(there, ["default"], members_of_configuration(there, both.configuration)).advice.endswith("--dead 9`")
 
 
 @pytest.mark.parametrize(
     ("silent", "who", "words"), [(["a"], "a is", "--dead a"), (["a", "b"], "a, b are", "--dead a --dead b")]
 )
 def test_the_advice_has_one_dead_option_for_each_awaited_host(silent: list[str], who: str, words: str) -> None:
-    told = Again("recover", frozenset()).if_gone(silent)
+    told = Again("recover", frozenset()).format_if_gone_clause(silent)
     assert told == f"; if {who} gone for good and powered off: `fleetrecover recover {words}`"
 
 

@@ -6,14 +6,14 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.histories import histories
-from fleetrecover.cluster.logs import has_extra_writes
+from fleetrecover.cluster.histories import group_nodes_by_history
+from fleetrecover.cluster.logs import has_extra_uncommitted_writes
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.data_advice import restore_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.histories import same_machine, two_histories
+from fleetrecover.diagnosis.rules.histories import duplicate_host_findings, diverged_histories_finding
 from fleetrecover.diagnosis.rules.replicas import MORE_DATA, ahead_of_run_finding, ahead_of_survivor_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
@@ -110,8 +110,8 @@ def test_a_wal_that_leads_only_by_a_removal_and_an_empty_entry_is_not_ahead() ->
 
 def test_a_wal_with_a_different_last_entry_lacks_the_others_uncommitted_writes() -> None:
     other = log(2, [(3, 13), (2, 1)], commit=13)
-    assert has_extra_writes(leaving({"empty": 1, "conf-change": 1}), other)
-    assert not has_extra_writes(
+    assert has_extra_uncommitted_writes(leaving({"empty": 1, "conf-change": 1}), other)
+    assert not has_extra_uncommitted_writes(
         replace(leaving({"empty": 1, "conf-change": 1}), above_commit={"conf-change": 3}), other
     )
 
@@ -274,7 +274,7 @@ def test_a_finished_runs_backup_is_reported_if_it_is_ahead_of_the_survivor() -> 
 def test_an_undone_revision_bump_is_not_counted_as_writes(revision, writes, undone, is_refused):
     """A rebuild after a failed host starts from the revision that the first run has raised."""
     raised = replace(FORK_PROOF, bump=1000)
-    rebuilt = replace(FORK_PROOF, revision=raised.served + writes)
+    rebuilt = replace(FORK_PROOF, revision=raised.served_revision + writes)
     state = {"undone": True, "original": False, "withdrawn": ("withdrawn",)} if undone else {}
     run_dirs = (finished_run_dir(FIRST_RUN, raised, **state), finished_run_dir(SECOND_RUN, rebuilt, **state))
     survivor = node(2, log(2, [(1, 3), (2, 7)]), containers=DOWN, db=database(revision, applied=10))
@@ -300,8 +300,8 @@ def test_data_created_by_a_reseed_is_not_ahead_of_its_survivor(
 
     def keep(**more: object) -> RunDir:
         there = pinned(**more)  # type: ignore[arg-type]
-        assert there.pin is not None
-        return replace(there, pin=replace(there.pin, method=method))
+        assert there.manifest is not None
+        return replace(there, pin=replace(there.manifest, method=method))
 
     chief = node(3, log(3, [(1, 3), (2, 9)]), keeps=(keep(original=True),), containers=DOWN)
     made = replace(log(1, [(1, 3), (2, 9), (2 + term, 1)], commit=13), last_write=written or None)
@@ -428,7 +428,7 @@ def test_for_writes_only_in_a_wal_the_advice_is_to_keep_the_disk_and_recover_wit
 
 def advice(*nodes: NodeFacts) -> str:
     seen = survey(*nodes)
-    return two_histories(seen, histories(seen)).advice
+    return diverged_histories_finding(seen, group_nodes_by_history(seen)).advice
 
 
 def test_the_advice_names_only_an_eligible_survivor() -> None:
@@ -450,7 +450,7 @@ def test_data_in_an_open_runs_backup_is_given_up_by_undo_and_not_by_hand() -> No
         chief = node(1, chosen, keeps=(pinned(original=True, survivor="etcd1"),))
         assert chief.data is not None
         chief = replace(chief, data=replace(chief.data, has_member=has_member))
-        told = same_machine(survey(chief, node(2, other)))[0].advice
+        told = duplicate_host_findings(survey(chief, node(2, other)))[0].advice
         assert f"to recover from etcd2: `fleetrecover undo {RUN}`" in told
         assert "to recover from etcd1: `fleetrecover recover --survivor etcd1`" in told
 
@@ -467,7 +467,7 @@ def test_a_repair_that_moved_data_and_lost_quorum_is_reset_from_the_newly_chosen
     seen = replace(seen, nodes=tuple(replace(n, keeps=(keep,)) if n.name == "n2" else n for n in seen.nodes))
     wish = RecoverOptions(frozenset({"n3"}))
     found = diagnose(seen, replace(wish, survivor="n1"))
-    assert found.open_run is not None and found.open_run.pinned
+    assert found.open_run is not None and found.open_run.has_moved_data
     for run in (NEXT, RUN):
         assert make_plan(seen, found, wish, run=run, started="2026-01-02T00:00:00Z").survivor == "n1"
 

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.supervisors import manager_of, own_units, supervised_elsewhere
-from fleetrecover.commands.supervisors import MARK, starters
-from fleetrecover.diagnosis.advice import engine_advice, on_host
+from fleetrecover.cluster.supervisors import first_supervisor_of, units_running_etcd_directly, find_supervised_instances
+from fleetrecover.commands.supervisors import MARK, find_supervisors
+from fleetrecover.diagnosis.advice import runtime_down_advice, format_ssh_line
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.diagnosis.rules.supervisors import manager_finding, manager_findings
+from fleetrecover.diagnosis.rules.supervisors import stop_supervisor_finding, supervisor_findings
 from fleetrecover.facts import ROLE_LABEL, Problem, Supervisor, SupervisorKind
 from fleetrecover.model import Result
-from fleetrecover.runtime import lines_about, managers_of, on_again
+from fleetrecover.runtime import find_commands_for_container, find_container_managers, reenable_cron_lines_command
 from tests.fakes.surveys import container, node, status, survey
 
 UNIT = """units
@@ -36,7 +36,7 @@ cron /etc/cron.d/etcd @reboot root /usr/bin/docker start etcd3
 
 
 def answered(text: str) -> tuple[Supervisor, ...]:
-    probe = starters()
+    probe = find_supervisors()
     return probe.parse(Result(probe.command, 0, text.encode(), b""))
 
 
@@ -81,7 +81,7 @@ def test_a_compose_unit_is_read_with_its_working_directory() -> None:
 )
 def test_a_container_is_matched_to_the_unit_or_cron_job_that_names_it(name: str, code: str | None) -> None:
     where = node(1, containers=(container(name=name),), starters=answered(UNIT))
-    manager = manager_of(where, where.containers[0])
+    manager = first_supervisor_of(where, where.containers[0])
     assert (manager.code if manager else None) == code
 
 
@@ -104,11 +104,11 @@ def test_the_advice_comments_out_only_the_cron_line_that_starts_etcd(
     compose = {"com.docker.compose.project": project, "com.docker.compose.project.working_dir": "/srv/etcd"}
     labels = {key: value for key, value in compose.items() if project and value}
     made = replace(container(name="etcd1"), labels=labels)
-    manager = next(managers_of(made, [starter]))
+    manager = next(find_container_managers(made, [starter]))
     before = file.read_text()
-    found = manager_finding(survey(node(1)), node(1), made, manager)
+    found = stop_supervisor_finding(survey(node(1)), node(1), made, manager)
     told = found.advice.split("`")[1]
-    back = on_host(survey(node(1)).fleet, node(1).host, on_again(str(file)))
+    back = format_ssh_line(survey(node(1)).fleet, node(1).host, reenable_cron_lines_command(str(file)))
     for command, after in ((told, before.replace(line, MARK + line)), (back, before)):
         # what it does there, told by an `ssh` and a `sudo` that do it here
         here = f'ssh() {{ shift; sh -c "sudo() {{ \\"\\$@\\"; }}; $*"; }}; {command}'
@@ -120,12 +120,12 @@ def test_a_disabled_cron_line_is_reported_only_once_the_member_is_healthy() -> N
     [off] = answered("off /etc/cron.d/etcd @reboot root docker start etcd\n")
     assert (off.kind, off.enabled) == (SupervisorKind.CRON, False)
     serving = node(1, containers=(container(),), starters=(off,), status=status(1, healthy=True, leader=1))
-    [found] = manager_findings(survey(serving))
+    [found] = supervisor_findings(survey(serving))
     give = "sed -i 's/^#fleetrecover://' /etc/cron.d/etcd"
     assert found.advice == f'`ssh {serving.host.address} "{give}"` enables it again'
-    assert manager_findings(survey(replace(serving, status=None))) == []
+    assert supervisor_findings(survey(replace(serving, status=None))) == []
     on = replace(serving, starters=(replace(off, enabled=True),))
-    assert "switched-off" not in {each.code for each in manager_findings(survey(on))}
+    assert "switched-off" not in {each.code for each in supervisor_findings(survey(on))}
 
 
 @pytest.mark.parametrize(
@@ -147,14 +147,14 @@ def test_a_disabled_cron_line_is_reported_only_once_the_member_is_healthy() -> N
 def test_a_command_manages_a_container_only_if_it_may_start_or_remove_it(line: str, handles: bool) -> None:
     """A name in a variable counts if the line mentions etcd, because holding one unit too many is harmless."""
     unit = Supervisor(SupervisorKind.UNIT, "x.service", line, active=True)
-    assert bool(lines_about(unit, "etcd1")) is handles
-    assert not lines_about(replace(unit, active=False, enabled=False), "etcd1")
-    assert bool(lines_about(replace(unit, active=False, enabled=False, held_by="r1"), "etcd1")) is handles
+    assert bool(find_commands_for_container(unit, "etcd1")) is handles
+    assert not find_commands_for_container(replace(unit, active=False, enabled=False), "etcd1")
+    assert bool(find_commands_for_container(replace(unit, active=False, enabled=False, held_by="r1"), "etcd1")) is handles
 
 
 def test_a_fenced_container_is_still_managed_by_its_unit() -> None:
     where = node(1, containers=(container(name="etcd1.fleetrecover-r1"),), starters=answered(UNIT))
-    assert supervised_elsewhere(where)
+    assert find_supervised_instances(where)
 
 
 @pytest.mark.parametrize("change", [{"active": False, "enabled": False}])
@@ -164,14 +164,14 @@ def test_an_inactive_and_disabled_unit_is_not_a_supervisor(change: dict[str, boo
         where = node(
             1, containers=(container(name="etcd1"),), starters=(replace(unit, active=active, enabled=enabled),)
         )
-        assert bool(supervised_elsewhere(where)) is (active or enabled)
+        assert bool(find_supervised_instances(where)) is (active or enabled)
 
 
 def test_a_unit_that_runs_etcd_counts_if_it_is_active_or_enabled() -> None:
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/local/bin/etcd --name=n1")
     for active, enabled in ((True, False), (False, True), (False, False)):
         where = node(1, starters=(replace(unit, active=active, enabled=enabled),))
-        assert bool(list(own_units(where))) is (active or enabled)
+        assert bool(list(units_running_etcd_directly(where))) is (active or enabled)
 
 
 LABELS = {
@@ -185,26 +185,26 @@ LABELS = {
 @pytest.mark.parametrize("code", LABELS)
 def test_a_supervisor_is_recognised_by_the_containers_labels(code: str) -> None:
     where = node(1, containers=(container(labels=LABELS[code]),))
-    [finding] = manager_findings(survey(where))
+    [finding] = supervisor_findings(survey(where))
     assert finding.code == f"managed-by-{code}"
     assert finding.severity is Severity.ERROR
     assert finding.advice
-    assert [manager.code for _, manager in supervised_elsewhere(where)] == [code]
-    [well] = manager_findings(survey(replace(where, status=status(1, healthy=True))))
+    assert [manager.code for _, manager in find_supervised_instances(where)] == [code]
+    [well] = supervisor_findings(survey(replace(where, status=status(1, healthy=True))))
     assert (well.severity, well.advice) == (Severity.INFO, f"before any recovery of this node: {finding.advice}")
 
 
 def test_a_compose_label_is_only_a_note() -> None:
     where = node(1, containers=(container(labels={"com.docker.compose.project": "demo"}),))
-    [finding] = manager_findings(survey(where))
+    [finding] = supervisor_findings(survey(where))
     assert finding.severity is Severity.INFO
-    assert supervised_elsewhere(where) == ()
+    assert find_supervised_instances(where) == ()
 
 
 def test_a_plain_container_and_a_runs_container_have_no_supervisor() -> None:
     ours = container(id="q", labels={ROLE_LABEL: "quarantine", **LABELS["kubelet"]})
-    assert manager_findings(survey(node(1, containers=(container(), ours)))) == []
-    assert supervised_elsewhere(node(1, containers=(container(), ours))) == ()
+    assert supervisor_findings(survey(node(1, containers=(container(), ours)))) == []
+    assert find_supervised_instances(node(1, containers=(container(), ours))) == ()
 
 
 def test_a_native_etcd_unit_is_an_error_if_active_and_a_warning_if_only_enabled() -> None:
@@ -214,25 +214,25 @@ def test_a_native_etcd_unit_is_an_error_if_active_and_a_warning_if_only_enabled(
     )
     for active, enabled, severity in (("active", "enabled", Severity.ERROR), ("inactive", "enabled", Severity.WARNING)):
         where = node(1, containers=(container(),), starters=answered(text % (active, enabled)))
-        [finding] = manager_findings(survey(where))
+        [finding] = supervisor_findings(survey(where))
         assert (finding.code, finding.severity) == ("etcd-unit", severity)
     assert (
-        manager_findings(survey(node(1, containers=(container(),), starters=answered(text % ("inactive", "disabled")))))
+        supervisor_findings(survey(node(1, containers=(container(),), starters=answered(text % ("inactive", "disabled")))))
         == []
     )
     for active, found in (("active", ["etcd-unit"]), ("inactive", ["etcd-unit"])):
         alone = survey(node(1, containers=(), starters=answered(text % (active, "enabled"))))
-        assert [each.code for each in manager_findings(alone)] == found
+        assert [each.code for each in supervisor_findings(alone)] == found
 
 
 def test_without_docker_a_unit_that_runs_etcd_leads_to_advice_to_set_the_runtime() -> None:
     unit = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
     mute = Problem("cli", "docker: not found")
     where = replace(node(1, containers=(), starters=(unit,)), cli_version=None, cli_problem=mute)
-    assert 'runtime = "systemd", unit = "etcd.service"' in engine_advice(survey(where), where)
+    assert 'runtime = "systemd", unit = "etcd.service"' in runtime_down_advice(survey(where), where)
     said = replace(where, host=replace(where.host, runtime="systemd", unit="etcd.service"))
-    assert "runs etcd as the unit" not in engine_advice(survey(said), said)
-    assert "set `cli`" in engine_advice(survey(where), replace(where, starters=()))
+    assert "runs etcd as the unit" not in runtime_down_advice(survey(said), said)
+    assert "set `cli`" in runtime_down_advice(survey(where), replace(where, starters=()))
 
 
 COMPOSED = {
@@ -262,10 +262,10 @@ def test_a_compose_unit_manages_only_the_containers_of_its_project(line: str, ma
         SupervisorKind.UNIT, "x.service", line, active=True, enabled=True, service="oneshot", settings=True
     )
     where = node(1, containers=(replace(container(name="kv-etcd-1"), labels=COMPOSED),), starters=(unit,))
-    assert bool(supervised_elsewhere(where)) is manages
-    assert not supervised_elsewhere(replace(where, starters=(replace(unit, active=False, enabled=False),)))
+    assert bool(find_supervised_instances(where)) is manages
+    assert not find_supervised_instances(replace(where, starters=(replace(unit, active=False, enabled=False),)))
     if manages:
-        [told] = [each for each in manager_findings(survey(where)) if each.code == "managed-by-unit"]
+        [told] = [each for each in supervisor_findings(survey(where)) if each.code == "managed-by-unit"]
         assert told.severity is Severity.ERROR
         assert "x.service" in told.message
         assert "systemctl disable --now x.service" in (told.advice or "")
@@ -293,28 +293,28 @@ def test_the_finding_says_when_a_unit_starts_etcd_and_whether_a_container_exists
     active: bool, beside: bool, said: str, severity: Severity
 ) -> None:
     where = node(1, containers=(container(),) if beside else (), starters=(replace(PROGRAM, active=active),))
-    [found] = manager_findings(survey(where))
+    [found] = supervisor_findings(survey(where))
     assert (found.message, found.severity) == (f"etcd1: the unit etcd.service {said}", severity)
 
 
 def test_neither_the_nodes_own_service_nor_cron_is_a_unit_to_disable() -> None:
-    assert not list(own_units(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,))))
-    assert not list(own_units(node(1, starters=(replace(PROGRAM, kind=SupervisorKind.CRON),))))
+    assert not list(units_running_etcd_directly(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,))))
+    assert not list(units_running_etcd_directly(node(1, starters=(replace(PROGRAM, kind=SupervisorKind.CRON),))))
 
 
 @pytest.mark.parametrize(("network", "codes"), [("host", ["managed-by-unit"]), ("none", [])])
 def test_the_supervisor_of_a_container_without_a_network_is_not_reported(network: str, codes: list[str]) -> None:
     where = node(1, containers=(container(name="etcd1", network=network),), starters=answered(UNIT))
-    assert [found.code for found in manager_findings(survey(where))] == codes
+    assert [found.code for found in supervisor_findings(survey(where))] == codes
 
 
 def test_a_disabled_unit_is_not_reported_as_a_disabled_cron_line() -> None:
     where = node(1, status=status(1, healthy=True), starters=(replace(PROGRAM, active=False, enabled=False),))
-    assert manager_findings(survey(where)) == []
+    assert supervisor_findings(survey(where)) == []
 
 
 @pytest.mark.parametrize(("ran", "runs", "start"), [(True, False, True), (True, True, False), (False, False, False)])
 def test_the_advice_starts_a_held_unit_only_if_the_run_stopped_it(ran: bool, runs: bool, start: bool) -> None:
     where = node(1, starters=(replace(PROGRAM, held_by="r1", was_active=ran, active=runs),))
-    [found] = [each for each in manager_findings(survey(where)) if each.code == "unit-held"]
+    [found] = [each for each in supervisor_findings(survey(where)) if each.code == "unit-held"]
     assert ("systemctl start etcd.service" in found.advice) is start

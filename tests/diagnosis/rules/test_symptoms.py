@@ -6,9 +6,9 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, read_symptoms
+from fleetrecover.etcd.symptoms import FlushTimes, Rejection, Symptoms, parse_log_symptoms
 from fleetrecover.facts import Problem
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import finish
 
@@ -26,7 +26,7 @@ def surveyed(*, serves=True, **facts):
 
 
 def concluded(**facts):
-    return conclude(surveyed(**facts), RecoverOptions())
+    return diagnose_and_verify(surveyed(**facts), RecoverOptions())
 
 
 @pytest.mark.parametrize(
@@ -94,7 +94,7 @@ def test_the_warnings_of_a_removed_member_are_not_shown_beside_their_cause():
 )
 def test_only_a_peer_whose_handshakes_keep_failing_is_named(port, error, times, age, is_named):
     fields = f'"msg":"rejected connection on {port} endpoint","remote-addr":"[fd00::9]:4711","error":"{error}"'
-    found = concluded(symptoms=read_symptoms(f'@1000 {{"level":"warn",{fields}}}\n' * times, 1000 + age))
+    found = concluded(symptoms=parse_log_symptoms(f'@1000 {{"level":"warn",{fields}}}\n' * times, 1000 + age))
     assert any("the peer fd00::9," in each.message for each in found.diagnosis.findings) == is_named
     assert found.verdict is (Verdict.DEGRADED if is_named else Verdict.HEALTHY)
 
@@ -105,5 +105,5 @@ def test_a_rejected_member_is_reported_by_the_cause_if_that_is_known(old_ca, cod
     first, second, last = survey.nodes
     rejection = Rejection(last.host.address, "remote error: tls: bad certificate", on_peer_port=True)
     first = replace(first, symptoms=Symptoms(rejections=(rejection,)))
-    found = conclude(replace(survey, nodes=(first, second, last)), RecoverOptions()).diagnosis
+    found = diagnose_and_verify(replace(survey, nodes=(first, second, last)), RecoverOptions()).diagnosis
     assert {each.code for each in found.findings} & {"peer-rejected", "certificate-not-loaded"} == {code}

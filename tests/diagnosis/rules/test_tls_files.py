@@ -10,16 +10,16 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.certificates import files_missing, read_certificate
+from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.certificates import start_blocked_by_files
+from fleetrecover.diagnosis.rules.certificates import first_tls_file_finding
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, Survey
-from fleetrecover.flows.observe import refuse
+from fleetrecover.flows.observe import refuse_blocked_diagnosis
 from fleetrecover.model import Result
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import StartOriginal
@@ -60,7 +60,7 @@ def judged(survey: Survey) -> Diagnosis:
 
 
 def ask(*files: CertificateFiles) -> tuple[CertificateBytes, ...]:
-    probe = evidence.certificates(files)
+    probe = evidence.read_certificate_files(files)
     done = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
     return probe.parse(Result(probe.command, 0, done.stdout, b""))
 
@@ -94,7 +94,7 @@ def pair(tmp_path: Path) -> CertificateFiles:
 def test_valid_tls_files_have_no_fault(pair: CertificateFiles) -> None:
     [found] = ask(pair)
     assert found.states == ("there", "there", "there")
-    read = read_certificate(found, datetime.now(UTC))
+    read = parse_and_check_certificate(found, datetime.now(UTC))
     assert (read.faults, read.problem, read.key_matches, read.ca_matches) == ((), None, True, True)
 
 
@@ -121,7 +121,7 @@ def test_a_missing_empty_or_invalid_tls_file_is_a_fault(
     elif how == "junk":
         path.write_text("junk\n")
     [found] = ask(pair)
-    read = read_certificate(found, datetime.now(UTC))
+    read = parse_and_check_certificate(found, datetime.now(UTC))
     [fault] = read.faults
     assert fault.path == str(path)
     assert fault.what.startswith(told)
@@ -134,16 +134,16 @@ def test_a_tls_file_that_cannot_be_checked_is_not_a_fault(pair: CertificateFiles
     Path(pair.ca).symlink_to("/only/in/the/container.pem")
     [found] = ask(CertificateFiles(pair.cert, "", pair.ca))
     assert found.states == ("there", "", "dangling")
-    assert read_certificate(found, datetime.now(UTC)).faults == ()
+    assert parse_and_check_certificate(found, datetime.now(UTC)).faults == ()
     hidden = replace(found, states=("there", "hidden", "hidden"))
-    assert read_certificate(hidden, datetime.now(UTC)).faults == ()
+    assert parse_and_check_certificate(hidden, datetime.now(UTC)).faults == ()
 
 
 def test_an_empty_file_counts_as_missing_but_a_directory_does_not(tmp_path: Path) -> None:
     key, directory = tmp_path / "key.pem", tmp_path / "ssl"
     key.touch()
     directory.mkdir()
-    probe = probes.missing_files([str(key), str(directory), str(tmp_path / "gone")])
+    probe = probes.find_missing_files([str(key), str(directory), str(tmp_path / "gone")])
     done = subprocess.run(["sh"], input=probe.command.script.encode(), capture_output=True, check=True)
     assert probe.parse(Result(probe.command, 0, done.stdout, b"")) == (str(key), str(tmp_path / "gone"))
 
@@ -170,7 +170,7 @@ def test_a_key_of_another_certificate_is_not_copied_from_another_node() -> None:
     [found] = [f for f in judged(survey).findings if f.code == "certificate-key"]
     assert found.message == f"n2: {KEY} does not belong to the certificate {CERT}"
     assert "copy" not in found.advice
-    assert files_missing(survey.node("n2")) and not files_missing(survey.node("n1"))
+    assert list_tls_file_faults(survey.node("n2")) and not list_tls_file_faults(survey.node("n1"))
 
 
 def test_a_node_with_a_bad_tls_file_is_not_started_if_quorum_does_not_need_it() -> None:
@@ -186,7 +186,7 @@ def test_a_start_is_blocked_if_quorum_needs_a_node_with_a_bad_tls_file() -> None
     found = judged(with_certificates(whole(), n2=gone, n3=gone))
     assert (found.verdict, found.remedy) == (Verdict.QUORUM_LOST, Remedy.BLOCKED)
     with pytest.raises(Refused, match=f"n2: {CA} is empty; nothing was changed") as caught:
-        refuse(found)
+        refuse_blocked_diagnosis(found)
     assert caught.value.code == 20
     assert caught.value.hint == COPY
 
@@ -202,8 +202,8 @@ def test_a_bad_tls_file_blocks_a_reset_on_the_survivor_but_not_on_a_joiner() -> 
 
 def test_only_the_hosts_to_be_started_are_checked_for_bad_tls_files() -> None:
     survey = with_certificates(whole(), n3=certificate(FileFault(CA, "is missing")))
-    assert start_blocked_by_files(survey, ("n1", "n2")) is None
-    blocked = start_blocked_by_files(survey, ("n1", "n3"))
+    assert first_tls_file_finding(survey, ("n1", "n2")) is None
+    blocked = first_tls_file_finding(survey, ("n1", "n3"))
     assert blocked is not None and blocked.node == "n3"
 
 
@@ -224,7 +224,7 @@ def _plan(survey: Survey) -> tuple[object, ...]:
 
 @pytest.mark.parametrize(("restarting", "verb"), [("true", "restart"), ("false", "start")])
 def test_a_container_in_dockers_back_off_is_restarted_at_once(tmp_path: Path, restarting: str, verb: str) -> None:
-    from fleetrecover.commands.containers import start_original
+    from fleetrecover.commands.containers import start_original_container
 
     log = tmp_path / "log"
     fake = tmp_path / "docker"
@@ -232,6 +232,6 @@ def test_a_container_in_dockers_back_off_is_restarted_at_once(tmp_path: Path, re
         f'#!/bin/sh\necho "$1" >> {log}\ncase "$*" in *Restarting*) echo c1 /etcd false {restarting} ;; esac\n'
     )
     fake.chmod(0o755)
-    script = start_original(str(fake), "c1", "etcd", "always").command.script
+    script = start_original_container(str(fake), "c1", "etcd", "always").command.script
     subprocess.run(["sh"], input=script.encode(), check=True)
     assert [word for word in log.read_text().split() if word in ("start", "restart")] == [verb]

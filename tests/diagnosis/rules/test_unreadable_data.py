@@ -7,11 +7,11 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.replica import without_database
+from fleetrecover.cluster.replica import describe_database_fault
 from fleetrecover.diagnosis.data_advice import rebuild_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.replicas import CODE, unread_finding
+from fleetrecover.diagnosis.rules.replicas import CODE, unreadable_data_finding
 from fleetrecover.facts import NodeFacts, Problem
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
@@ -85,7 +85,7 @@ def test_a_complete_wal_rebuilds_a_missing_database() -> None:
 def test_survivor_is_not_advised_for_a_host_whose_container_runtime_is_down() -> None:
     """Its etcd cannot be fenced, and `--survivor` does not change that."""
     mute = node(2, cli_version=None, data=None, log_problem=FAILED)
-    assert unread_finding(survey(whole(1), mute), RecoverOptions(), "etcd1") is None
+    assert unreadable_data_finding(survey(whole(1), mute), RecoverOptions(), "etcd1") is None
 
 
 GONE, DAMAGED = Problem("missing", "no database there"), Problem("corrupt", "no meta page")
@@ -106,7 +106,7 @@ BEGINS = "its WAL begins with the snapshot at 110, and"
     ids=["made anew", "damaged", "gone", "not read", "behind", "the leader's lies beside it"],
 )
 def test_the_reason_why_etcd_cannot_start_on_a_database_is_given(there: NodeFacts, why: str) -> None:
-    assert without_database(there) == (f"etcd cannot start on etcd1's data: {why}" if why else "")
+    assert describe_database_fault(there) == (f"etcd cannot start on etcd1's data: {why}" if why else "")
 
 
 def test_there_is_no_advice_to_move_a_missing_database() -> None:

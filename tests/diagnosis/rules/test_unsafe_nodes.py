@@ -13,7 +13,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.instances import unmanageable_findings
-from fleetrecover.docker.argv import from_argv
+from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Supervisor, SupervisorKind
@@ -35,7 +35,7 @@ TOUCHING = {
     "start": s.StartOriginal(*BASE, "c", "etcd", "always"),
 }
 SWARM = {"com.docker.swarm.task.id": "x"}
-SCRIPT = EtcdConfig.read(from_argv(["docker", "run", "--entrypoint=dumb-init", "kolla/etcd:1", "kolla_start"]))
+SCRIPT = EtcdConfig.parse_for_reading(parse_docker_run_argv(["docker", "run", "--entrypoint=dumb-init", "kolla/etcd:1", "kolla_start"]))
 UNIT = Supervisor(SupervisorKind.UNIT, "etcd.service", "/usr/bin/etcd", active=True)
 FORBIDDEN = Problem("forbidden", "the login user op may not read /var/lib/etcd", "sudo = true")
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.versions import running_version
+from fleetrecover.cluster.versions import oldest_running_version
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.versions import upgrade_findings
@@ -15,7 +15,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.etcd.membership import Member, VoterChange
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, members, node, status, survey
 
@@ -145,7 +145,7 @@ def test_a_single_stale_learner_is_a_note() -> None:
     found = only(upgrade_findings(seen))
     assert (found.severity, found.waits) == (Severity.INFO, False)
     assert "does not start with two" in found.message
-    assert conclude(seen, RecoverOptions()).exit_code == 0
+    assert diagnose_and_verify(seen, RecoverOptions()).exit_code == 0
 
 
 def left(version: str, *found: V2Left) -> Survey:
@@ -164,7 +164,7 @@ def test_client_keys_in_the_v2_store_are_a_warning_before_3_6() -> None:
     assert (found.code, found.severity, found.waits) == ("v2-keys", Severity.WARNING, True)
     assert "the v2 store of etcd2 still has client keys" in found.message
     assert "with the v2 API" in found.advice
-    assert conclude(left("3.5.30", *[V2Left(kept=True)] * 3), RecoverOptions()).exit_code == 10
+    assert diagnose_and_verify(left("3.5.30", *[V2Left(kept=True)] * 3), RecoverOptions()).exit_code == 10
 
 
 @pytest.mark.parametrize(
@@ -182,7 +182,7 @@ def test_v2_requests_that_the_next_raft_snapshot_removes_are_a_note(version: str
     seen = left(version, v2, V2Left(), v2)
     found = upgrade_findings(seen)
     assert [(each.code, each.severity) for each in found] == ([("v2-entries", Severity.INFO)] if following else [])
-    assert conclude(seen, RecoverOptions()).exit_code == 0
+    assert diagnose_and_verify(seen, RecoverOptions()).exit_code == 0
     if found:
         assert "the WAL of etcd1, etcd3 has" in found[0].message
         assert found[0].advice.startswith(f"before {following}: wait until every member has taken a Raft snapshot")
@@ -190,18 +190,18 @@ def test_v2_requests_that_the_next_raft_snapshot_removes_are_a_note(version: str
 
 def test_the_running_version_is_the_oldest_that_a_member_reports() -> None:
     mixed = survey(serving(1, stored(), "3.5.30"), serving(2, stored(), "3.5.9"), serving(3, stored(), "3.6.14"))
-    assert running_version(mixed) == (3, 5, 9)
-    assert running_version(survey(node(1, log(1, [(2, 20)]), db=stored()))) == (3, 5)
-    assert running_version(survey(node(1))) == ()
-    assert running_version(survey(serving(1, stored(), "unknown"), serving(2, stored(), "3.5.9"))) == (3, 5, 9)
+    assert oldest_running_version(mixed) == (3, 5, 9)
+    assert oldest_running_version(survey(node(1, log(1, [(2, 20)]), db=stored()))) == (3, 5)
+    assert oldest_running_version(survey(node(1))) == ()
+    assert oldest_running_version(survey(serving(1, stored(), "unknown"), serving(2, stored(), "3.5.9"))) == (3, 5, 9)
 
 
 def test_stale_learners_degrade_a_healthy_cluster_and_get_no_repair() -> None:
     """`diagnose` and `verify` both exit with 10."""
-    told = conclude(cluster("3.5.16", *[stored(2, 3)] * 3), RecoverOptions())
+    told = diagnose_and_verify(cluster("3.5.16", *[stored(2, 3)] * 3), RecoverOptions())
     assert told.verdict is Verdict.DEGRADED
     assert told.exit_code == 10
     assert told.diagnosis.remedy is Remedy.NONE
     assert "stale-learner" in {finding.code for finding in told.diagnosis.findings}
-    assert not told.judgement.ok
-    assert conclude(cluster("3.5.16", stored(), stored(), stored()), RecoverOptions()).exit_code == 0
+    assert not told.verification.ok
+    assert diagnose_and_verify(cluster("3.5.16", stored(), stored(), stored()), RecoverOptions()).exit_code == 0

@@ -7,15 +7,15 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.versions import image_version, unknown_flags, wrong_tags
+from fleetrecover.cluster.versions import image_version, flags_rejected_by_version, images_with_misleading_tags
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.rules.versions import recheck_for_survivor, version_barriers
+from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor, blocking_version_findings
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import RESEED, LastWrite, Survey
-from fleetrecover.planning.conclusion import conclude
+from fleetrecover.planning.conclusion import diagnose_and_verify
 from tests.diagnosis.builders import container_with_flags
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, database, members, node, status, survey
@@ -33,7 +33,7 @@ def lost(images: dict[int, str], db: DbFacts) -> Survey:
 
 
 def codes(found: Survey) -> set[str]:
-    return {finding.code for finding in version_barriers(found)}
+    return {finding.code for finding in blocking_version_findings(found)}
 
 
 @pytest.mark.parametrize(
@@ -63,7 +63,7 @@ def test_the_version_of_an_image_is_that_of_its_tag(image: str, version: tuple[i
 )
 def test_an_image_reads_its_own_data_and_that_of_the_version_before(image: str, data: str, why: str) -> None:
     found = lost({1: f"etcd:v{image}", 2: f"etcd:v{image}", 3: f"etcd:v{image}"}, of_version(data))
-    told = [each.message for each in version_barriers(found) if each.code == "image-version"]
+    told = [each.message for each in blocking_version_findings(found) if each.code == "image-version"]
     assert bool(told) is bool(why) and all(each.endswith(f": {why}") for each in told)
 
 
@@ -74,7 +74,7 @@ def test_the_storage_version_takes_precedence_over_the_cluster_version() -> None
 
 def test_a_reset_with_too_new_an_image_is_refused_with_the_host_and_the_usable_versions() -> None:
     found = diagnose(lost(dict.fromkeys((1, 2, 3), "etcd:v3.7.1"), of_version("3.5.0")), RecoverOptions(frozenset()))
-    refusal = found.refusal
+    refusal = found.forbidding_finding
     assert found.remedy is Remedy.RESET
     assert refusal is not None
     assert refusal.node == "etcd1"
@@ -100,23 +100,23 @@ def test_a_reset_with_too_new_an_image_is_refused_with_the_host_and_the_usable_v
 def test_a_flag_unknown_to_the_images_version_is_a_barrier(version: str, word: str, unknown: bool) -> None:
     found = container_with_flags(version, word)
     assert found.config is not None, found
-    assert bool(unknown_flags(found, image_version(found))) is unknown
+    assert bool(flags_rejected_by_version(found, image_version(found))) is unknown
     down = survey(node(1, log(1, [(2, 20)]), containers=(found,)))
     assert ("unknown-flag" in codes(down)) is unknown
 
 
 def test_an_unknown_environment_variable_is_not_an_unknown_flag() -> None:
     found = container_with_flags("3.7.1", environment=("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true",))
-    assert unknown_flags(found, (3, 7)) == ()
+    assert flags_rejected_by_version(found, (3, 7)) == ()
     assert (
-        unknown_flags(container_with_flags("3.5.30", environment=("ETCD_FEATURE_GATES=LeaseCheckpoint=true",)), (3, 5))
+        flags_rejected_by_version(container_with_flags("3.5.30", environment=("ETCD_FEATURE_GATES=LeaseCheckpoint=true",)), (3, 5))
         == ()
     )
 
 
 def test_an_unknown_feature_gate_in_an_environment_variable_is_an_unknown_flag() -> None:
     found = container_with_flags("3.6.14", environment=("ETCD_FEATURE_GATES=PriorityRequest=true",))
-    assert unknown_flags(found, (3, 6)) == ("feature-gates=PriorityRequest",)
+    assert flags_rejected_by_version(found, (3, 6)) == ("feature-gates=PriorityRequest",)
 
 
 def test_the_image_tag_of_a_healthy_member_is_not_checked() -> None:
@@ -132,17 +132,17 @@ def test_an_enabled_downgrade_is_refused() -> None:
     found = lost(dict.fromkeys((1, 2, 3), "etcd:v3.6.1"), db)
     assert codes(found) == {"downgrade-enabled"}
     told = diagnose(found, RecoverOptions(frozenset()))
-    assert isinstance(told.refusal, Finding)
-    assert told.refusal.code == "downgrade-enabled"
-    assert "3.5.0" in told.refusal.message
-    assert conclude(found, RecoverOptions(frozenset())).exit_code == 11
+    assert isinstance(told.forbidding_finding, Finding)
+    assert told.forbidding_finding.code == "downgrade-enabled"
+    assert "3.5.0" in told.forbidding_finding.message
+    assert diagnose_and_verify(found, RecoverOptions(frozenset())).exit_code == 11
 
 
 def test_of_two_downgrade_targets_the_higher_is_named() -> None:
     """A member that was unreachable may still record a downgrade that has ended."""
     dbs = {number: of_version("3.6.0", downgrade=to) for number, to in ((1, "3.4.0"), (2, "3.5.0"))}
     nodes = [node(n, log(n, [(2, 20)]), db=db, containers=(container("exited"),)) for n, db in dbs.items()]
-    [told] = [each for each in version_barriers(survey(*nodes)) if each.code == "downgrade-enabled"]
+    [told] = [each for each in blocking_version_findings(survey(*nodes)) if each.code == "downgrade-enabled"]
     assert "a downgrade to 3.5.0" in told.message
 
 
@@ -160,7 +160,7 @@ def test_an_old_tag_is_ignored_if_its_container_has_written_newer_data(tag: str,
     first = seen.nodes[0]
     own = replace(first.containers[0], created=made)
     ran = replace(first, containers=(own,), signs=(LastWrite("db", 1767398400),))
-    assert bool(list(version_barriers(replace(seen, nodes=(ran, *seen.nodes[1:]))))) is bad
+    assert bool(list(blocking_version_findings(replace(seen, nodes=(ran, *seen.nodes[1:]))))) is bad
 
 
 def test_a_custom_tag_below_the_supported_versions_is_ignored() -> None:
@@ -186,7 +186,7 @@ def test_an_unsupported_etcd_is_refused_before_anything_is_stopped(tag: str, dat
     first, *rest = lost(dict.fromkeys((1, 2, 3), f"etcd:{tag}"), of_version(data)).nodes
     at_end = replace(first.log.configuration_at_end, cluster_version=data)
     first = replace(first, log=replace(first.log, configuration_at_end=at_end))
-    refusal = diagnose(survey(first, *rest), RecoverOptions()).refusal
+    refusal = diagnose(survey(first, *rest), RecoverOptions()).forbidding_finding
     if not refused:
         assert refusal is None
         return
@@ -240,7 +240,7 @@ def test_a_host_whose_container_runtime_is_down_is_not_checked_as_a_joiner() -> 
     found = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0"))
     mute = replace(found, nodes=(found.nodes[0], replace(found.nodes[1], cli_version=None)))
     for seen, codes in ((found, ["joiner-version"]), (mute, [])):
-        assert [each.code for each in recheck_for_survivor(seen, "etcd1", (), (), joins=True)] == codes
+        assert [each.code for each in recheck_images_for_survivor(seen, "etcd1", (), (), joins=True)] == codes
 
 
 def test_a_reseed_checks_that_images_read_the_data_but_not_that_they_can_join() -> None:
@@ -275,7 +275,7 @@ def test_an_image_that_cannot_start_on_leftover_v2_data_is_refused(
 ) -> None:
     found = holding(version, v2, image)
     assert told(found) == ([(name, "image-version") for name in ("etcd1", "etcd2", "etcd3")] if bad else [])
-    refusal = diagnose(found, RecoverOptions()).refusal
+    refusal = diagnose(found, RecoverOptions()).forbidding_finding
     assert (refusal is not None) is bad
     if refusal is not None:
         assert f"with an image of {version[:3]}" in refusal.advice
@@ -285,11 +285,11 @@ def test_the_advice_offers_either_image_or_a_reseed_if_both_versions_read_the_da
     both = diagnose(
         lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")), RecoverOptions(frozenset({"etcd3"}))
     )
-    assert both.refusal is not None
-    assert (both.refusal.node, both.refusal.code) == ("etcd2", "joiner-version")
-    assert "give etcd2 a container with an image of 3.6" in both.refusal.advice
-    assert "or etcd1 one of 3.5" in both.refusal.advice
-    assert "--method reseed" in both.refusal.advice
+    assert both.forbidding_finding is not None
+    assert (both.forbidding_finding.node, both.forbidding_finding.code) == ("etcd2", "joiner-version")
+    assert "give etcd2 a container with an image of 3.6" in both.forbidding_finding.advice
+    assert "or etcd1 one of 3.5" in both.forbidding_finding.advice
+    assert "--method reseed" in both.forbidding_finding.advice
 
 
 def test_only_the_survivors_data_version_decides() -> None:
@@ -322,7 +322,7 @@ def test_data_of_version_3_3_is_checked_against_the_image() -> None:
 def test_a_dead_hosts_image_need_not_read_the_survivors_data() -> None:
     seen = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}, of_version("3.6.0"))
     assert [
-        each.node for each in recheck_for_survivor(seen, "etcd1", {"etcd3"}, version_barriers(seen), joins=True)
+        each.node for each in recheck_images_for_survivor(seen, "etcd1", {"etcd3"}, blocking_version_findings(seen), joins=True)
     ] == ["etcd2"]
 
 
@@ -330,7 +330,7 @@ def test_the_data_version_of_other_disks_is_used_if_the_survivor_has_none() -> N
     own = log(1, [(2, 20)])
     chief = node(1, replace(own, configuration_at_end=replace(own.configuration_at_end, cluster_version="")))
     seen = survey(chief, node(2, db=of_version("3.6.0"), containers=()))
-    found = recheck_for_survivor(seen, "etcd1", (), version_barriers(seen), joins=True)
+    found = recheck_images_for_survivor(seen, "etcd1", (), blocking_version_findings(seen), joins=True)
     assert [(each.node, each.code) for each in found] == [("etcd1", "image-version")]
 
 
@@ -338,7 +338,7 @@ def test_the_data_version_of_other_disks_is_used_if_the_survivor_has_none() -> N
 def test_the_tag_is_used_if_a_running_etcd_reports_no_version(said: str, refused: list[str]) -> None:
     chief, other = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16"}, of_version("3.5.0")).nodes
     seen = survey(chief, replace(other, status=replace(status(2), version=said)))
-    assert [each.code for each in recheck_for_survivor(seen, "etcd1", (), (), joins=True)] == refused
+    assert [each.code for each in recheck_images_for_survivor(seen, "etcd1", (), (), joins=True)] == refused
 
 
 @pytest.mark.parametrize(
@@ -349,7 +349,7 @@ def test_a_tag_older_than_the_data_that_its_container_wrote_is_wrong(tag: str, d
     ran = node(
         1, db=of_version(data), containers=(container(image=f"etcd:{tag}"),), signs=(LastWrite("db", 1767398400),)
     )
-    assert bool(wrong_tags(survey(ran))) is wrong
+    assert bool(images_with_misleading_tags(survey(ran))) is wrong
 
 
 @pytest.mark.parametrize(("exit_code", "wrong"), [(137, True), (143, True), (1, False), (2, False)])
@@ -357,15 +357,15 @@ def test_a_container_that_had_to_be_killed_could_read_its_data(exit_code: int, w
     """An etcd that cannot read its data exits by itself. File times may be older than the container after a copy."""
     own = container("exited", image="someone/etcd:3.2.0", exit_code=exit_code)
     copied = node(1, db=of_version("3.5.0"), containers=(own,), signs=(LastWrite("db", 0),))
-    assert bool(wrong_tags(survey(copied))) is wrong
+    assert bool(images_with_misleading_tags(survey(copied))) is wrong
 
 
 def test_no_flag_is_unknown_if_the_version_is_unknown() -> None:
-    assert unknown_flags(container_with_flags("3.6.14", "--feature-gates=LeaseCheckpoint=true"), ()) == ()
+    assert flags_rejected_by_version(container_with_flags("3.6.14", "--feature-gates=LeaseCheckpoint=true"), ()) == ()
 
 
 def test_a_setting_in_a_config_file_is_not_an_unknown_flag() -> None:
     own = container_with_flags("3.6.14", "--config-file=/etc/etcd.yml")
     assert own.spec is not None
-    config = EtcdConfig.read(own.spec, "name: etcd1\nenable-v2: true\n")
-    assert unknown_flags(replace(own, config=config), (3, 6)) == ()
+    config = EtcdConfig.parse_for_reading(own.spec, "name: etcd1\nenable-v2: true\n")
+    assert flags_rejected_by_version(replace(own, config=config), (3, 6)) == ()

@@ -8,10 +8,10 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.versions import version_of
+from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.docker.rewrite import has_force
-from fleetrecover.docker.spec import container_spec
+from fleetrecover.docker.rewrite import has_force_new_cluster
+from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.etcd.config import EtcdConfig
@@ -28,18 +28,18 @@ from fleetrecover.facts import (
     RunManifest,
     Survey,
 )
-from fleetrecover.planning.conclusion import excluded
-from fleetrecover.planning.fingerprint import basis, differences
-from fleetrecover.planning.guards import check_plan
-from fleetrecover.planning.methods.reseed_invariants import check_reseed
+from fleetrecover.planning.conclusion import explain_excluded_hosts
+from fleetrecover.planning.fingerprint import build_fingerprint_basis, describe_basis_changes
+from fleetrecover.planning.guards import check_plan_invariants
+from fleetrecover.planning.methods.reseed_invariants import check_reseed_invariants
 from fleetrecover.planning.methods.reseed_preflight import (
     HIGHEST_TERM,
     WAL_SEGMENT,
     Refusal,
     ReseedSpec,
-    new_term,
-    seed_size,
-    specify_reseed,
+    choose_new_term,
+    max_seed_bytes,
+    build_reseed_spec,
     wal_bytes_used,
 )
 from fleetrecover.planning.plan import Plan
@@ -58,9 +58,9 @@ from fleetrecover.steps import (
     StartNew,
     StartOriginal,
     Step,
-    stage,
+    build_stage,
 )
-from fleetrecover.steps.labels import limit_of, name_of
+from fleetrecover.steps.labels import step_time_limit, step_display_name
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log, voters_only
 from tests.fakes.surveys import status
 from tests.planning.builders import (
@@ -145,7 +145,7 @@ REFUSED: dict[str, tuple[str | None, Callable[[Survey], Survey]]] = {
 @pytest.mark.parametrize("code", REFUSED)
 def test_each_unsafe_condition_refuses_a_reseed_with_its_code(code: str) -> None:
     host, spoil = REFUSED[code]
-    found = specify_reseed(spoil(stopped_survey()), RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(spoil(stopped_survey()), RESEED_OPTIONS, "n1")
     assert not isinstance(found, ReseedSpec), code
     assert (host, code) in [(each.host, each.code) for each in found], found
     assert all(each.reason for each in found)
@@ -154,14 +154,14 @@ def test_each_unsafe_condition_refuses_a_reseed_with_its_code(code: str) -> None
 def test_a_wiped_disk_bootstrapped_under_an_old_member_id_does_not_refuse_a_reseed() -> None:
     """etcd derives that ID from a container definition that predates the last reset."""
     anew = with_node(with_log(stopped_survey(), "n2", node_id=77, writes=0), "n2", db=None)
-    assert isinstance(specify_reseed(anew, RESEED_OPTIONS, "n1"), ReseedSpec)
+    assert isinstance(build_reseed_spec(anew, RESEED_OPTIONS, "n1"), ReseedSpec)
 
 
 def test_a_membership_mismatch_between_database_and_wal_is_refused_from_3_6_on() -> None:
     for version, good in [("3.5.16", True), ("3.6.14", False), ("3.7.1", False)]:
-        found = specify_reseed(of_version(disagreeing(stopped_survey()), version), RESEED_OPTIONS, "n1")
+        found = build_reseed_spec(of_version(disagreeing(stopped_survey()), version), RESEED_OPTIONS, "n1")
         assert isinstance(found, ReseedSpec) is good, version
-    assert isinstance(specify_reseed(of_version(stopped_survey(), "3.7.1"), RESEED_OPTIONS, "n1"), ReseedSpec)
+    assert isinstance(build_reseed_spec(of_version(stopped_survey(), "3.7.1"), RESEED_OPTIONS, "n1"), ReseedSpec)
 
 
 @pytest.mark.parametrize(
@@ -179,7 +179,7 @@ def test_a_rolling_upgrade_that_is_half_done_is_reseeded(images: tuple[str, ...]
     survey = stopped_survey()
     for name, image in zip(("n1", "n2", "n3"), images, strict=True):
         survey = with_container(survey, name, image=f"etcd:v{image}", image_id=f"sha256:{image}")
-    found = specify_reseed(survey, RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(survey, RESEED_OPTIONS, "n1")
     assert isinstance(found, ReseedSpec) is good, found
 
 
@@ -187,7 +187,7 @@ def test_a_single_3_6_member_makes_a_membership_mismatch_a_refusal() -> None:
     survey = with_container(
         of_version(disagreeing(stopped_survey()), "3.5.30"), "n3", image="etcd:v3.6.14", image_id="sha256:new"
     )
-    found = specify_reseed(survey, RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(survey, RESEED_OPTIONS, "n1")
     assert not isinstance(found, ReseedSpec)
     assert [(each.code, each.reason) for each in found] == [
         ("stores-differ", "n1's database and WAL disagree about etcd-n2, and etcd uses the database at startup")
@@ -197,37 +197,37 @@ def test_a_single_3_6_member_makes_a_membership_mismatch_a_refusal() -> None:
 def test_data_staged_by_an_earlier_attempt_counts_as_free_space() -> None:
     """A rerun discards or reuses that data."""
     survey = stopped_survey(3, 1)
-    enough = seed_size(survey.node("n1")) + WAL_SEGMENT
+    enough = max_seed_bytes(survey.node("n1")) + WAL_SEGMENT
     tight = with_data_dir(survey, "n3", free=enough)
-    assert isinstance(specify_reseed(tight, RESEED_OPTIONS, "n1"), ReseedSpec)
-    after = with_data_dir(survey, "n3", free=enough - seed_size(survey.node("n1")))
-    assert not isinstance(specify_reseed(after, RESEED_OPTIONS, "n1"), ReseedSpec)
+    assert isinstance(build_reseed_spec(tight, RESEED_OPTIONS, "n1"), ReseedSpec)
+    after = with_data_dir(survey, "n3", free=enough - max_seed_bytes(survey.node("n1")))
+    assert not isinstance(build_reseed_spec(after, RESEED_OPTIONS, "n1"), ReseedSpec)
     pin = RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED)
     half = with_node(after, "n3", keeps=(RunDir("r1", "/k/r1", pin, original=True, work=True, bytes=10**9),))
-    assert isinstance(specify_reseed(half, RESEED_OPTIONS, "n1"), ReseedSpec)
+    assert isinstance(build_reseed_spec(half, RESEED_OPTIONS, "n1"), ReseedSpec)
 
 
 def test_the_survivor_needs_room_for_two_copies() -> None:
     """One of them is booted for a moment."""
     survey = stopped_survey()
-    enough = 2 * seed_size(survey.node("n1")) + WAL_SEGMENT
+    enough = 2 * max_seed_bytes(survey.node("n1")) + WAL_SEGMENT
     for free, good in ((enough, True), (enough - 1, False)):
         assert (
-            isinstance(specify_reseed(with_data_dir(survey, "n1", free=free), RESEED_OPTIONS, "n1"), ReseedSpec) is good
+            isinstance(build_reseed_spec(with_data_dir(survey, "n1", free=free), RESEED_OPTIONS, "n1"), ReseedSpec) is good
         )
 
 
 def test_an_auto_remove_container_refuses_a_reseed_only_if_it_would_be_stopped() -> None:
-    spec = replace(container_spec(stopped_survey().node("n3").containers[0].spec), auto_remove=True)
+    spec = replace(require_container_spec(stopped_survey().node("n3").containers[0].spec), auto_remove=True)
     for policy, good in (("always", False), ("no", True)):
         seen = with_container(stopped_survey(), "n3", spec=spec, state="exited", restart_policy=policy)
-        assert isinstance(specify_reseed(seen, RESEED_OPTIONS, "n1"), ReseedSpec) is good
+        assert isinstance(build_reseed_spec(seen, RESEED_OPTIONS, "n1"), ReseedSpec) is good
 
 
 def test_only_copies_staged_by_a_reseed_count_as_free_space() -> None:
     survey = stopped_survey(3, 1)
     wanted, pin = (
-        seed_size(survey.node("n1")),
+        max_seed_bytes(survey.node("n1")),
         RunManifest("r1", "fake", "n1", "2026-01-01T00:00:00Z", "reset", method=RESEED),
     )
     for method, parts, copies in (
@@ -240,15 +240,15 @@ def test_only_copies_staged_by_a_reseed_count_as_free_space() -> None:
         enough = wanted + WAL_SEGMENT - copies * wanted
         for free, good in ((enough, True), (enough - 1, False)):
             there = with_node(with_data_dir(survey, "n3", free=free), "n3", keeps=(keep,))
-            assert isinstance(specify_reseed(there, RESEED_OPTIONS, "n1"), ReseedSpec) is good
+            assert isinstance(build_reseed_spec(there, RESEED_OPTIONS, "n1"), ReseedSpec) is good
 
 
 def test_the_seed_size_and_the_used_wal_bytes_follow_the_database_and_the_segments() -> None:
     chief = stopped_survey().node("n1")
     assert chief.log is not None and chief.db is not None
-    assert seed_size(chief) == chief.db.size + (16 << 20) + WAL_SEGMENT
-    assert seed_size(replace(chief, db=None)) == (16 << 20) + WAL_SEGMENT
-    assert seed_size(replace(chief, log=None)) == chief.db.size + (16 << 20)
+    assert max_seed_bytes(chief) == chief.db.size + (16 << 20) + WAL_SEGMENT
+    assert max_seed_bytes(replace(chief, db=None)) == (16 << 20) + WAL_SEGMENT
+    assert max_seed_bytes(replace(chief, log=None)) == chief.db.size + (16 << 20)
     end = replace(chief.log.tail, offset=1000)
     for segments, size in ((("0-0.wal",), 1000), (("0-0.wal", "1-9.wal", "2-99.wal"), 2 * WAL_SEGMENT + 1000)):
         assert wal_bytes_used(replace(chief.log, segments=segments, tail=end)) == size
@@ -259,7 +259,7 @@ def test_a_copy_needs_room_for_each_segment() -> None:
     one, two = (
         with_log(stopped_survey(), "n1", segments=("0-0.wal", "1-9.wal")[:count]).node("n1") for count in (1, 2)
     )
-    assert seed_size(two) - seed_size(one) == WAL_SEGMENT
+    assert max_seed_bytes(two) - max_seed_bytes(one) == WAL_SEGMENT
 
 
 def test_a_host_without_a_data_directory_gets_one_like_the_survivors() -> None:
@@ -284,21 +284,21 @@ def test_eight_segments_and_a_received_database_that_is_not_newer_are_accepted()
     db = seen.node("n1").db
     assert db is not None
     assert isinstance(
-        specify_reseed(with_node(seen, "n1", received=(db.consistent_index,)), RESEED_OPTIONS, "n1"), ReseedSpec
+        build_reseed_spec(with_node(seen, "n1", received=(db.consistent_index,)), RESEED_OPTIONS, "n1"), ReseedSpec
     )
 
 
 def test_a_reseed_is_refused_once_the_new_term_would_exceed_the_limit() -> None:
     for more, good in ((0, True), (1, False)):
         known = with_log(stopped_survey(), "n2", hard_state=HardState(HIGHEST_TERM - MARGIN + more, 0, 5))
-        assert isinstance(specify_reseed(known, RESEED_OPTIONS, "n1"), ReseedSpec) is good
+        assert isinstance(build_reseed_spec(known, RESEED_OPTIONS, "n1"), ReseedSpec) is good
 
 
 def test_a_member_that_reports_no_version_has_that_of_its_image() -> None:
     seen = of_version(stopped_survey(), "3.5.16")
     for said, version in (("3.5.30", "3.5.30"), ("", "3.5.16")):
         asked = with_node(seen, "n1", status=replace(status(1), version=said))
-        assert version_of(asked, asked.node("n1")) == version
+        assert etcd_version_of(asked, asked.node("n1")) == version
 
 
 def test_an_untagged_image_takes_its_version_from_the_status_then_the_database_then_the_wal() -> None:
@@ -315,7 +315,7 @@ def test_an_untagged_image_takes_its_version_from_the_status_then_the_database_t
         seen = with_log(seen, "n1", configuration_at_end=replace(own.configuration_at_end, cluster_version=logged))
         for node in seen.nodes:
             seen = with_container(seen, node.name, image="etcd", image_id="sha256:same")
-        refused = specify_reseed(seen, RESEED_OPTIONS, "n1")
+        refused = build_reseed_spec(seen, RESEED_OPTIONS, "n1")
         assert not isinstance(refused, ReseedSpec)
         assert [
             each.reason.rpartition("this version is ")[2] for each in refused if each.code == "version-untried"
@@ -327,22 +327,22 @@ def test_data_on_a_host_with_an_unresponsive_runtime_does_not_refuse_a_reseed() 
     away = {"cli_version": None}
     for spoil in (lambda s, n: with_log(s, n, cluster_id=7), lambda s, n: with_log(s, n, node_id=2)):
         seen = spoil(stopped_survey(4, 1), "n3")  # type: ignore[no-untyped-call]
-        assert not isinstance(specify_reseed(seen, RESEED_OPTIONS, "n1"), ReseedSpec)
-        refused = specify_reseed(with_node(seen, "n3", **away), RESEED_OPTIONS, "n1")
+        assert not isinstance(build_reseed_spec(seen, RESEED_OPTIONS, "n1"), ReseedSpec)
+        refused = build_reseed_spec(with_node(seen, "n3", **away), RESEED_OPTIONS, "n1")
         assert isinstance(refused, ReseedSpec), refused
     both = with_log(with_log(stopped_survey(4, 0), "n3", node_id=2), "n4", node_id=2)
-    refused = specify_reseed(with_node(both, "n4", **away), RESEED_OPTIONS, "n1")
+    refused = build_reseed_spec(with_node(both, "n4", **away), RESEED_OPTIONS, "n1")
     assert not isinstance(refused, ReseedSpec)
     assert [each.host for each in refused if each.code == "same-member"] == ["n2", "n3"]
     anew = with_node(with_log(stopped_survey(), "n2", cluster_id=7, node_id=77, writes=0), "n2", db=None)
-    assert isinstance(specify_reseed(anew, RESEED_OPTIONS, "n1"), ReseedSpec)
+    assert isinstance(build_reseed_spec(anew, RESEED_OPTIONS, "n1"), ReseedSpec)
 
 
 def test_a_container_whose_etcd_command_is_unreadable_is_refused() -> None:
     own = stopped_survey().node("n3").containers[0].config
     assert own is not None
     for config in (None, replace(own, opaque="run.sh")):
-        refused = specify_reseed(
+        refused = build_reseed_spec(
             with_container(stopped_survey(), "n3", config=config, spec_problem="run.sh"), RESEED_OPTIONS, "n1"
         )
         assert not isinstance(refused, ReseedSpec)
@@ -356,7 +356,7 @@ def test_a_member_without_a_name_is_reported_by_its_id() -> None:
     nameless = tuple(replace(member, name="") for member in own.configuration_at_end.members)
     seen = with_database(seen, members=tuple(replace(member, name="") for member in stored.members))
     seen = with_log(seen, "n1", configuration_at_end=replace(own.configuration_at_end, members=nameless))
-    refused = specify_reseed(seen, RESEED_OPTIONS, "n1")
+    refused = build_reseed_spec(seen, RESEED_OPTIONS, "n1")
     assert not isinstance(refused, ReseedSpec)
     assert "disagree about 2," in refused[0].reason
 
@@ -378,32 +378,32 @@ def test_two_hosts_with_swapped_disks_are_refused() -> None:
     made = FakeFleet.broken(3, 0)
     made.databases = True
     made.swap_data("n2", "n3")
-    found = specify_reseed(made.survey(), RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(made.survey(), RESEED_OPTIONS, "n1")
     assert not isinstance(found, ReseedSpec)
     assert {("n2", "wrong-host"), ("n3", "wrong-host")} <= {(each.host, each.code) for each in found}
 
 
 def test_a_missing_certificate_file_is_refused() -> None:
     bad = Certificate("/c.pem", "", "", "", False, (), None, None, faults=(FileFault("/c.pem", "is not there"),))
-    found = specify_reseed(with_node(stopped_survey(), "n2", certificates=(bad,)), RESEED_OPTIONS, "n1")
+    found = build_reseed_spec(with_node(stopped_survey(), "n2", certificates=(bad,)), RESEED_OPTIONS, "n1")
     assert found == (Refusal("n2", "files", "n2: /c.pem is not there"),)
 
 
 def test_an_ordinary_cluster_is_reseeded_on_its_reachable_members() -> None:
     for nodes, wiped, dead in [(1, 0, 0), (2, 1, 0), (3, 2, 0), (3, 1, 1), (5, 2, 1), (5, 4, 0)]:
         survey = stopped_survey(nodes, wiped, dead)
-        gone = frozenset(node.name for node in survey.nodes if not node.accessible)
-        found = specify_reseed(survey, RecoverOptions(gone, method=RESEED), "n1")
+        gone = frozenset(node.name for node in survey.nodes if not node.is_accessible)
+        found = build_reseed_spec(survey, RecoverOptions(gone, method=RESEED), "n1")
         assert isinstance(found, ReseedSpec), found
         assert {heir.host: heir.member.id for heir in found.heirs} == {f"n{n}": n for n in range(1, nodes - dead + 1)}
         assert {seat.id for seat in found.removed} == set(range(nodes - dead + 1, nodes + 1))
         assert found.voters == set(range(1, nodes - dead + 1))
-        assert found.last == found.log.last.index + dead
+        assert found.last_index == found.log.last.index + dead
         for heir in found.heirs:
-            seed = found.seed(heir)
-            assert (seed.node_id, seed.term, seed.end) == (heir.member.id, found.term, found.last)
-        assert found.alone.term == found.term + 1
-        assert set(found.alone.removed) == set(range(2, nodes + 1))
+            seed = found.seed_for(heir)
+            assert (seed.node_id, seed.term, seed.new_last_index) == (heir.member.id, found.term, found.last_index)
+        assert found.single_member_seed.term == found.term + 1
+        assert set(found.single_member_seed.removed) == set(range(2, nodes + 1))
 
 
 def test_a_member_removed_by_an_uncommitted_entry_is_not_reseeded() -> None:
@@ -412,7 +412,7 @@ def test_a_member_removed_by_an_uncommitted_entry_is_not_reseeded() -> None:
     found = survey.node("n1").log
     assert found is not None
     left = with_log(survey, "n1", configuration_at_end=voters_only(found, 1, 2))
-    seeding = specify_reseed(left, RESEED_OPTIONS, "n1")
+    seeding = build_reseed_spec(left, RESEED_OPTIONS, "n1")
     assert isinstance(seeding, ReseedSpec)
     assert (seeding.hosts, seeding.removed) == (("n1", "n2"), ())
 
@@ -423,20 +423,20 @@ def test_an_unreachable_or_dead_member_is_removed() -> None:
         (away, RESEED_OPTIONS),
         (stopped_survey(3, 0), RecoverOptions(frozenset({"n3"}), method=RESEED)),
     ):
-        found = specify_reseed(seen, wish, "n1")
+        found = build_reseed_spec(seen, wish, "n1")
         assert isinstance(found, ReseedSpec)
         assert (found.hosts, [seat.id for seat in found.removed]) == (("n1", "n2"), [3])
-        assert isinstance(specify_reseed(with_log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
+        assert isinstance(build_reseed_spec(with_log(seen, "n3", node_id=2), wish, "n1"), ReseedSpec) is (seen is away)
 
 
 def test_the_new_term_is_far_above_every_known_one() -> None:
     survey = stopped_survey(3, 0)
-    assert new_term(survey) == 2 + MARGIN
+    assert choose_new_term(survey) == 2 + MARGIN
     alone = with_log(survey, "n3", hard_state=HardState(50_000, 0, 5))
-    assert new_term(alone) == 50_000 + MARGIN
-    assert new_term(with_node(survey, "n2", status=status(2, term=60_000))) == 60_000 + MARGIN
-    assert new_term(with_database(survey, term=70_000)) == 70_000 + MARGIN
-    assert new_term(replace(survey, nodes=tuple(NodeFacts(n.host, reachable=False) for n in survey.nodes))) == MARGIN
+    assert choose_new_term(alone) == 50_000 + MARGIN
+    assert choose_new_term(with_node(survey, "n2", status=status(2, term=60_000))) == 60_000 + MARGIN
+    assert choose_new_term(with_database(survey, term=70_000)) == 70_000 + MARGIN
+    assert choose_new_term(replace(survey, nodes=tuple(NodeFacts(n.host, reachable=False) for n in survey.nodes))) == MARGIN
 
 
 # --- the plan ---
@@ -457,7 +457,7 @@ def test_a_host_without_a_container_gets_one_built_from_the_survivors() -> None:
     plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="")
     assert plan.method is not None and (plan.method.name, plan.joins) == ("reseed", ())
     [new] = [step for step in plan.steps if isinstance(step, StartNew)]
-    config = EtcdConfig.of(new.spec)
+    config = EtcdConfig.from_spec(new.spec)
     assert (new.node, new.name, new.restart_policy) == ("n3", "etcd", "always")
     assert (config.name, config.advertise_peer_urls) == ("etcd-n3", (f"https://{address(3)}:2380",))
     assert (config.given["initial-cluster-state"], len(config.initial_cluster)) == ("existing", 3)
@@ -488,13 +488,13 @@ def test_every_reseed_step_has_a_description_and_a_timeout_unless_it_copies_or_b
     assert {BootSeed, SeedData, ProveSeed, AdoptSeed, StartOriginal} <= kinds
     for step in plan.steps:
         told = step.explain(Containers())
-        assert told.title and name_of(step)
-        assert isinstance(step, SeedData | BootSeed | BumpSeed) or limit_of(step, survey.fleet), name_of(step)
+        assert told.title and step_display_name(step)
+        assert isinstance(step, SeedData | BootSeed | BumpSeed) or step_time_limit(step, survey.fleet), step_display_name(step)
         if isinstance(step, SeedData | BootSeed):
             assert "5" in " ".join(told.commands)
         if isinstance(step, BootSeed):
-            spec = container_spec(step.spec)
-            assert not has_force(spec)
+            spec = require_container_spec(step.spec)
+            assert not has_force_new_cluster(spec)
             assert (spec.network, spec.restart) == ("none", "")
     document = plan_document(survey, diagnose(survey, wish), plan)
     assert (document["method"], document["method_why"]) == (RESEED, "requested with --method")
@@ -514,9 +514,9 @@ def test_a_sole_remaining_member_starts_on_the_booted_data_itself(dead: int) -> 
         RecoverOptions(frozenset({"n2", "n3"} if dead == 2 else {"n3"}), method=RESEED),
     )
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
-    [step] = [step for step in plan.stage("seed").steps if isinstance(step, BootSeed)]
+    [step] = [step for step in plan.find_stage("seed").steps if isinstance(step, BootSeed)]
     assert step.itself is (dead == 2)
-    assert ("--snapshot-count=1" in " ".join(container_spec(step.spec).command or ())) is step.itself
+    assert ("--snapshot-count=1" in " ".join(require_container_spec(step.spec).command or ())) is step.itself
     assert ("copy" in step.explain(Containers()).title) is not step.itself
 
 
@@ -525,11 +525,11 @@ def test_a_higher_term_from_failed_elections_does_not_change_the_confirmed_plan(
     wish = replace(RESEED_OPTIONS, survivor="n1")
     later = with_log(before, "n2", hard_state=HardState(9, 2, 20))
     plans = [make_plan(each, diagnose(each, wish), wish, run="r1", started="") for each in (before, later)]
-    assert new_term(before) != new_term(later)
+    assert choose_new_term(before) != choose_new_term(later)
     assert {"SeedData on n1 as 1, without nobody", "BootSeed on n1 as 1, without 2, 3"} <= set(
-        basis(before, plans[0]).values()
+        build_fingerprint_basis(before, plans[0]).values()
     )
-    assert differences(basis(before, plans[0]), basis(later, plans[1])) == ()
+    assert describe_basis_changes(build_fingerprint_basis(before, plans[0]), build_fingerprint_basis(later, plans[1])) == ()
 
 
 @pytest.mark.parametrize(("network", "told"), [("demo_default", True), ("host", False), ("bridge", False)])
@@ -543,7 +543,7 @@ def test_a_user_defined_container_network_is_named_in_a_note(network: str, told:
 def test_reordered_or_missing_stages_break_an_invariant() -> None:
     survey = stopped_survey(3, 2)
     plan = make_plan(survey, diagnose(survey, RESEED_OPTIONS), RESEED_OPTIONS, run="r1", started="")
-    check_plan(survey.fleet, plan)
+    check_plan_invariants(survey.fleet, plan)
     order = [part.name for part in plan.stages]
     assert order == ["fence", "keep", "bump", "seed", "adopt-first", "adopt", "start", "quorum"]
     for first, second in [
@@ -557,32 +557,32 @@ def test_reordered_or_missing_stages_break_an_invariant() -> None:
         one, other = order.index(first), order.index(second)
         parts[one], parts[other] = parts[other], parts[one]
         with pytest.raises(FleetRecoverError, match="invariant broken"):
-            check_reseed(survey.fleet, parts)
+            check_reseed_invariants(survey.fleet, parts)
     for name in ("adopt", "start"):
         with pytest.raises(FleetRecoverError, match="different data than the rest"):
-            check_reseed(survey.fleet, [part for part in plan.stages if part.name != name])
-    keep, seed = plan.stage("keep"), plan.stage("seed")
+            check_reseed_invariants(survey.fleet, [part for part in plan.stages if part.name != name])
+    keep, seed = plan.find_stage("keep"), plan.find_stage("seed")
     assert keep is not None and seed is not None
     with pytest.raises(FleetRecoverError, match="touched after another was started"):
-        check_reseed(survey.fleet, [*plan.stages[:-1], keep, plan.stages[-1]])
+        check_reseed_invariants(survey.fleet, [*plan.stages[:-1], keep, plan.stages[-1]])
     proven = next(lane for lane in seed.lanes if len(lane) > 1)
-    early = stage("seed", "", [lane[::-1] if lane is proven else lane for lane in seed.lanes])
+    early = build_stage("seed", "", [lane[::-1] if lane is proven else lane for lane in seed.lanes])
     assert early is not None
     with pytest.raises(FleetRecoverError, match="verified before it is staged"):
-        check_reseed(survey.fleet, [early if part.name == "seed" else part for part in plan.stages])
-    unproven = stage("seed", "", [[step for step in lane if not isinstance(step, ProveSeed)] for lane in seed.lanes])
+        check_reseed_invariants(survey.fleet, [early if part.name == "seed" else part for part in plan.stages])
+    unproven = build_stage("seed", "", [[step for step in lane if not isinstance(step, ProveSeed)] for lane in seed.lanes])
     assert unproven is not None
     with pytest.raises(FleetRecoverError, match="would get data that was not verified"):
-        check_reseed(survey.fleet, [unproven if part.name == "seed" else part for part in plan.stages])
-    half = stage("seed", "", seed.lanes[:2])
+        check_reseed_invariants(survey.fleet, [unproven if part.name == "seed" else part for part in plan.stages])
+    half = build_stage("seed", "", seed.lanes[:2])
     assert half is not None
     with pytest.raises(FleetRecoverError, match="invariant broken"):
-        check_reseed(survey.fleet, [half if part.name == "seed" else part for part in plan.stages])
+        check_reseed_invariants(survey.fleet, [half if part.name == "seed" else part for part in plan.stages])
 
 
 def replaced(plan: Plan, name: str, *lanes: Sequence[Step]) -> list[Stage]:
     """The stages, in one of which other lanes stand."""
-    other = stage(name, "", lanes)
+    other = build_stage(name, "", lanes)
     assert other is not None
     return [other if part.name == name else part for part in plan.stages]
 
@@ -590,14 +590,14 @@ def replaced(plan: Plan, name: str, *lanes: Sequence[Step]) -> list[Stage]:
 def test_misplaced_or_unsafe_steps_within_a_lane_break_an_invariant() -> None:
     survey = stopped_survey(3, 2)
     plan = make_plan(survey, diagnose(survey, RESEED_OPTIONS), RESEED_OPTIONS, run="r1", started="")
-    seed, first = plan.stage("seed"), plan.stage("adopt-first")
+    seed, first = plan.find_stage("seed"), plan.find_stage("adopt-first")
     assert seed is not None and first is not None
     [boot, made, ask], *others = seed.lanes
     assert isinstance(boot, BootSeed) and isinstance(ask, ProveSeed)
 
     def broken(stages: Sequence[Stage], match: str) -> None:
         with pytest.raises(FleetRecoverError, match=match):
-            check_reseed(survey.fleet, stages)
+            check_reseed_invariants(survey.fleet, stages)
 
     broken(replaced(plan, "seed", [boot, ask, made], *others), "verified before it is staged")
     broken(replaced(plan, "seed", [made, ask], *others), "verified before it is staged")
@@ -605,7 +605,7 @@ def test_misplaced_or_unsafe_steps_within_a_lane_break_an_invariant() -> None:
     broken(late, "staged after another's was installed")
     stranger = replace(first.steps[0], node="n9")
     broken(replaced(plan, "adopt-first", [*first.steps, stranger]), "n9 would get data that was not verified")
-    own = container_spec(boot.spec)
+    own = require_container_spec(boot.spec)
     for spec in (replace(own, network="host"), replace(own, command=(*(own.command or ()), "--force-new-cluster"))):
         broken(replaced(plan, "seed", [replace(boot, spec=spec), made, ask], *others), "force-new-cluster|network")
 
@@ -613,26 +613,26 @@ def test_misplaced_or_unsafe_steps_within_a_lane_break_an_invariant() -> None:
 def test_writable_first_needs_a_quorum_and_the_same_data_for_later_members() -> None:
     survey, wish = stopped_survey(5, 3), replace(RESEED_OPTIONS, writable_first=True)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
-    check_plan(survey.fleet, plan)
-    follow = plan.stage("follow")
+    check_plan_invariants(survey.fleet, plan)
+    follow = plan.find_stage("follow")
     assert follow is not None
     one, other = follow.lanes
     assert [type(step) for step in one] == [SeedData, AdoptSeed, StartOriginal]
     for lanes in ([one[1:], other], [[*one[:1], *one[2:]], other], [one, other, one[2:]]):
         with pytest.raises(FleetRecoverError, match="n4 would start later with different data than the rest"):
-            check_reseed(survey.fleet, replaced(plan, "follow", *lanes))
-    started = plan.stage("start")
+            check_reseed_invariants(survey.fleet, replaced(plan, "follow", *lanes))
+    started = plan.find_stage("start")
     assert started is not None
     twice = [replace(step, node=started.steps[0].node) for step in one]
     with pytest.raises(FleetRecoverError, match=f"{started.steps[0].node} would start later with different data"):
-        check_reseed(survey.fleet, replaced(plan, "follow", twice, other))
+        check_reseed_invariants(survey.fleet, replaced(plan, "follow", twice, other))
     fewer = [
         made
         for part in plan.stages
-        if (made := stage(part.name, "", [lane for lane in part.lanes if lane[0].node != "n3"])) is not None
+        if (made := build_stage(part.name, "", [lane for lane in part.lanes if lane[0].node != "n3"])) is not None
     ]
     with pytest.raises(FleetRecoverError, match="fewer than a quorum would be started"):
-        check_reseed(survey.fleet, fewer)
+        check_reseed_invariants(survey.fleet, fewer)
 
 
 def test_writable_first_starts_a_quorum_of_voters_and_no_learner() -> None:
@@ -643,7 +643,7 @@ def test_writable_first_starts_a_quorum_of_voters_and_no_learner() -> None:
     learning = replace(found.configuration_at_end, voters=frozenset({1, 3, 4}), learners=frozenset({2}))
     survey = with_log(survey, "n1", configuration=learning, configuration_at_end=learning)
     plan = make_plan(survey, diagnose(survey, wish), wish, run="r1", started="")
-    started, follow = plan.stage("start"), plan.stage("follow")
+    started, follow = plan.find_stage("start"), plan.find_stage("follow")
     assert started is not None and follow is not None
     assert [step.node for step in started.steps] == ["n1", "n3"]
     assert {step.node for step in follow.steps} == {"n2", "n4"}
@@ -654,15 +654,15 @@ def test_an_equal_wal_and_a_shorter_wal_have_different_exclusion_codes() -> None
     same = with_node(survey, "n2", log=replace(make_log(2, 3, 19)))
     wish = replace(RESEED_OPTIONS, survivor="n1")
     plan = make_plan(same, diagnose(same, wish), wish, run="r1", started="")
-    told = {each.host: each.code for each in excluded(same, diagnose(same, wish), plan)}
+    told = {each.host: each.code for each in explain_excluded_hosts(same, diagnose(same, wish), plan)}
     assert told == {"n2": "equal-log", "n3": "shorter-log"}
-    goes_on = excluded(same, diagnose(same, wish), replace(plan, resumed=True))
+    goes_on = explain_excluded_hosts(same, diagnose(same, wish), replace(plan, resumed=True))
     assert {each.code for each in goes_on} == {"run-has-chosen"}
 
 
 def test_one_image_is_one_version_whatever_its_tags_say() -> None:
     assert isinstance(
-        specify_reseed(with_container(stopped_survey(3, 2), "n2", image="etcd:latest"), RESEED_OPTIONS, "n1"),
+        build_reseed_spec(with_container(stopped_survey(3, 2), "n2", image="etcd:latest"), RESEED_OPTIONS, "n1"),
         ReseedSpec,
     )
 
@@ -694,11 +694,11 @@ def test_hosts_that_were_no_members_are_announced(hosts: int, who: list[str]) ->
 def test_reseeding_a_member_of_the_started_quorum_again_breaks_an_invariant() -> None:
     survey = stopped_survey(5, 3)
     plan = plan_for_survey(survey, replace(RESEED_OPTIONS, writable_first=True))
-    follow = plan.stage("follow")
+    follow = plan.find_stage("follow")
     assert follow is not None
     twice = [replace(step, node="n3") for step in follow.lanes[0]]
     with pytest.raises(FleetRecoverError, match="n3 would start later with different data"):
-        check_plan(survey.fleet, replace(plan, stages=tuple(replaced(plan, "follow", twice))))
+        check_plan_invariants(survey.fleet, replace(plan, stages=tuple(replaced(plan, "follow", twice))))
 
 
 @pytest.mark.parametrize("version", ["3.5.0", "3.5.1", "3.5.2", "3.5.3", "3.5.21"])

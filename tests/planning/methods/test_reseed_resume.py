@@ -19,9 +19,9 @@ from fleetrecover.facts import RESEED, NodeFacts, Proof, RunManifest
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.join import joins_as_learner
 from fleetrecover.planning.methods.estimates import TimeEstimates
-from fleetrecover.planning.methods.reseed import has_seeded_data, resume_stages
-from fleetrecover.planning.methods.reseed_preflight import Refusal, specify_reseed
-from fleetrecover.planning.methods.selection import method_of
+from fleetrecover.planning.methods.reseed import has_seeded_data, resume_reseed_stages
+from fleetrecover.planning.methods.reseed_preflight import Refusal, build_reseed_spec
+from fleetrecover.planning.methods.selection import choose_reseed_or_reset
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, OpenRun as OpenStep, SeedData, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
@@ -129,7 +129,7 @@ def test_every_reachable_host_gets_the_survivors_wal_under_its_own_member_id(nod
 def test_data_counts_as_seeded_only_if_installed_with_the_new_term_and_the_members_id() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    ctx = PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
+    ctx = PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
     second, seat = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
     assert second.log is not None and second.data is not None
     made = replace(second, log=replace(second.log, hard_state=replace(second.log.hard_state, term=9)))
@@ -150,7 +150,7 @@ def test_a_run_resumes_with_its_method_and_refuses_another_once_data_was_moved()
     plain = replace(wish, method="auto")
     _, plan = planned(fleet, wish)
     assert plan is not None
-    fence = plan.stage("fence")
+    fence = plan.find_stage("fence")
     assert fence is not None
     fleet.do(fence.steps)
     for word in (plain, wish):
@@ -159,7 +159,7 @@ def test_a_run_resumes_with_its_method_and_refuses_another_once_data_was_moved()
     _, other = planned(fleet, replace(wish, method="reset"))
     assert other is not None and other.method is not None and other.method.name == "reset"
     _, plan = planned(fleet, wish)
-    keep = plan.stage("keep") if plan else None
+    keep = plan.find_stage("keep") if plan else None
     assert keep is not None
     fleet.do(keep.steps)
     with pytest.raises(Refused, match="uses reseed and has already moved data"):
@@ -183,34 +183,34 @@ def test_auto_chooses_a_reseed_or_else_a_reset_with_the_reason() -> None:
 
 def test_a_reseed_that_has_moved_no_data_becomes_a_reset_if_it_is_refused() -> None:
     begun = ActiveRun("r1", "n1", "reset", False, ("n1",), "2026-01-01T00:00:00Z", (), method=RESEED)
-    assert method_of(RecoverOptions(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
+    assert choose_reseed_or_reset(RecoverOptions(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
 
 
 def test_once_data_was_moved_the_method_never_changes() -> None:
-    found = specify_reseed(broken(3, 2, 0, "3.4.23")[0].survey(), RecoverOptions(), "n1")
+    found = build_reseed_spec(broken(3, 2, 0, "3.4.23")[0].survey(), RecoverOptions(), "n1")
     large = TimeEstimates(10**10, 3)
     for pinned in (False, True):
         begun = ActiveRun("r1", "n1", "reset", pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reset")
         if pinned:
             assert (
-                method_of(RecoverOptions(), begun, found).name
-                == method_of(RecoverOptions(method="reset"), begun, found).name
+                choose_reseed_or_reset(RecoverOptions(), begun, found).name
+                == choose_reseed_or_reset(RecoverOptions(method="reset"), begun, found).name
                 == "reset"
             )
             with pytest.raises(Refused, match="cannot switch to reseed: run r1 uses reset and has already moved data"):
-                method_of(RecoverOptions(method=RESEED), begun, found)
+                choose_reseed_or_reset(RecoverOptions(method=RESEED), begun, found)
         else:
-            assert method_of(RecoverOptions(method=RESEED), begun, found, large).name == RESEED
-            assert method_of(RecoverOptions(), begun, found, large).name == "reset", (
+            assert choose_reseed_or_reset(RecoverOptions(method=RESEED), begun, found, large).name == RESEED
+            assert choose_reseed_or_reset(RecoverOptions(), begun, found, large).name == "reset", (
                 "what a reset has begun is no reseed"
             )
-            assert method_of(RecoverOptions(), replace(begun, method=RESEED), found, large).name == RESEED
+            assert choose_reseed_or_reset(RecoverOptions(), replace(begun, method=RESEED), found, large).name == RESEED
 
 
 def test_joining_an_etcd_of_unknown_version_is_refused() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    ctx = PlanContext.of(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
+    ctx = PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
     chief = replace(seen.nodes[0], log=None, db=None, status=None, containers=())
     with pytest.raises(Refused, match="cannot read the etcd version from its database or image"):
         joins_as_learner(ctx, chief)
@@ -219,19 +219,19 @@ def test_joining_an_etcd_of_unknown_version_is_refused() -> None:
 def test_auto_chooses_a_reset_for_a_large_database_or_wal() -> None:
     """A reseed sends the database and the WAL to every host before any member serves."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    found = specify_reseed(fleet.survey(), wish, "n1")
+    found = build_reseed_spec(fleet.survey(), wish, "n1")
     small, large = TimeEstimates(50_000_000, 3), TimeEstimates(200_000_000, 3, direct=2)
-    assert [method_of(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
+    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
     short, long = (TimeEstimates(50_000_000, 3, log) for log in (10_000_000, 150_000_000))
-    assert [method_of(RecoverOptions(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
+    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
     for asked in (RecoverOptions(method=RESEED), RecoverOptions(writable_first=True)):
-        assert method_of(asked, None, found, large).name == "reseed"
+        assert choose_reseed_or_reset(asked, None, found, large).name == "reseed"
     # where it cannot be reseeded the survivor alone serves first
     assert (
-        method_of(RecoverOptions(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)).name
+        choose_reseed_or_reset(RecoverOptions(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)).name
         == "reset"
     )
-    assert method_of(RecoverOptions(work_dir="/mnt"), None, found).name == "reset"
+    assert choose_reseed_or_reset(RecoverOptions(work_dir="/mnt"), None, found).name == "reset"
 
 
 def test_a_reseed_finishes_when_a_host_dies_after_the_survivors_data_is_installed() -> None:
@@ -251,7 +251,7 @@ def test_a_member_that_lost_its_new_data_joins_later_instead_of_starting_empty()
     fleet.node("n3").data = None
     _, plan = planned(fleet, wish)
     assert plan is not None
-    start = plan.stage("start")
+    start = plan.find_stage("start")
     assert start is not None and {step.node for step in start.steps} == {"n1", "n2"}
     assert plan.joins == ("n3",)
 
@@ -261,7 +261,7 @@ def test_a_member_running_on_its_new_data_is_not_fenced_again() -> None:
     fleet, wish = broken(3, 2, 0, "3.4.23")
     run_stages(fleet, wish, "fence", "keep", "bump", "seed", "adopt-first", "adopt")
     _, plan = planned(fleet, wish)
-    start = plan.stage("start") if plan else None
+    start = plan.find_stage("start") if plan else None
     assert start is not None
     fleet.do([step for step in start.steps if step.node == "n2"])
     _, plan = planned(fleet, wish)
@@ -284,8 +284,8 @@ def test_a_host_lost_or_declared_dead_during_a_reseed_is_left_out_with_the_reaso
             third = replace(seen.node("n3"), cli_version=None)
             seen = replace(seen, nodes=(*seen.nodes[:2], third))
         given = replace(wish, dead=frozenset(wish_more))
-        ctx = PlanContext.of(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), options=given)
-        stages, later = resume_stages(replace(ctx, survivor="n1"))
+        ctx = PlanContext.from_diagnosis(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), options=given)
+        stages, later = resume_reseed_stages(replace(ctx, survivor="n1"))
         touched = {step.node for part in stages if part is not None for step in part.steps}
         assert (touched - {"n3"}, later, ctx.left_out) == ({"n1", "n2"}, [], {"n3": why})
         assert not [
@@ -329,7 +329,7 @@ def test_the_method_is_recorded_in_the_run_manifest_on_every_host() -> None:
     assert plan is not None
     for step in all_steps(plan):
         fleet.do([step])
-    pins = [keep.pin for node in fleet.nodes for keep in node.keeps.values()]
+    pins = [keep.manifest for node in fleet.nodes for keep in node.keeps.values()]
     assert len(pins) == 3
     assert all(isinstance(pin, RunManifest) and (pin.method, pin.kind) == (RESEED, "reset") for pin in pins)
 
@@ -337,14 +337,14 @@ def test_the_method_is_recorded_in_the_run_manifest_on_every_host() -> None:
 def test_k3s_servers_are_only_reseeded_and_never_reset() -> None:
     """k3s cannot start as a learner, so a reset member would wait for votes that never come."""
     fleet, wish = broken(3, 2, 0, "3.4.23")
-    found = specify_reseed(fleet.survey(), wish, "n1")
-    assert method_of(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
-    assert method_of(RecoverOptions(method="reseed"), None, found, within="k3s").why == "requested with --method"
+    found = build_reseed_spec(fleet.survey(), wish, "n1")
+    assert choose_reseed_or_reset(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
+    assert choose_reseed_or_reset(RecoverOptions(method="reseed"), None, found, distribution="k3s").why == "requested with --method"
     for wish in (RecoverOptions(method="reset"), RecoverOptions(work_dir="/mnt")):
         with pytest.raises(Refused, match=r"a reset cannot add members to k3s.*nothing was changed"):
-            method_of(wish, None, found, within="k3s")
+            choose_reseed_or_reset(wish, None, found, distribution="k3s")
     with pytest.raises(Refused, match=r"cannot reseed.*n1 carries it; nothing was changed"):
-        method_of(RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), within="k3s")
+        choose_reseed_or_reset(RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), distribution="k3s")
 
 
 def test_planning_a_reset_of_a_k3s_survivor_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:

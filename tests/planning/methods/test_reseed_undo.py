@@ -34,7 +34,7 @@ def test_a_reseed_stopped_after_any_step_is_undone_and_can_be_recovered_by_eithe
         tried += 1
         put_back(stopped)
         assert picture(stopped) == before
-        assert u.make_undo(stopped.survey(), RUN).stages == ()
+        assert u.make_undo_plan(stopped.survey(), RUN).stages == ()
         for method in (RESEED, "reset"):
             anew = stopped.copy()
             word = RecoverOptions(wish.dead, method=method)

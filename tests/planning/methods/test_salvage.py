@@ -7,13 +7,13 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.damage import with_outliers
+from fleetrecover.diagnosis.rules.damage import mark_hash_outliers
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.facts import AWAITS_QUORUM, RESET, DataCheck, Problem
-from fleetrecover.flows.observe import planned
-from fleetrecover.report.data_loss import data_loss
+from fleetrecover.flows.observe import plan_from_diagnosis
+from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import members
@@ -47,7 +47,7 @@ def running(survey, name, started, kind="format"):
 
 def plan_of(survey, **options):
     wish = RecoverOptions(**options)
-    return planned(survey, diagnose(survey, wish), wish, RUN)[2]
+    return plan_from_diagnosis(survey, diagnose(survey, wish), wish, RUN)[2]
 
 
 def steps_of(plan, kind):
@@ -128,7 +128,7 @@ def under_the_alarm(*hashes, survivor=None):
         node.container = replace(node.container, state="running")
     survey = fleet.survey()
     survey = replace(survey, nodes=tuple(replace(node, alarms=("CORRUPT 0",)) for node in survey.nodes))
-    return with_outliers(survey, Hashes(30, dict(zip(("n1", "n2", "n3"), hashes, strict=True))), survivor)
+    return mark_hash_outliers(survey, Hashes(30, dict(zip(("n1", "n2", "n3"), hashes, strict=True))), survivor)
 
 
 def test_the_member_whose_hash_differs_is_replaced_even_if_it_is_the_leader():
@@ -159,7 +159,7 @@ def test_members_that_differ_from_the_survivor_vote_until_they_are_removed(other
     plan = plan_of(survey, survivor="n3")
     order = [(type(step), step.node) for step in steps_of(plan, s.Fence | s.RemoveMember | s.DisarmAlarm)]
     assert order == [*[(s.RemoveMember, "n3")] * 2, (s.Fence, "n1"), (s.Fence, "n2"), (s.DisarmAlarm, "n3")]
-    assert "only on n1, n2 is discarded" in data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
+    assert "only on n1, n2 is discarded" in describe_data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
 
 
 def test_advice_repeats_the_survivor_that_overrules_a_quorum():
