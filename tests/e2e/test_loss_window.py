@@ -17,7 +17,8 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
-from tests.e2e.tool import ROOT, Tool
+from tests.e2e.runbook import BLOCK, confirmed
+from tests.e2e.tool import Tool
 from tests.etcd.writers import lease
 from tests.harness.faulty import Point
 
@@ -105,10 +106,8 @@ def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet,
     """The first task and the closing `recover` state it. A task that asked again would state it too."""
     lab, tool = fleet(3, etcd)
     lost = lose_writes(lab)
-    [block] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "runbook.md").read_text(), re.DOTALL)
-    confirming = "".join(f'{name}() {{ command {name} "$@" --yes {lab.name}; }}\n' for name in ("fab", "fleetrecover"))
     done = subprocess.run(
-        ["bash", "-ec", confirming + block],
+        ["bash", "-c", confirmed(BLOCK, lab.name)],
         env=tool.environment | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"},
         stdout=subprocess.PIPE,
         stderr=subprocess.STDOUT,

@@ -10,22 +10,18 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.outages import assert_whole
+from tests.e2e.runbook import BLOCK, block_for, confirmed
 from tests.e2e.scenes import lose_two
 from tests.terminal import on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(900)]
 
-ROOT = Path(__file__).parents[2]
-[BLOCK] = re.findall(r"```sh\n(.*?)```", (ROOT / "docs" / "runbook.md").read_text(), re.DOTALL)
 
-
-def type_in(lab, tool, directory, text, options=""):
-    """Run shell text, and stop at its first failure. `options` are added to every task."""
-    confirming = f'fab() {{ command fab "$@" {options} --yes {lab.name}; }}\n'
-    confirming += f'fleetrecover() {{ command fleetrecover "$@" --yes {lab.name}; }}\n'
+def type_in(lab, tool, directory, text):
+    """Run shell text, with `--yes` added to each command that asks."""
     path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
     done = subprocess.run(
-        ["bash", "-ec", confirming + text],
+        ["bash", "-c", confirmed(text, lab.name)],
         env=tool.environment | {"PATH": path},
         cwd=directory,
         stdout=subprocess.PIPE,
@@ -60,8 +56,8 @@ def test_with_dead_hosts_the_hint_repeats_the_task_and_the_block_runs_with_its_o
     options = f"--dead {','.join(dead)}"
     code, said = type_in(lab, tool, tmp_path, BLOCK)
     assert code == 12 and f"`fab fence {options}`" in said, said
-    assert f"`fab diagnose {options}`" in type_in(lab, tool, tmp_path, "command fab diagnose")[1]
-    code, said = type_in(lab, tool, tmp_path, BLOCK, options)
+    assert f"`fab diagnose {options}`" in type_in(lab, tool, tmp_path, "fab diagnose")[1]
+    code, said = type_in(lab, tool, tmp_path, block_for(dead))
     assert code == 10 and f"Recovered: {3 - len(dead)} of 3 members healthy" in said, said
     assert "To let Rancher or RKE rebuild" in said
     assert lab.client().verify(acknowledged, "etcd1").whole
@@ -88,12 +84,21 @@ def test_hosts_without_a_container_are_matched_although_ssh_uses_another_address
     assert_whole(lab, tool, acknowledged)
 
 
-def test_on_a_terminal_the_block_asks_once_and_says_when_a_voter_takes_the_quorum(fleet, tmp_path):
+@pytest.mark.parametrize("dead", [(), ("etcd2", "etcd3"), ("etcd3",)], ids=["all-up", "two-off", "one-off"])
+def test_on_a_terminal_the_block_runs_as_printed_asks_twice_and_keeps_a_fabfile(fleet, tmp_path, dead):
+    """The first task asks, and so does the closing `recover`. On etcd 3.2 the second member joins as a voter."""
     lab, tool = fleet(3, "3.2.21")
     acknowledged = lose_two(lab)
+    if dead:
+        lab.power_off(*dead)
+    own = "from fleetrecover.tasks import *  # the operator's own file\n"
+    (tmp_path / "fabfile.py").write_text(own)
     env = tool.environment | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
-    tasks = BLOCK.rpartition("fleetrecover recover")[0]
-    done = on_terminal(["bash", "-ec", tasks], {"to continue: ": f"{lab.name}\n"}, env=env, cwd=tmp_path)
-    assert (done.code, len(done.asked), done.text.count("takes no writes from now")) == (0, 1, 1)
-    tool.recover(lab.name)
-    assert_whole(lab, tool, acknowledged)
+    done = on_terminal(["bash", "-c", block_for(dead)], {"to continue: ": f"{lab.name}\n"}, env=env, cwd=tmp_path)
+    assert (done.code, len(done.asked)) == (10 if dead else 0, 2), done.text
+    assert f"Recovered: {3 - len(dead)} of 3 members healthy" in done.text
+    assert done.text.count("takes no writes from now") == (len(dead) < 2)
+    assert (tmp_path / "fabfile.py").read_text() == own
+    assert lab.client().verify(acknowledged, "etcd1").whole
+    if not dead:
+        assert_whole(lab, tool, acknowledged)
