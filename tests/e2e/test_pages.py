@@ -180,6 +180,11 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     sources = {
         "init --from HOST": [lab.state.hosts[0].address],
         "init --from root@10.0.0.11": [f"root@{lab.state.hosts[1].address}"],
+        "init --from ops@10.0.0.11": [f"root@{lab.state.hosts[0].address}"],
+        "init --from ops@10.0.0.11 --gateway ops@bastion": [
+            f"root@{lab.state.hosts[0].address}",
+            *("--gateway", f"root@{lab.state.hosts[2].address}"),
+        ],
         "init --from cluster.yml": [str(ROOT / "tests/cases/rke-full/cluster.yml")],
         "init --from inventory/ --group etcd": [str(ansible), "--group", "etcd"],
     }
