@@ -7,7 +7,7 @@ use_directory_urls: false  # so that the pages can be opened from disk
 theme:
   name: material
   font: false  # load no fonts from the network
-  features: [navigation.indexes, navigation.top, search.highlight, content.code.copy, toc.follow]
+  features: [navigation.top, search.highlight, content.code.copy, toc.follow]
   palette:
     - media: "(prefers-color-scheme: light)"
       scheme: default
@@ -40,17 +40,24 @@ plugins:
             Reference: 参考
             Overview: 概览
             Commands: 命令
-            Exit codes: 退出码
-            Errors: 错误
+            Exit codes and errors: 退出码与错误信息
             Findings: 诊断项
-markdown_extensions: [admonition, attr_list, tables, toc: {permalink: true}, pymdownx.highlight, pymdownx.superfences]
+markdown_extensions:
+  - admonition
+  - attr_list
+  - tables
+  - toc:
+      permalink: true
+      slugify: !!python/name:markdown.extensions.toc.slugify_unicode  # so that a link can name a Chinese heading
+  - pymdownx.highlight
+  - pymdownx.superfences
 validation: {links: {anchors: warn, absolute_links: warn, unrecognized_links: warn}, nav: {omitted_files: info}}
 not_in_nav: |
   /reference/
   *.zh.md
 nav:
   - Home: index.md
-  - Outage: [recover.md, outage.md, clients.md, troubleshooting.md, runbook.md, snapshots.md, history.md]
+  - Outage: [recover.md, options.md, troubleshooting.md, clients.md, runbook.md, snapshots.md, history.md]
   - Setup: [install.md, inventory.md, ssh.md]
   - Preparation: [check.md, lab.md]
   - Support: [kubernetes.md, runtimes.md, versions.md]
@@ -58,8 +65,7 @@ nav:
   - Reference:
       - Overview: reference.md
       - Commands: reference/commands/index.md
-      - Exit codes: reference/exit-codes/index.md
-      - Errors: reference/errors/index.md
+      - Exit codes and errors: reference/exit-codes/index.md
       - Findings: reference/findings/index.md
       - limits.md
       - schema/README.md

@@ -1,4 +1,4 @@
-"""Assemble the site: the pages of docs/, plus a generated page for each command, exit code, error and finding.
+"""Assemble the site: the pages of docs/, plus a generated page for each command, exit code and finding.
 
     python scripts/pages.py [DIR]     (out/pages)
 
@@ -42,10 +42,9 @@ WORDS = {
         "options": "Options",
         "examples": "Examples",
         "code": "Exit code",
-        "from": "Raised by",
+        "message": "Message",
         "commands": "Commands",
-        "codes": "Exit codes",
-        "errors": "Errors",
+        "codes": "Exit codes and errors",
         "findings": "Findings",
         "severity": "Severity",
         "name": "Name",
@@ -53,7 +52,9 @@ WORDS = {
         "advice": "The message ends with the next step.",
         "none": "Run `fleetrecover diagnose` to see the message and the affected node.",
         "findings-are": "The findings of `diagnose`, `check` and `verify`, by their code in `--json`.",
-        "errors-are": "Each error ends the command, unless it affects only one node.",
+        "codes-are": "The page of each exit code lists error messages that can come with it, and what to do about them.",
+        "messages-are": "A word in ‹angle brackets› stands for a name or a value. An error that affects only one node "
+        "may not end the command. Where a row has no advice, follow the advice above or on your screen.",
     },
     ".zh": {
         "what": "提示内容",
@@ -62,10 +63,9 @@ WORDS = {
         "options": "选项",
         "examples": "示例",
         "code": "退出码",
-        "from": "来自",
+        "message": "错误信息",
         "commands": "命令",
-        "codes": "退出码",
-        "errors": "错误",
+        "codes": "退出码与错误信息",
         "findings": "诊断项",
         "severity": "级别",
         "name": "名称",
@@ -73,7 +73,9 @@ WORDS = {
         "advice": "提示信息的末尾会给出下一步。",
         "none": "具体内容见提示本身；`fleetrecover diagnose` 会连同节点一起列出。",
         "findings-are": "`diagnose`、`check` 和 `verify` 可能给出的诊断项。代码出现在 `--json` 中。",
-        "errors-are": "程序拒绝执行的每一种方式。除了单个节点的错误，命令都会以相应的退出码结束。",
+        "codes-are": "每个退出码的页面列出了可能随之出现的错误信息及处理方法。",
+        "messages-are": "‹尖括号›中的词代表某个名称或值。只影响一个节点的错误不一定会使命令结束。"
+        "没有给出处理方法的行，请参照上文或屏幕上的建议。",
     },
 }
 
@@ -141,34 +143,6 @@ CODES: dict[int, tuple[tuple[str, str], tuple[str, str]]] = {
     ),
 }
 """Each exit code's meaning and remedy, in English and Chinese."""
-
-
-ERRORS_ZH = {
-    "FleetRecoverError": "所有错误的基类。",
-    "UsageError": "命令或选项用法错误。",
-    "InputError": "清单或其他输入文件有误。",
-    "FormatError": "字节的格式不符合要求。",
-    "Degraded": "多数派仍在，但有成员缺失或异常。",
-    "QuorumLost": "失去多数派。",
-    "Undetermined": "有投票成员下落不明，或者证据自相矛盾。",
-    "Refused": "这样做不安全。未做任何更改。",
-    "Unsupported": "容器或 etcd 的某项设置无法重现；会指出是哪一项。",
-    "StoppedPartWay": "停止之前已有更改；提示会说明已完成的部分和接下来执行什么。",
-    "CheckFailed": "全部执行完毕，但最终检查未通过。",
-    "Held": "该集群被另一个任务占用。",
-    "Interrupted": "被操作者中断。",
-    "RemoteError": "与某个节点之间的问题；会指出是哪一个。",
-    "Unreachable": "无法建立连接，或在发送任何内容之前连接就中断了。",
-    "HostKeyProblem": "主机密钥未知、已改变或已被吊销：绝不连接。",
-    "LoginFailed": "主机没有接受我们的任何密钥。",
-    "SudoFailed": "登录用户的 `sudo -n` 被拒绝。",
-    "CommandFailed": "远程命令返回了意外的退出码。",
-    "OutcomeUnknown": "远程命令可能已执行，也可能没有：超时或连接中断。",
-    "SudoHangs": "`sudo -n` 在给定时间内既没有拒绝，也没有启动任何东西。",
-    "TooMuch": "节点发送的内容超过接收上限，或持续发送的时间过长。",
-    "OddAnswer": "节点有应答，但无法读懂其内容。",
-}
-"""Chinese descriptions of the errors. The English ones are their docstrings."""
 
 
 @dataclass
@@ -244,15 +218,16 @@ def _template_of(template: str) -> list[str]:
     return [template] if re.search("[a-z]", words) else []
 
 
-def raised() -> dict[str, Told]:
-    """By the name of the error."""
-    found: dict[str, Told] = defaultdict(Told)
+def raised() -> dict[int, dict[tuple[str, str], None]]:
+    """Return each error message with its advice, by exit code. The advice is empty unless the source has exactly one."""
+    found: dict[int, dict[tuple[str, str], None]] = defaultdict(dict)
     for called, node, texts in calls():
-        if isinstance(getattr(errors, called, None), type):
-            found[called].messages |= {text: None for each in node.args for text in texts(each)}
-            found[called].advice |= {
-                text: None for each in node.keywords if each.arg == "hint" for text in texts(each.value)
-            }
+        kind = getattr(errors, called, None)
+        if isinstance(kind, type) and issubclass(kind, errors.FleetRecoverError):
+            hints = [text for each in node.keywords if each.arg == "hint" for text in texts(each.value)]
+            advice = hints[0] if len(hints) == 1 else ""
+            for message in (text for each in node.args for text in texts(each)):
+                found[kind.code] |= {(template, advice): None for template in _template_of(message)}
     return found
 
 
@@ -327,44 +302,24 @@ def commands(base: Path) -> None:
 
 
 def exit_codes(base: Path) -> None:
-    """A page for each exit code."""
-    kinds = [
-        kind for kind in vars(errors).values() if isinstance(kind, type) and issubclass(kind, errors.FleetRecoverError)
-    ]
-    for at, ending in enumerate(LANGUAGES):
+    """A page for each exit code, with the error messages that can come with it."""
+    messages = raised()
+    for at, (ending, say) in enumerate(LANGUAGES.items()):
         words = WORDS[ending]
         rows = []
         for code, told in CODES.items():
             what, act = told[at]
             lines = [f"# {words['code']} {code}", "", what, "", f"## {words['do']}", "", act, ""]
-            by = [f"[{kind.__name__}](../errors/{kind.__name__}.md)" for kind in kinds if kind.code == code]
-            write(
-                base, str(code), ending, "\n".join([*lines, *([f"{words['from']}: {', '.join(by)}", ""] if by else [])])
-            )
+            if messages[code]:
+                lines += [f"## {words['what']}", "", words["messages-are"], ""]
+                lines += [f"| {words['message']} | {words['do']} |", "|---|---|"]
+                lines += [
+                    f"| {shown(message, say)} | {shown(advice, say) if advice else ''} |"
+                    for message, advice in sorted(messages[code])
+                ]
+            write(base, str(code), ending, "\n".join([*lines, ""]))
             rows.append((str(code), str(code), what))
-        write(base, "index", ending, table(words, words["codes"], "", rows))
-
-
-def error_pages(base: Path) -> None:
-    """A page for each error."""
-    told = raised()
-    kinds = {
-        name: kind
-        for name, kind in vars(errors).items()
-        if isinstance(kind, type) and issubclass(kind, errors.FleetRecoverError)
-    }
-    for ending, say in LANGUAGES.items():
-        words = WORDS[ending]
-        rows = []
-        for name, kind in kinds.items():
-            what = ERRORS_ZH.get(name, name) if ending else " ".join((kind.__doc__ or "").split("\n\n")[0].split())
-            lines = [f"# {name}", "", what, "", f"{words['code']}: [{kind.code}](../exit-codes/{kind.code}.md)", ""]
-            if told[name].messages:
-                lines += [f"## {words['what']}", "", *items(told[name].messages, say), ""]
-            lines += [f"## {words['do']}", "", *(items(told[name].advice, say) or [words["advice"]]), ""]
-            write(base, name, ending, "\n".join(lines))
-            rows.append((name, name, what))
-        write(base, "index", ending, table(words, words["errors"], words["errors-are"], rows))
+        write(base, "index", ending, table(words, words["codes"], words["codes-are"], rows))
 
 
 def finding_pages(base: Path) -> None:
@@ -393,7 +348,6 @@ def main(target: Path) -> None:
     for name, make in (
         ("commands", commands),
         ("exit-codes", exit_codes),
-        ("errors", error_pages),
         ("findings", finding_pages),
     ):
         make(target / "reference" / name)

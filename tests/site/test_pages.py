@@ -15,6 +15,7 @@ from fleetrecover import errors
 from fleetrecover.cli.manpage import ManualEntry, all_entries
 from fleetrecover.cli.root import program
 from fleetrecover.lab.system import wait_until
+from tests.e2e import runbook
 from tests.report.browser import browser
 from tests.site import outputs
 
@@ -112,36 +113,39 @@ def anchors(text: str) -> set[str]:
 
 def test_every_link_leads_to_a_page(pages: Path) -> None:
     wrong = []
-    for path in sorted(pages.rglob("*.md")):
+    for path in [ROOT / "README.md", ROOT / "README.zh.md", *sorted(pages.rglob("*.md"))]:
         for link in LINK.findall(TEXT.sub("", path.read_text(encoding="utf-8"))):
             name, _, anchor = link.partition("#")
             if "://" in link or link.startswith("mailto:"):
                 continue
             there = (path.parent / name) if name else path
             if not there.exists():
-                wrong.append(f"{path.relative_to(pages)}: {link}")
+                wrong.append(f"{path}: {link}")
             elif anchor and there.suffix == ".md" and anchor not in anchors(there.read_text(encoding="utf-8")):
-                wrong.append(f"{path.relative_to(pages)}: {link}: no such heading")
-    for name in ("README.md", "README.zh.md"):
-        text = (ROOT / name).read_text(encoding="utf-8")
-        wrong += [
-            f"{name}: {link}"
-            for link in LINK.findall(text)
-            if "://" not in link and not (ROOT / link.partition("#")[0]).exists()
-        ]
+                wrong.append(f"{path}: {link}: no such heading")
     assert not wrong, "\n".join(wrong)
 
 
-def test_each_command_code_and_error_has_its_page_in_both_languages(pages: Path) -> None:
+def test_each_command_and_exit_code_has_its_page_in_both_languages(pages: Path) -> None:
     base = pages / "reference"
     kinds = [
         each for each in vars(errors).values() if isinstance(each, type) and issubclass(each, errors.FleetRecoverError)
     ]
     wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in all_entries(program()) if entry.path]
-    wanted += [f"errors/{kind.__name__}" for kind in kinds] + [f"exit-codes/{kind.code}" for kind in kinds]
+    wanted += [f"exit-codes/{kind.code}" for kind in kinds]
     for name in [*wanted, "findings/force-flag", "findings/unaccounted"]:
         for ending in (".md", ".zh.md"):
             assert (base / f"{name}{ending}").exists(), name + ending
+
+
+def test_an_error_is_listed_by_its_message_with_its_advice_under_its_exit_code(pages: Path) -> None:
+    usage = (pages / "reference/exit-codes/2.md").read_text(encoding="utf-8")
+    assert "| unknown task: ‹task› | one of: ‹choices› |" in usage
+    assert "UsageError" not in usage
+
+
+def test_the_chinese_runbook_has_the_blocks_that_the_lab_types() -> None:
+    assert runbook.blocks(ROOT / "docs/runbook.zh.md") == [runbook.BLOCK, runbook.DEAD_BLOCK]
 
 
 @pytest.mark.parametrize("chinese", [page for page in WRITTEN if ".zh." in page.name], ids=lambda page: page.name)
@@ -207,6 +211,9 @@ def test_the_site_is_built_without_a_warning_and_loads_nothing_from_elsewhere() 
         assert not re.findall(
             r"<(?:script|img|iframe)[^>]+src=\"?https?:|<link[^>]+stylesheet[^>]+href=\"?https?:", text
         ), path
+    home = (ROOT / "site/index.html").read_text(encoding="utf-8")
+    menu = re.findall(r'class="md-ellipsis">\s*([^<]+?)\s*<', home)
+    assert {"Commands", "Exit codes and errors", "Findings"} <= set(menu)
     check_in_a_browser(ROOT / "site")
 
 
