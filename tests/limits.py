@@ -12,16 +12,155 @@ from fleetrecover import bounds, limits
 
 HEAD = """# Limits
 
-These are the limits that can end a command, generated from `fleetrecover/limits.py` and `fleetrecover/bounds.py`, which also
-have the internal ones. A larger [`connect_timeout`](ssh.md#slow-and-silent-hosts) lengthens the timeouts for nodes in proportion.
+This page lists the timeouts and size limits that you may run into while you use fleetrecover. The values are taken from
+`fleetrecover/limits.py` and `fleetrecover/bounds.py`, which also contain the limits that matter only internally.
+
+If your nodes are slow, raise [`connect_timeout`](ssh.md#slow-and-silent-hosts) in the inventory, and most timeouts for nodes grow
+by the same factor. On this page, the *workstation* is the machine on which you run fleetrecover. The
+[glossary](reference.md#glossary) explains our other terms.
 """
 SHOWN = {
-    limits: "CONNECT LEAST_SILENCE SESSION AGENT NO_SIGN RECONNECT LOST_HOST SEGMENT HASH STOP_GRACE SHORT_GRACE COPY "
-    "BYTES_A_SECOND LINE S3_SILENCE HEALTHY QUARANTINE TRIAL AT_WORK JOINED MEMBER PROMOTE WATCH PAUSE_SILENCE",
-    bounds: "ANSWER NOISE LOG COMPARED_DATABASE LOSS_NAMES DELETED_KEYS INVENTORY_FILE SOURCE_FILE SAVED_FILE FILE_DEPTH "
-    "FILE_YAML_VALUES",
+    limits: {
+        "CONNECT": (
+            "fleetrecover waits this long for a host to accept the SSH connection and the login. The time that you "
+            "spend typing a password does not count. To change the limit, set `connect_timeout` in the inventory or "
+            "`ConnectTimeout` in your SSH configuration."
+        ),
+        "LEAST_SILENCE": (
+            "fleetrecover waits at least this long for a host before you can declare the host dead, even if "
+            "`ConnectTimeout` in your SSH configuration is shorter."
+        ),
+        "SESSION": (
+            "After a host has accepted the login, a shell must start within this time. The limit is generous because "
+            "PAM and sudo may have to wait for logind, DNS or LDAP."
+        ),
+        "AGENT": (
+            "Your SSH agent must answer each request within this time, which lets you touch a hardware key or confirm "
+            "the use of a key."
+        ),
+        "NO_SIGN": "If a host answers no SSH keepalive for this long, fleetrecover treats the connection as lost.",
+        "RECONNECT": (
+            "If a host becomes unreachable during a recovery or restore, fleetrecover waits this long for it to "
+            "return, which is enough for a reboot."
+        ),
+        "LOST_HOST": (
+            "If a host becomes unreachable while the cluster accepts no writes, and the recovery can safely continue "
+            "without that host, fleetrecover waits only this long for it."
+        ),
+        "SEGMENT": (
+            "Downloading one file of etcd's write-ahead log (WAL) may take this long. Such a file usually has 64 MB, "
+            "and the limit allows for a slow network."
+        ),
+        "HASH": (
+            "etcd gets this long to compute a hash of a member's database with `hashkv`. That is enough to read a "
+            "database of 8 GB at 4.5 MB a second."
+        ),
+        "STOP_GRACE": (
+            "When fleetrecover stops etcd, it sends SIGTERM and waits this long before it sends SIGKILL, so that etcd "
+            "can save its data and hand over leadership."
+        ),
+        "SHORT_GRACE": (
+            "If a member has no leader, or the whole cluster is being stopped, fleetrecover "
+            "[usually](how-it-works.md#stopping-etcd) waits only this long between SIGTERM and SIGKILL. A clean "
+            "shutdown could otherwise spend minutes waiting for clients and dead peers."
+        ),
+        "COPY": (
+            "Copying a whole data directory on a node may take this long. That is enough for 100 GB at 14 MB a second."
+        ),
+        "BYTES_A_SECOND": (
+            "fleetrecover assumes that a node's disk is at least this fast. The timeout for reading or writing a file "
+            "is the time that the file takes at this speed, plus a minute or two."
+        ),
+        "LINE": (
+            "fleetrecover assumes that the network between a node and the workstation is at least this fast, and "
+            "calculates the timeouts for transfers from this speed. The value is low enough for a VPN."
+        ),
+        "S3_SILENCE": "If the S3 server sends nothing for this long during a request, that attempt fails.",
+        "HEALTHY": (
+            "After fleetrecover starts a member, the member must answer a linearizable read within this time. That is "
+            "enough to elect a leader and to replay several gigabytes of WAL."
+        ),
+        "QUARANTINE": (
+            "fleetrecover tests a copy of the data in a temporary etcd that has no network access. That temporary "
+            "etcd must respond within this time."
+        ),
+        "TRIAL": (
+            "Before a restore, fleetrecover tests the snapshot in a temporary etcd. That temporary etcd must load the "
+            "snapshot and respond within this time."
+        ),
+        "AT_WORK": (
+            "If etcd has not responded by the end of a wait for it to start, fleetrecover watches its process for "
+            "this long. If etcd is still busy loading data, fleetrecover keeps waiting, for up to one second per "
+            "megabyte of data."
+        ),
+        "JOINED": "A member that is being added to the cluster must start and create its WAL within this time.",
+        "MEMBER": (
+            "fleetrecover keeps retrying a membership change for this long, because etcd refuses such changes for "
+            "about 5 seconds after a member has joined. Before each retry, it checks whether the previous attempt "
+            "took effect."
+        ),
+        "PROMOTE": (
+            "fleetrecover keeps trying to promote a learner for this long. etcd refuses the promotion until the "
+            "learner has caught up, which can take a long time with a large database."
+        ),
+        "WATCH": (
+            "If another fleetrecover command has locked the nodes, fleetrecover watches that lock for this long. If "
+            "the other command does not renew the lock in that time, fleetrecover assumes that the command has died."
+        ),
+        "PAUSE_SILENCE": (
+            "`undelete` sometimes [pauses Kubernetes' controller manager](history.md#the-pause). If a host hears "
+            "nothing from `undelete` for this long, the host starts its controller manager again by itself."
+        ),
+    },
+    bounds: {
+        "ANSWER": (
+            "Most commands that fleetrecover runs on a node may print this much to stdout, and this much to stderr. "
+            "For comparison, `docker inspect` prints about 3 MB for a hundred containers."
+        ),
+        "NOISE": (
+            "Your login shell on a node may print this much text, such as a message of the day, before fleetrecover's "
+            "commands start. The limit applies to stdout and stderr separately."
+        ),
+        "LOG": (
+            "fleetrecover reads at most this much of one member's WAL. That is enough for 100,000 entries of 160 kB "
+            "each since etcd's last Raft snapshot."
+        ),
+        "COMPARED_DATABASE": (
+            "To list the objects that you would lose, fleetrecover downloads the database of a stopped member, but "
+            "only if the database is no larger than this. The limit equals etcd's default quota."
+        ),
+        "LOSS_NAMES": (
+            "When fleetrecover lists the objects that you would lose, it names at most this many, and only counts the "
+            "rest."
+        ),
+        "DELETED_KEYS": (
+            "`history` lists at most this many deleted keys, starting with the most recent. One `undelete` command "
+            "brings back at most this many keys."
+        ),
+        "INVENTORY_FILE": (
+            "An inventory file may have at most this many bytes. For comparison, an inventory with 200 hosts has "
+            "about 20 kB."
+        ),
+        "SOURCE_FILE": (
+            "An RKE or Ansible file that you give to `init --from` may be at most this large. The same limit applies "
+            "to each SSH configuration file."
+        ),
+        "SAVED_FILE": (
+            "A plan saved with `plan -o`, a file saved with `survey --save`, or fleetrecover's journal of one "
+            "recovery may be at most this large."
+        ),
+        "JSON": "A JSON document from a node, or a file that you give to `--like`, may be at most this large.",
+        "FILE_DEPTH": (
+            "A TOML, YAML or JSON file may have at most this many levels of nesting. YAML aliases are expanded before "
+            "the levels are counted."
+        ),
+        "FILE_YAML_VALUES": (
+            "A YAML file may contain at most this many values after its aliases are expanded. A long string counts as "
+            "one value for every 64 characters."
+        ),
+    },
 }
-"""The limits that a user can meet."""
+"""The limits that a user can meet, each with what it means for that user. The values come from the code."""
 UNITS = {1 << 30: "GiB", 1 << 20: "MiB"}
 OTHER_UNITS = {
     "VERIFY_LOOKS": "looks",
@@ -84,13 +223,13 @@ def told(name: str, value: object, module: ModuleType) -> str:
 def page() -> str:
     """The whole page."""
     parts, section = [HEAD], ""
-    for module, names in SHOWN.items():
+    for module, meanings in SHOWN.items():
         known = {row.name: row for row in rows(module)}
-        for row in (known[name] for name in names.split()):
+        for row in (known[name] for name in meanings):
             if row.section != section:
                 section = row.section
-                parts.append(f"\n## {section[0].upper()}{section[1:]}\n\n| Limit | Applies to |\n|---|---|\n")
-            parts.append(f"| {row.value} | {row.reason} |\n")
+                parts.append(f"\n## {section[0].upper()}{section[1:]}\n\n| Limit | What it means |\n|---|---|\n")
+            parts.append(f"| {row.value} | {meanings[row.name]} |\n")
     return "".join(parts)
 
 
