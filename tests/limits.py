@@ -137,6 +137,7 @@ SHOWN = {
             "`history` lists at most this many deleted keys, starting with the most recent. One `undelete` command "
             "brings back at most this many keys."
         ),
+        "JSON": "A JSON document from a node, or a file that you give to `--like`, may be at most this large.",
         "INVENTORY_FILE": (
             "An inventory file may have at most this many bytes. For comparison, an inventory with 200 hosts has "
             "about 20 kB."
@@ -149,7 +150,6 @@ SHOWN = {
             "A plan saved with `plan -o`, a file saved with `survey --save`, or fleetrecover's journal of one "
             "recovery may be at most this large."
         ),
-        "JSON": "A JSON document from a node, or a file that you give to `--like`, may be at most this large.",
         "FILE_DEPTH": (
             "A TOML, YAML or JSON file may have at most this many levels of nesting. YAML aliases are expanded before "
             "the levels are counted."
