@@ -289,7 +289,9 @@ def keep_writing(lab: Lab, begun: float, ended: threading.Event) -> tuple[float,
     connection, acknowledged = client.connect(next(hosts).name), []
     while not ended.wait(0.1 if acknowledged else 0.02):
         try:
-            connection.request("POST", f"{client.api}/kv/put", {"key": encode_base64("/bench-after"), "value": encode_base64("x")})
+            connection.request(
+                "POST", f"{client.api}/kv/put", {"key": encode_base64("/bench-after"), "value": encode_base64("x")}
+            )
             acknowledged.append(time.monotonic())
         except EtcdFailed:
             connection.close()

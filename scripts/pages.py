@@ -159,7 +159,9 @@ class Told:
 
 def shown(template: str, say: Callable[[str], str]) -> str:
     """Return a translated template with ‹name› in place of each field."""
-    parts = (part if isinstance(part, str) else f"‹{part.name.replace('_', ' ')}›" for part in parse_template(say(template)))
+    parts = (
+        part if isinstance(part, str) else f"‹{part.name.replace('_', ' ')}›" for part in parse_template(say(template))
+    )
     return "".join(parts).replace("|", "\\|").replace("\n", " ").replace("<", "&lt;")
 
 

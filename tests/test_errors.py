@@ -76,6 +76,9 @@ def test_a_malformed_response_error_names_node_and_probe_once() -> None:
         "etcd1",
     )
     assert OddAnswer.from_format_error("etcd2", plain, "machine") is plain
-    assert OddAnswer.from_format_error("etcd1", FormatError("x", source="machine"), "machine").message == "etcd1: machine: x"
+    assert (
+        OddAnswer.from_format_error("etcd1", FormatError("x", source="machine"), "machine").message
+        == "etcd1: machine: x"
+    )
     assert isinstance(plain, FormatError)
     assert plain.code == 12, "no input file of the operator is wrong"

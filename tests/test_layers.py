@@ -171,7 +171,9 @@ def test_no_module_uses_an_old_name_of_its_own_for_something_else():
         module = f"fleetrecover.{key}".rstrip(".")
         body = tree_of(MODULES[module]).body if module in MODULES else []
         present = {node.name for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
-        present |= {each.asname or each.name for node in body if isinstance(node, ast.ImportFrom) for each in node.names}
+        present |= {
+            each.asname or each.name for node in body if isinstance(node, ast.ImportFrom) for each in node.names
+        }
         renamed = {entry.partition("=")[0] for entries in homes.values() for entry in entries.split() if "=" in entry}
         assert present & renamed == set(), module
 

@@ -215,7 +215,9 @@ def test_a_nodes_own_preparation_must_precede_its_next_step() -> None:
     plan = make_plan(survey, diagnose(survey, RecoverOptions()), RecoverOptions(), run="r1", started="", tool="")
     assert [
         type(step).__name__
-        for step in single_step.find_ready_steps(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[0]
+        for step in single_step.find_ready_steps(plan, lambda step: isinstance(step, AddMember) and step.node == "n2")[
+            0
+        ]
     ] == []
     assert (
         "ensure the etcd image"

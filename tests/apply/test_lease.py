@@ -240,11 +240,15 @@ def test_a_stale_lock_on_many_nodes_costs_one_wait() -> None:
     there = {"data-listing": listing(holder(host="elsewhere 0"), "1").encode()}
     slept: list[float] = []
     nodes, transport = [surveys.node(1), surveys.node(2)], FakeTransport({"etcd1": there, "etcd2": there})
-    h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=slept.append).refuse_if_another_run_is_live()
+    h.NodeLease(
+        transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=slept.append
+    ).refuse_if_another_run_is_live()
     assert sum(slept) == limits.WATCH
 
 
 def test_a_runs_own_lock_is_not_taken_for_another_run() -> None:
     """The second look is taken while we hold the nodes."""
     transport = FakeTransport({"etcd1": {"data-listing": listing(holder(), "1").encode()}})
-    h.NodeLease(transport, [surveys.node(1)], lambda _: PATHS, h.build_lock_holder("r1")).refuse_if_another_run_is_live()
+    h.NodeLease(
+        transport, [surveys.node(1)], lambda _: PATHS, h.build_lock_holder("r1")
+    ).refuse_if_another_run_is_live()

@@ -151,7 +151,9 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
     step = replace(QUARANTINE, bump=1000, boots_once=True)
     proof = bump.hash_keys_and_bump(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
     assert (len(patched), len(booted)) == (patches, boots)
-    assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == ((1041, 1041, 7) if patches else None)
+    assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == (
+        (1041, 1041, 7) if patches else None
+    )
 
 
 @pytest.mark.parametrize("stopped_at", [40, 41, 42])
@@ -166,7 +168,11 @@ def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path,
             bump.hash_keys_and_bump(work, step, pytest.fail)
     else:
         proof = bump.hash_keys_and_bump(work, step, pytest.fail)
-        assert (proof.served_revision, proof.compact_revision, proof.hash) == (1000 + stopped_at, bump.commands.OF_LISTING, 7)
+        assert (proof.served_revision, proof.compact_revision, proof.hash) == (
+            1000 + stopped_at,
+            bump.commands.OF_LISTING,
+            7,
+        )
     assert len(patched) == (stopped_at >= 41)
 
 
@@ -185,7 +191,9 @@ def test_a_member_that_runs_elsewhere_is_never_taken_for_the_one_to_be_added(tmp
     listed = members(m1="https://10.0.0.1:2380", m5="https://10.0.0.2:2380")
     assert applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD) == "already a member (5)"
     itself = (BOTH[0], surveys.node(2, log(5, [(3, 60)])))
-    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, itself).call_step_handler(ADD) == "already a member (5)"
+    assert (
+        applier(tmp_path, {"etcd1": {"member-list": listed}}, itself).call_step_handler(ADD) == "already a member (5)"
+    )
 
 
 UPDATE = s.UpdateMember("etcd1", PATHS, "/d", "etcd1", 1, "etcd1", ("https://10.0.0.1:2380",))

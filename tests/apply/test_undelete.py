@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.apply.undelete import KeyWriter, find_vanished_and_changed_keys, await_claims_and_list_unbound
+from fleetrecover.apply.undelete import KeyWriter, await_claims_and_list_unbound, find_vanished_and_changed_keys
 from fleetrecover.commands import history as commands
 from fleetrecover.etcd.protobuf import encode_bytes_field
 from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
@@ -48,15 +48,21 @@ def test_a_new_status_or_heartbeat_after_the_write_is_no_difference():
 def test_a_claim_counts_once_its_old_volume_is_bound_to_it():
     story = Story()
     for name in ("gone", "slow", "taken"):
-        story.put(f"persistentvolumeclaims/shop/{name}", uid=name, spec=encode_bytes_field(3, name.encode()), status=BOUND)
+        story.put(
+            f"persistentvolumeclaims/shop/{name}", uid=name, spec=encode_bytes_field(3, name.encode()), status=BOUND
+        )
     writes, waits = list(story.history.keys_with_prefix(b"")), []
 
     def volume(name, claim, status):
-        return story.put(f"persistentvolumes/{name}", spec=encode_bytes_field(4, encode_bytes_field(4, claim)), status=status)
+        return story.put(
+            f"persistentvolumes/{name}", spec=encode_bytes_field(4, encode_bytes_field(4, claim)), status=status
+        )
 
     volume("taken", b"another", BOUND)
     volume("slow", b"slow", encode_bytes_field(1, b"Released"))
-    unbound = await_claims_and_list_unbound(story, story.history, writes, lambda __: waits.append(volume("slow", b"slow", BOUND)))
+    unbound = await_claims_and_list_unbound(
+        story, story.history, writes, lambda __: waits.append(volume("slow", b"slow", BOUND))
+    )
     assert [key.rpartition(b"/")[2] for key in unbound] == [b"gone", b"taken"] and len(waits) == 1
 
 

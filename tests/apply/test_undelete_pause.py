@@ -31,7 +31,9 @@ def test_a_host_that_does_not_confirm_its_pause_stops_the_writes_and_all_are_res
         survey=SimpleNamespace(node=lambda name: name),
         events=SimpleNamespace(note=lambda text: None),
     )
-    with controllers.pause_controller_managers(driver, "run", ("etcd1", "etcd2"), "fleetrecover undelete --namespace shop") as check:
+    with controllers.pause_controller_managers(
+        driver, "run", ("etcd1", "etcd2"), "fleetrecover undelete --namespace shop"
+    ) as check:
         check()
         check()
         assert sent.count(("etcd2", "renew-pause")) == 1

@@ -13,7 +13,7 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.instances import describe_instance_and_log, describe_member_and_log, extract_error_line
 from fleetrecover.apply.isolation import await_revision_and_hash
-from fleetrecover.apply.waiting import build_first_healthy_poll, answers_linearizable_read, poll_with_progress
+from fleetrecover.apply.waiting import answers_linearizable_read, build_first_healthy_poll, poll_with_progress
 from fleetrecover.commands import election
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OddAnswer, Unreachable, Unsupported
@@ -276,7 +276,10 @@ def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: 
 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
-    assert describe_instance_and_log(bench.applier, "etcd1", "etcd") == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
+    assert (
+        describe_instance_and_log(bench.applier, "etcd1", "etcd")
+        == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
+    )
 
 
 FRAME = (
@@ -289,7 +292,9 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 @pytest.mark.parametrize("prefix", ["", "2026-01-01T00:00:00.1Z stderr F "], ids=["container", "pod"])
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
-    assert describe_instance_and_log(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
+    assert (
+        describe_instance_and_log(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
+    )
     assert describe_member_and_log(bench.applier, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {PANIC}", "  etcd1: I | starting")
     ]

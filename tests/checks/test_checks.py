@@ -82,7 +82,9 @@ def unit() -> Supervisor:
 
 
 def soon(seen: Survey) -> str:
-    return datetime.fromtimestamp((parse_iso_timestamp(seen.taken_at) or 0) + 5 * 86400, UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
+    return datetime.fromtimestamp((parse_iso_timestamp(seen.taken_at) or 0) + 5 * 86400, UTC).strftime(
+        "%Y-%m-%dT%H:%M:%SZ"
+    )
 
 
 CHANGES: dict[str, tuple[Callable[[Survey], Survey], str, str]] = {

@@ -15,7 +15,10 @@ from fleetrecover.planning.methods.registry import METHODS
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:
-    page, found = manpage.render_man_page(build_click_group()).replace("\\-", "-"), manpage.list_manual_entries(build_click_group())
+    page, found = (
+        manpage.render_man_page(build_click_group()).replace("\\-", "-"),
+        manpage.list_manual_entries(build_click_group()),
+    )
     assert {"snapshot restore", "lab up", "diagnose", "support", ""} <= {each.path for each in found}
     for each in found:
         assert not each.path or f".SS fleetrecover {each.path} " in page

@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_host_list, describe_wrong_cluster_name
+from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_cluster_name, describe_wrong_host_list
 from fleetrecover.model import Host
 
 SILENT = [Host("node2", "10.0.0.12"), Host("node3", "10.0.0.13", etcd_address="192.168.0.13")]
@@ -52,13 +52,17 @@ def test_every_silent_host_by_name_or_address_is_a_yes(answering, answer):
 
 
 def test_a_slip_is_named_and_the_question_comes_again(answering):
-    assert answering(partial(describe_wrong_host_list, SILENT), "node2 ndoe3\n", "node2 10.0.0.12\n", "node2 node3\n") == (
+    assert answering(
+        partial(describe_wrong_host_list, SILENT), "node2 ndoe3\n", "node2 10.0.0.12\n", "node2 node3\n"
+    ) == (
         True,
         ["ndoe3 is not one of them. Press Enter to cancel.", "That leaves out node3. Press Enter to cancel."],
     )
 
 
-@pytest.mark.parametrize("objection", [partial(describe_wrong_host_list, SILENT), partial(describe_wrong_cluster_name, "prod")])
+@pytest.mark.parametrize(
+    "objection", [partial(describe_wrong_host_list, SILENT), partial(describe_wrong_cluster_name, "prod")]
+)
 def test_yes_is_never_the_answer_and_the_third_slip_ends_it(answering, objection):
     is_yes, said = answering(objection, "yes\n", "y\n", "yes\n")
     assert (is_yes, len(said), "Enter" in said[-1]) == (False, 3, False)

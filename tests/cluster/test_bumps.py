@@ -8,7 +8,13 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.bumps import BUMP, calculate_revision_bump, revision_without_missed_bumps, count_skipped_revisions, subtract_guessed_bumps
+from fleetrecover.cluster.bumps import (
+    BUMP,
+    calculate_revision_bump,
+    count_skipped_revisions,
+    revision_without_missed_bumps,
+    subtract_guessed_bumps,
+)
 from fleetrecover.cluster.histories import History, best_history
 from fleetrecover.facts import Proof, Restored, RunDir, RunManifest, Survey
 from fleetrecover.records.journal import Journal, read_highest_journaled_revision
@@ -94,7 +100,10 @@ def test_a_fifteen_digit_revision_on_a_node_or_in_a_snapshot_or_journal_is_not_l
 def test_the_journals_of_a_release_show_its_bump_until_the_operator_lowers_it(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_STATE", str(shutil.copytree(STORED / "38834798/state", tmp_path / "state")))
     (tmp_path / "state/compat/r0.jsonl").write_text("damaged\n\n\n")
-    assert (read_highest_journaled_revision("compat"), read_highest_journaled_revision("other")) == (626_752_360_000_001, 0)
+    assert (read_highest_journaled_revision("compat"), read_highest_journaled_revision("other")) == (
+        626_752_360_000_001,
+        0,
+    )
     with closing(Journal.open("compat", "r20270301T100000Z-aaaa")) as journal:
         journal.write("begin", revision=5, bump=1000)
         assert read_highest_journaled_revision("compat") == 626_752_360_000_001

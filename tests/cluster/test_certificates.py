@@ -13,7 +13,11 @@ from cryptography.hazmat.primitives.serialization import Encoding
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
-from fleetrecover.diagnosis.rules.certificates import expired_quorum_finding, tls_file_findings, certificate_validity_findings
+from fleetrecover.diagnosis.rules.certificates import (
+    certificate_validity_findings,
+    expired_quorum_finding,
+    tls_file_findings,
+)
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from tests.diagnosis.builders import unreachable_node

@@ -86,7 +86,9 @@ def test_a_dead_argument_keeps_the_member_id_that_the_run_recorded() -> None:
     keep = RunDir(RUN, "/k", pin, containers=True)
 
     def means(keep: RunDir) -> frozenset[str]:
-        return resolve_dead_arguments(survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))).dead
+        return resolve_dead_arguments(
+            survey(node(1, old, keeps=(keep,)), node(2)), RecoverOptions(frozenset({"three"}))
+        ).dead
 
     assert means(keep) == {"3"}
     assert means(replace(keep, finished=True)) == {"3"}, "it is nobody's name any more"
@@ -122,7 +124,10 @@ def test_a_reused_member_name_means_the_newest_member() -> None:
     newest = with_member_name(newest, "etcd3", 9)
     now = newest.configuration
     seen = survey(node(1, newest), node(2, older))
-    both = {seat.id: seat for seat in (*members_of_configuration(seen, now), *members_of_configuration(seen, older.configuration))}
+    both = {
+        seat.id: seat
+        for seat in (*members_of_configuration(seen, now), *members_of_configuration(seen, older.configuration))
+    }
     assert {member: dead_argument_for(seen, both[member]) for member in (1, 3, 9)} == {1: "etcd1", 3: "3", 9: "etcd3"}
     assert resolve_dead_arguments(seen, RecoverOptions(frozenset({"etcd3"}))).dead == {"9"}
 
@@ -190,7 +195,10 @@ def test_a_dead_name_is_resolved_from_healthy_members_and_never_from_an_empty_cl
     empty = log(1, [(1, 30)], voters=(1, 2, 7), writes=0, cluster=8)
     full = log(2, [(1, 3), (2, 9)], voters=(1, 2, 8))
     blank = node(1, empty, containers=(container("exited"),))
-    assert resolve_dead_arguments(survey(blank, node(2, full)), RecoverOptions(frozenset({"etcd7", "etcd8"}))).dead == {"etcd7", "8"}
+    assert resolve_dead_arguments(survey(blank, node(2, full)), RecoverOptions(frozenset({"etcd7", "etcd8"}))).dead == {
+        "etcd7",
+        "8",
+    }
     assert resolve_dead_arguments(survey(node(1, full)), RecoverOptions(frozenset({"g"}))).dead == {"g"}, "no number"
 
 
@@ -205,7 +213,9 @@ def test_the_hint_drops_only_the_dead_arguments_of_hosts_that_respond() -> None:
         (Problem("login", "no key"), "(check the SSH user and key)"),
     ):
         with pytest.raises(Refused) as refused:
-            refuse_dead_hosts_that_respond(survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"})))
+            refuse_dead_hosts_that_respond(
+                survey(node(1), replace(silent, problem=problem)), RecoverOptions(frozenset({"etcd2"}))
+            )
         assert why in (refused.value.hint or "")
 
 

@@ -112,7 +112,9 @@ def test_a_peer_url_that_both_copies_advertise_does_not_decide() -> None:
 
 
 def test_a_diverged_wal_is_not_moved_away_as_a_further_copy() -> None:
-    found = histories.duplicate_host_findings(survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1))))[0]
+    found = histories.duplicate_host_findings(
+        survey(host(1, EQUAL), host(2, EQUAL), host(3, log(1, [(2, 20)], salt=1)))
+    )[0]
     assert "10.0.0.2" in found.advice and "10.0.0.3" not in found.advice
 
 

@@ -8,11 +8,11 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.lineage import (
-    list_fork_points,
-    last_written_term,
-    find_run_before_rebootstrap,
     did_reset_retain_all_writes,
     find_reset_that_lost_writes,
+    find_run_before_rebootstrap,
+    last_written_term,
+    list_fork_points,
     resets_without_fork_point,
 )
 from fleetrecover.cluster.runs import run_by_id
@@ -54,7 +54,10 @@ def test_fork_points_come_from_the_proofs_of_this_clusters_resets() -> None:
         (SECOND_RUN, 50, 30, 4, NEW_TERM),
     ]
     assert [each.stands for each in found] == [True, False]
-    assert [each.began for each in found] == [parse_iso_timestamp("2026-01-01T00:00:00Z"), parse_iso_timestamp("2026-01-02T00:00:00Z")]
+    assert [each.began for each in found] == [
+        parse_iso_timestamp("2026-01-01T00:00:00Z"),
+        parse_iso_timestamp("2026-01-02T00:00:00Z"),
+    ]
     assert not list_fork_points(beside(away(), finished_run_dir(FIRST_RUN, undoing=True)), 9)[0].stands
     others = (
         finished_run_dir("r4", kind="repair"),
@@ -261,7 +264,9 @@ def test_a_cluster_below_a_resets_term_or_revision_was_rebootstrapped(
 def test_a_later_reset_does_not_hide_a_term_that_went_down(second: RunDir, run: str | None) -> None:
     """A snapshot was restored by hand between two reseeds, and the second reseed raised the term again."""
     assert (
-        find_run_before_rebootstrap(survey(serving(3 * MARGIN, 21), node(2, keeps=(finished_run_dir(FIRST_RUN), second))))
+        find_run_before_rebootstrap(
+            survey(serving(3 * MARGIN, 21), node(2, keeps=(finished_run_dir(FIRST_RUN), second)))
+        )
         == run
     )
 

@@ -10,10 +10,10 @@ import pytest
 from fleetrecover.cluster.histories import (
     FOLLOWER_SLACK,
     History,
-    find_nodes_ahead_of_cluster,
     best_history,
-    hosts_discarded_for_survivor,
+    find_nodes_ahead_of_cluster,
     group_nodes_by_history,
+    hosts_discarded_for_survivor,
     is_empty_but_diverged,
     positions_of_nodes_maybe_ahead,
 )
@@ -21,12 +21,16 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import (
     By,
     Replica,
-    have_diverged,
     find_rebootstrapped_hosts,
+    have_diverged,
 )
 from fleetrecover.diagnosis.data_advice import conflict_advice, format_stop_and_move_command
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, several_clusters_finding, diverged_histories_finding
+from fleetrecover.diagnosis.rules.histories import (
+    ahead_of_cluster_finding,
+    diverged_histories_finding,
+    several_clusters_finding,
+)
 from fleetrecover.etcd.log import Log, V2Left
 from fleetrecover.facts import NodeFacts, Proof, Restored, RunDir, RunManifest
 from tests.cluster.builders import FORK_PROOF, NEW_TERM, finished_run_dir
@@ -61,9 +65,18 @@ def test_a_side_has_the_highest_position_of_its_nodes() -> None:
     poor, rich = node(1, written(1, 4), db=database(5)), node(2, written(2, 9), db=database(9))
     for nodes in ((poor, rich), (rich, poor)):
         side = History(nodes)
-        assert (side.highest_revision, side.last_log_index, side.commit_index, side.client_write_count) == (9, 12, 12, 9)
+        assert (side.highest_revision, side.last_log_index, side.commit_index, side.client_write_count) == (
+            9,
+            12,
+            12,
+            9,
+        )
         assert not side.is_empty and not side.is_revision_exact
-    assert (History((node(1),)).last_log_index, History((node(1),)).commit_index, History((node(1),)).highest_revision) == (0, 0, None)
+    assert (
+        History((node(1),)).last_log_index,
+        History((node(1),)).commit_index,
+        History((node(1),)).highest_revision,
+    ) == (0, 0, None)
 
 
 def test_a_sides_creation_time_is_that_of_its_oldest_wal_on_the_local_clock() -> None:
@@ -92,24 +105,33 @@ def test_of_two_equal_sides_neither_is_ahead() -> None:
 def test_an_unhealthy_running_member_that_seems_ahead_is_probed_again() -> None:
     ill = node(3, written(3, 30), db=database(5))
     assert positions_of_nodes_maybe_ahead(survey(serves(1), ill)) == {"etcd3": (33, 5)}
-    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {"etcd3": (8, 11)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, db=database(11), log=written(3, 5)))) == {
+        "etcd3": (8, 11)
+    }
     assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, log=written(3, 17), db=database(10)))) == {}, (
         "level is not ahead"
     )
-    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, "what is at rest does not move"
-    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}, (
-        "another cluster"
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, containers=DOWN))) == {}, (
+        "what is at rest does not move"
     )
+    assert (
+        positions_of_nodes_maybe_ahead(survey(serves(1), replace(ill, log=log(3, [(1, 3), (2, 30)], cluster=8)))) == {}
+    ), "another cluster"
     assert positions_of_nodes_maybe_ahead(survey(node(1), ill)) == {}, "nothing serves"
 
 
 def test_a_running_follower_is_ahead_only_beyond_the_slack() -> None:
     full = serves(1, log=written(1, 17))
     assert find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 40)))) == ()
-    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 40), containers=DOWN)))] == ["etcd3"]
-    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == ["etcd3"]
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 40), containers=DOWN)))] == [
+        "etcd3"
+    ]
+    assert [n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 20 + FOLLOWER_SLACK))))] == [
+        "etcd3"
+    ]
     assert [
-        n.name for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))
+        n.name
+        for n in find_nodes_ahead_of_cluster(survey(full, node(3, written(3, 4), db=database(11), containers=DOWN)))
     ] == ["etcd3"]
 
 
@@ -156,7 +178,9 @@ def test_undo_is_not_the_first_advice_while_the_runs_survivor_is_unreachable() -
     one = replace(one, data=replace(one.data, has_member=False))
     other, away = node(2, log(2, [(1, 3), (3, 9)])), node(3, containers=(), reachable=False)
     sides = (History((one,)), History((other,)))
-    wait, gone = diverged_histories_finding(survey(one, other, away), sides).advice.split("; or, if it is gone for good: ")
+    wait, gone = diverged_histories_finding(survey(one, other, away), sides).advice.split(
+        "; or, if it is gone for good: "
+    )
     assert "bring etcd3 back" in wait and "undo" not in wait
     assert gone.startswith(f"`fleetrecover undo {RUN} --accept-loss unknown`") and "only etcd3 had" in gone
     assert f"undo {RUN}" in diverged_histories_finding(survey(one, other, node(3)), sides).advice
@@ -176,7 +200,9 @@ def test_a_running_etcd_is_stopped_before_its_data_is_moved() -> None:
     assert format_stop_and_move_command(seen, rests, "given-up").startswith("mv ")
     assert format_stop_and_move_command(seen, rests, "") == "docker stop -t 30 etcd"
     tried = replace(seen, nodes=(node(1, containers=(container(network="none"),)), rests))
-    assert format_stop_and_move_command(tried, tried.nodes[0], "given-up").startswith("mv "), "a quarantine is not its etcd"
+    assert format_stop_and_move_command(tried, tried.nodes[0], "given-up").startswith("mv "), (
+        "a quarantine is not its etcd"
+    )
 
 
 def test_a_follower_is_ahead_if_an_earlier_probe_already_saw_it_ahead() -> None:
@@ -269,12 +295,17 @@ def test_an_empty_replica_is_idle_only_if_no_write_can_be_in_flight() -> None:
     here, without = node(1, blank, containers=DOWN), node(3, None, containers=DOWN)
     assert [*find_rebootstrapped_hosts(survey(here, full, without))] == ["etcd1"]
     assert not find_rebootstrapped_hosts(survey(here, without))
-    assert not find_rebootstrapped_hosts(survey(here, node(2, written(2, 9), containers=DOWN))), "it may only lag behind"
+    assert not find_rebootstrapped_hosts(survey(here, node(2, written(2, 9), containers=DOWN))), (
+        "it may only lag behind"
+    )
 
 
 def test_a_node_that_diverges_from_one_node_of_a_side_forms_another_side() -> None:
     one, behind, other = node(1, written(1, 17)), node(2, written(2, 2)), node(3, log(3, [(1, 3), (2, 2), (3, 9)]))
-    assert [side.host_names for side in group_nodes_by_history(survey(one, behind, other, node(4)))] == ["etcd1, etcd2", "etcd3"]
+    assert [side.host_names for side in group_nodes_by_history(survey(one, behind, other, node(4)))] == [
+        "etcd1, etcd2",
+        "etcd3",
+    ]
 
 
 # --- two clusters ---
@@ -316,7 +347,9 @@ def test_a_side_is_empty_or_exact_only_if_all_its_nodes_are() -> None:
     blank, full = node(1, log(1, [(1, 3)], writes=0), db=database(1, applied=3)), node(2, written(2, 4))
     assert not History((blank, full)).is_empty and not History((blank, full)).is_revision_exact
     assert History((node(3), full)).describe().startswith("etcd3, etcd2: revision unknown, last index 7")
-    assert History((node(3), serves(1))).has_quorum and "no readable WAL" not in History((node(3), serves(1))).describe()
+    assert (
+        History((node(3), serves(1))).has_quorum and "no readable WAL" not in History((node(3), serves(1))).describe()
+    )
     poor, rich = node(1, db=database(5)), node(2, db=database(9))
     assert History((poor, rich)).highest_revision_node is History((rich, poor)).highest_revision_node is rich
 
@@ -346,13 +379,19 @@ def test_wals_without_committed_entries_have_not_diverged() -> None:
 
 def test_a_lead_in_either_the_wal_or_the_database_causes_a_second_probe() -> None:
     assert positions_of_nodes_maybe_ahead(survey(serves(1), node(3, written(3, 30)))) == {"etcd3": (33, 0)}
-    assert positions_of_nodes_maybe_ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {"etcd3": (0, 11)}
+    assert positions_of_nodes_maybe_ahead(survey(serves(1), node(3, status=status(3), db=database(11)))) == {
+        "etcd3": (0, 11)
+    }
 
 
 def test_a_healthy_member_is_never_ahead_of_the_cluster() -> None:
     """Healthy members with diverged WALs are reported as a split brain instead."""
-    assert positions_of_nodes_maybe_ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
-    assert find_nodes_ahead_of_cluster(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
+    assert (
+        positions_of_nodes_maybe_ahead(survey(serves(1, log=log(1, [], snapshot=(2, 10), first=11, commit=25)))) == {}
+    )
+    assert (
+        find_nodes_ahead_of_cluster(survey(serves(1, log=written(1, 17)), serves(2, log=written(2, 17, term=3)))) == ()
+    )
 
 
 def test_a_running_member_with_a_longer_wal_in_another_term_is_ahead() -> None:

@@ -6,13 +6,28 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.instances import find_ambiguous_instances, certificate_paths_on_host, container_with_proper_name, own_container, own_instance_name
+from fleetrecover.cluster.instances import (
+    certificate_paths_on_host,
+    container_with_proper_name,
+    find_ambiguous_instances,
+    own_container,
+    own_instance_name,
+)
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role, RunDir, RunManifest, mark_permanent_containers
+from fleetrecover.facts import (
+    ROLE_LABEL,
+    RUN_LABEL,
+    Container,
+    NodeFacts,
+    Role,
+    RunDir,
+    RunManifest,
+    mark_permanent_containers,
+)
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
@@ -184,5 +199,7 @@ def test_each_host_with_a_members_data_gets_that_members_container_name() -> Non
 def test_an_unset_tls_path_does_not_resolve_to_the_services_working_directory() -> None:
     seen = survey(node(1))
     service = container(spec=UnitSpec("etcd", ("/usr/bin/etcd",), directory="/srv"))
-    found = certificate_paths_on_host(seen.fleet, replace(seen.nodes[0].host, runtime="systemd"), service, "c.pem", "/k.pem", "")
+    found = certificate_paths_on_host(
+        seen.fleet, replace(seen.nodes[0].host, runtime="systemd"), service, "c.pem", "/k.pem", ""
+    )
     assert (found.cert, found.key, found.ca) == ("/srv/c.pem", "/k.pem", "")

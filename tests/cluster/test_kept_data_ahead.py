@@ -324,7 +324,9 @@ def test_the_latest_run_with_a_backup_is_advised_first() -> None:
     seen = survey(
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN)), holds(2, finished_run_dir(SECOND_RUN))
     )
-    assert restore_latest_backup_advice(seen).startswith(f"`fleetrecover undo {SECOND_RUN}` restores the backup of etcd1, etcd2;")
+    assert restore_latest_backup_advice(seen).startswith(
+        f"`fleetrecover undo {SECOND_RUN}` restores the backup of etcd1, etcd2;"
+    )
 
 
 def test_later_runs_on_the_same_hosts_are_undone_first() -> None:
@@ -344,7 +346,9 @@ def test_later_runs_on_the_same_hosts_are_undone_first() -> None:
         holds(1, finished_run_dir(FIRST_RUN), finished_run_dir(SECOND_RUN, undone=True)),
         holds(1, finished_run_dir(FIRST_RUN)),
     ):
-        assert restore_latest_backup_advice(survey(other, holds(2, finished_run_dir(SECOND_RUN))), older).startswith(told)
+        assert restore_latest_backup_advice(survey(other, holds(2, finished_run_dir(SECOND_RUN))), older).startswith(
+            told
+        )
     both = survey(holds(1, finished_run_dir(FIRST_RUN)), holds(2, replace(finished_run_dir(FIRST_RUN), original=False)))
     assert restore_latest_backup_advice(both, older).startswith(told), "the other one had none"
 

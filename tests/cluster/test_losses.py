@@ -60,4 +60,6 @@ def test_names_and_groups_are_bounded_but_every_object_is_counted(monkeypatch):
 
 
 def test_a_list_that_could_not_be_made_is_unknown_and_not_empty():
-    assert loss_rows_for_prompt(Losses("a", "b", problem="etcd1: no route")) == [("Objects", "unknown: etcd1: no route")]
+    assert loss_rows_for_prompt(Losses("a", "b", problem="etcd1: no route")) == [
+        ("Objects", "unknown: etcd1: no route")
+    ]

@@ -10,11 +10,11 @@ import pytest
 from fleetrecover.cluster.members import (
     ClusterMember,
     addresses_of,
+    choose_member_name,
     host_of_url,
     is_learner_with_leader,
-    map_members_to_hosts,
     logs_needed_for_all_writes,
-    choose_member_name,
+    map_members_to_hosts,
     members_of_configuration,
     peer_addresses,
     port_of_url,
@@ -96,7 +96,9 @@ def test_a_stopped_copy_is_not_matched_to_a_leader_on_an_unreachable_host() -> N
     looked_at = survey(node(1), copied, node(3, log(3, [(1, 9)]), status=leads))
     assert {seat.id: seat.host for seat in members_of_configuration(looked_at, configuration((1, 2, 3)))}[1] == "etcd2"
     nobody_serves = survey(node(1, reachable=False), copied, node(3, log(3, [(1, 9)])))
-    assert {seat.id: seat.host for seat in members_of_configuration(nobody_serves, configuration((1, 2, 3)))}[1] == "etcd2"
+    assert {seat.id: seat.host for seat in members_of_configuration(nobody_serves, configuration((1, 2, 3)))}[
+        1
+    ] == "etcd2"
 
 
 def test_of_two_hosts_with_one_member_id_the_running_one_is_the_member() -> None:

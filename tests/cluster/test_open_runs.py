@@ -21,7 +21,10 @@ from tests.fakes.surveys import container, node, status, survey
 
 def closed(*nodes: NodeFacts) -> list[list[bool]]:
     """Of each node's runs, whether nothing is to be done for them any more."""
-    return [[each.stale for each in found.run_dirs] for found in mark_stale_runs_finished(survey(*nodes), RecoverOptions()).nodes]
+    return [
+        [each.stale for each in found.run_dirs]
+        for found in mark_stale_runs_finished(survey(*nodes), RecoverOptions()).nodes
+    ]
 
 
 @pytest.mark.parametrize("serves", [True, False])
@@ -35,7 +38,11 @@ def test_a_run_that_was_undone_on_a_healthy_member_is_closed(serves: bool) -> No
 def test_the_survivor_is_read_from_the_host_where_the_run_moved_data() -> None:
     moved, other = reset_run_dir("r1", original=True), reset_run_dir("r1", survivor="etcd2", started=LATE)
     found = find_open_run(survey(node(1, keeps=(moved,)), node(2, keeps=(other,))))
-    assert found is not None and (found.survivor, found.nodes, found.has_moved_data) == ("etcd1", ("etcd1", "etcd2"), True)
+    assert found is not None and (found.survivor, found.nodes, found.has_moved_data) == (
+        "etcd1",
+        ("etcd1", "etcd2"),
+        True,
+    )
 
 
 def test_only_a_reset_that_has_moved_data_closes_earlier_repairs() -> None:

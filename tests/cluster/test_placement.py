@@ -13,14 +13,14 @@ from fleetrecover.cluster.placement import (
     PeerUrlChange,
     are_temporary_urls,
     can_elect_leader,
-    plan_peer_url_changes,
     find_displaced_members,
     find_misplaced_members,
+    plan_peer_url_changes,
     temporary_peer_url,
 )
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.verification import run_verification_checks, expect_all_hosts_as_members
+from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run_verification_checks
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
@@ -112,12 +112,18 @@ def test_swapped_disks_degrade_the_cluster_and_fail_the_placement_check() -> Non
     found = diagnose(seen, RecoverOptions())
     assert (found.verdict, found.remedy) == (Verdict.DEGRADED, Remedy.REPAIR)
     assert [finding.node for finding in found.findings if finding.code == "wrong-host"] == ["n1", "n2"]
-    [check] = [check for check in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks if check.name == "members in place"]
+    [check] = [
+        check
+        for check in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks
+        if check.name == "members in place"
+    ]
     assert not check.ok
     right = FakeFleet.broken(3)
     finish(right, RecoverOptions())
     [check] = [
-        c for c in run_verification_checks(right.survey(), None, expect_all_hosts_as_members(right.survey())).checks if c.name == "members in place"
+        c
+        for c in run_verification_checks(right.survey(), None, expect_all_hosts_as_members(right.survey())).checks
+        if c.name == "members in place"
     ]
     assert check.ok
 
@@ -186,12 +192,20 @@ def test_an_unknown_peer_address_is_accepted_while_the_member_is_healthy_beside_
         surveys.node(1, log(1, [(2, 9)]), containers=(each,)) for each in (make_container(1, 3), surveys.container())
     )
     serves = replace(told, status=surveys.status(1, healthy=True))
-    assert find_misplaced_members(surveys.survey(serves), (seat,)) == find_misplaced_members(surveys.survey(told), (seat,), sure=True) == ()
-    assert find_misplaced_members(surveys.survey(told), (seat,)) == find_misplaced_members(surveys.survey(serves), (seat,), sole_member_hosts=("etcd1",))
+    assert (
+        find_misplaced_members(surveys.survey(serves), (seat,))
+        == find_misplaced_members(surveys.survey(told), (seat,), sure=True)
+        == ()
+    )
+    assert find_misplaced_members(surveys.survey(told), (seat,)) == find_misplaced_members(
+        surveys.survey(serves), (seat,), sole_member_hosts=("etcd1",)
+    )
     [one] = find_misplaced_members(surveys.survey(told), (seat,), sole_member_hosts=("etcd1",))
     assert (one.host, one.named, one.wanted) == ("etcd1", ("10.9.9.9",), (url(1),))
     assert find_misplaced_members(surveys.survey(mute), (seat,), sole_member_hosts=("etcd1",)) == ()
-    assert find_misplaced_members(surveys.survey(told), (replace(seat, peer_urls=()),), sole_member_hosts=("etcd1",)) == ()
+    assert (
+        find_misplaced_members(surveys.survey(told), (replace(seat, peer_urls=()),), sole_member_hosts=("etcd1",)) == ()
+    )
 
 
 @pytest.mark.parametrize(("serves", "gone"), [(True, (9,)), (False, ())])
@@ -219,7 +233,9 @@ def test_a_quorum_with_swapped_members_can_elect_only_an_up_to_date_member_on_it
     assert can_elect_leader(seen, found, ("n1", "n3", "n4"))
     assert can_elect_leader(seen, found, ("n3", "n4", "n5"))
     assert not can_elect_leader(seen, found, ("n3", "n4"))
-    assert can_elect_leader(seen, [replace(seat, learner=seat.id > 3) for seat in found], ("n1", "n3")), "two of three voters"
+    assert can_elect_leader(seen, [replace(seat, learner=seat.id > 3) for seat in found], ("n1", "n3")), (
+        "two of three voters"
+    )
     # a leader that is where it belongs hears all, but must have a log that they vote for
     assert can_elect_leader(seen, found, ("n1", "n2", "n3"))
     third = fleet.node("n3")
@@ -368,7 +384,9 @@ def test_a_member_left_on_a_temporary_url_is_still_misplaced() -> None:
 
 def test_a_stopped_member_that_advertises_localhost_is_not_misplaced() -> None:
     local = "http://localhost:2380"
-    config = EtcdConfig.from_spec(parse_docker_run_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"]))
+    config = EtcdConfig.from_spec(
+        parse_docker_run_argv(["docker", "run", "etcd", "etcd", f"--initial-advertise-peer-urls={local}"])
+    )
     one = surveys.node(1, log(1, [(2, 20)], voters=(1,)), containers=(surveys.container("exited", config=config),))
     assert find_misplaced_members(surveys.survey(one), [ClusterMember(1, "default", (local,), False, "etcd1")]) == ()
 
@@ -380,7 +398,9 @@ def test_an_empty_data_directory_proves_nothing_if_the_container_runtime_is_down
     """Its container may have the data elsewhere."""
     seen = surveys.survey(surveys.node(1, status=surveys.status(2, healthy=True)), surveys.node(2, cli_version=engine))
     one, two = seats(1, 2)
-    assert [seat.id for seat in find_displaced_members(seen, [replace(one, host=None), replace(two, host="etcd1")])] == nowhere
+    assert [
+        seat.id for seat in find_displaced_members(seen, [replace(one, host=None), replace(two, host="etcd1")])
+    ] == nowhere
 
 
 def test_a_members_own_url_does_not_block_its_update() -> None:
@@ -443,7 +463,9 @@ def test_a_url_of_the_right_host_is_wrong_only_if_etcd_does_not_listen_there(lis
 def test_a_sole_survivor_gets_the_url_that_it_listens_on_and_a_healthy_member_is_left_alone():
     node, member = relocated(url(2), "https://192.168.0.2:2380", BOTH, status=surveys.status(2, healthy=True))
     assert find_misplaced_members(surveys.survey(node), [member]) == ()
-    [found] = find_misplaced_members(surveys.survey(replace(node, addresses=())), [member], sole_member_hosts=("etcd2",))
+    [found] = find_misplaced_members(
+        surveys.survey(replace(node, addresses=())), [member], sole_member_hosts=("etcd2",)
+    )
     assert found.wanted == ("https://192.168.0.2:2380",)
 
 

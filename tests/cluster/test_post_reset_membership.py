@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from fleetrecover.cluster.interrupted import (
+    is_seeded_and_survivor_gone,
     post_reset_membership,
     seeded_nodes,
-    is_seeded_and_survivor_gone,
-    was_survivor_lost_after_undo,
     was_survivor_disk_replaced,
+    was_survivor_lost_after_undo,
 )
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun
@@ -174,7 +174,9 @@ def test_the_survivor_is_lost_if_the_data_that_an_undo_restored_is_gone() -> Non
 def test_a_reseed_outlives_its_survivor_only_if_every_copy_is_installed() -> None:
     here = survey(node(1), seeded_node(2), seeded_node(3))
     half = survey(node(1), seeded_node(2), staged_node(3))
-    assert is_seeded_and_survivor_gone(here, frozenset(), RESEEDS) and not is_seeded_and_survivor_gone(half, frozenset(), RESEEDS)
+    assert is_seeded_and_survivor_gone(here, frozenset(), RESEEDS) and not is_seeded_and_survivor_gone(
+        half, frozenset(), RESEEDS
+    )
     assert not is_seeded_and_survivor_gone(here, frozenset(), replace(RESEEDS, method=RESET)), (
         "a reset gives nobody its data"
     )

@@ -24,13 +24,17 @@ def stopped(number=1, *, last=10, commit=None, writes=5, term=2, **more):
     [(10, 5, Order.SAME), (9, 5, Order.BEHIND), (11, 5, Order.AHEAD), (9, 6, Order.AHEAD), (10, None, Order.UNKNOWN)],
 )
 def test_a_replica_is_ahead_if_its_commit_index_or_revision_is_higher(index, revision, order):
-    found = compare_replicas(Replica.from_position(index=index, revision=revision), Replica.from_position(index=10, revision=5), by=POSITION)
+    found = compare_replicas(
+        Replica.from_position(index=index, revision=revision), Replica.from_position(index=10, revision=5), by=POSITION
+    )
     assert found.order is order
     assert found.is_same_or_behind is (order in (Order.SAME, Order.BEHIND))
 
 
 def test_one_known_position_proves_a_lead():
-    found = compare_replicas(Replica.from_position(revision=9), Replica.from_position(index=10, revision=5), by=POSITION)
+    found = compare_replicas(
+        Replica.from_position(revision=9), Replica.from_position(index=10, revision=5), by=POSITION
+    )
     assert (found.order, found.revisions, found.entries) == (Order.AHEAD, 4, 0)
 
 
@@ -40,7 +44,12 @@ def test_unreadable_replicas_are_never_the_same(by):
 
 
 def test_a_lead_within_the_slack_is_ignored():
-    leads = [compare_replicas(Replica.from_position(index=n), Replica.from_position(index=10), by=By.COMMIT, slack=5).is_ahead for n in (15, 16)]
+    leads = [
+        compare_replicas(
+            Replica.from_position(index=n), Replica.from_position(index=10), by=By.COMMIT, slack=5
+        ).is_ahead
+        for n in (15, 16)
+    ]
     assert leads == [False, True]
 
 

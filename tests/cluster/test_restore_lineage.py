@@ -7,7 +7,12 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import compare_backups_with_cluster, compare_across_restores, list_restore_records, revision_bump_of_restore
+from fleetrecover.cluster.lineage import (
+    compare_across_restores,
+    compare_backups_with_cluster,
+    list_restore_records,
+    revision_bump_of_restore,
+)
 from fleetrecover.cluster.replica import Order
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
@@ -75,7 +80,9 @@ def test_the_backup_of_an_older_restore_is_traced_through_the_newer_one() -> Non
     seen = serving(SECOND, 2100, first, second)
     assert compare_backups_with_cluster(seen, "r1").revisions == 7
     assert compare_backups_with_cluster(seen, "r2").revisions == 4
-    assert compare_backups_with_cluster(serving(SECOND, 2100, first), "r1").unknown, "who has made what serves is no longer known"
+    assert compare_backups_with_cluster(serving(SECOND, 2100, first), "r1").unknown, (
+        "who has made what serves is no longer known"
+    )
 
 
 def test_the_same_snapshot_restored_again_loses_nothing() -> None:

@@ -5,7 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.returned import ReturnedMember, runs_or_autostarts_etcd, hosts_able_to_form_old_quorum, find_returned_members, find_split_brain_sides
+from fleetrecover.cluster.returned import (
+    ReturnedMember,
+    find_returned_members,
+    find_split_brain_sides,
+    hosts_able_to_form_old_quorum,
+    runs_or_autostarts_etcd,
+)
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Verdict
@@ -44,7 +50,9 @@ def test_two_returned_members_that_could_form_the_old_quorum_are_an_error() -> N
     loud = [f for f in found.findings if f.code == "returned-member"]
     assert [f.severity for f in loud] == [Severity.ERROR, Severity.ERROR]
     assert "n2, n3 could form the OLD quorum" in loud[0].message
-    checked = {c.name: c for c in run_verification_checks(with_old_ones(2).survey(), None, Expectation(("n1",), {})).checks}
+    checked = {
+        c.name: c for c in run_verification_checks(with_old_ones(2).survey(), None, Expectation(("n1",), {})).checks
+    }
     assert not checked["no returned member"].ok
     assert "OLD quorum" in checked["no returned member"].detail
 
@@ -79,7 +87,9 @@ def test_only_startable_members_that_list_each_other_form_an_old_quorum() -> Non
     assert hosts_able_to_form_old_quorum([first, replace(second, armed=False)]) == ()
     five = frozenset({1, 2, 3, 4, 5})
     idle = ReturnedMember("etcd4", 4, three, False)
-    assert hosts_able_to_form_old_quorum([idle, replace(first, electorate=five), replace(second, electorate=five)]) == ()
+    assert (
+        hosts_able_to_form_old_quorum([idle, replace(first, electorate=five), replace(second, electorate=five)]) == ()
+    )
 
 
 def test_member_lists_that_differ_during_a_membership_change_are_no_split_brain() -> None:
@@ -89,9 +99,13 @@ def test_member_lists_that_differ_during_a_membership_change_are_no_split_brain(
     assert find_split_brain_sides(survey(well[0], replace(well[1], members=members(1, 2, 3, 4)))) == ()
     other = replace(well[1], members=members(2, 4))
     assert find_split_brain_sides(survey(well[0], other)) == (("etcd1",), ("etcd2",))
-    assert find_split_brain_sides(survey(well[0], replace(other, status=status(2)))) == (), "it has a list of a moment before"
+    assert find_split_brain_sides(survey(well[0], replace(other, status=status(2)))) == (), (
+        "it has a list of a moment before"
+    )
     assert find_split_brain_sides(survey(other)) == (("etcd2",),)[:0], "one list alone contradicts nobody"
-    assert find_split_brain_sides(survey(replace(well[0], members=members(2, 3)))) == (), "one that was removed has heard of it"
+    assert find_split_brain_sides(survey(replace(well[0], members=members(2, 3)))) == (), (
+        "one that was removed has heard of it"
+    )
 
 
 def beside(back: NodeFacts) -> Survey:

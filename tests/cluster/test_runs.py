@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from fleetrecover.cluster.runs import RunState, later_runs_not_undone, run_by_id, list_runs
+from fleetrecover.cluster.runs import RunState, later_runs_not_undone, list_runs, run_by_id
 from tests.cluster.builders import reset_run_dir
 from tests.fakes.surveys import node, survey
 

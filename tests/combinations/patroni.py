@@ -80,7 +80,9 @@ class Patroni:
         for file in (lab.tls.ca, lab.tls.certificate, lab.tls.key):
             lab.write(name, f"{HOME}/{file.name}", file.read_bytes(), "600")
         lab.write(name, f"{HOME}/patroni.yml", json.dumps(self._config(name)).encode())
-        lab.write(name, "/etc/systemd/system/patroni.service", UNIT.format(python=kubelets.find_system_python()).encode())
+        lab.write(
+            name, "/etc/systemd/system/patroni.service", UNIT.format(python=kubelets.find_system_python()).encode()
+        )
         lab.shell(name, f"chown -R postgres {HOME}; systemctl enable --now patroni")
 
     def _config(self, name):

@@ -40,7 +40,11 @@ def test_a_displayed_action_omits_the_script_preamble(
 
 @pytest.mark.parametrize(
     "write",
-    [partial(actions.create_run_dir, PATHS), partial(actions.write_proof, PATHS), partial(write_run_json_file, PATHS, "n")],
+    [
+        partial(actions.create_run_dir, PATHS),
+        partial(actions.write_proof, PATHS),
+        partial(write_run_json_file, PATHS, "n"),
+    ],
 )
 def test_a_record_is_serialised_independently_of_key_order(
     write: Callable[[Mapping[str, object]], Action],
@@ -49,7 +53,8 @@ def test_a_record_is_serialised_independently_of_key_order(
 
 
 @pytest.mark.parametrize(
-    "make", [lambda: evidence.read_certificate_files([]).command, lambda: pods.record_manifests(PATHS, [], "/d").command]
+    "make",
+    [lambda: evidence.read_certificate_files([]).command, lambda: pods.record_manifests(PATHS, [], "/d").command],
 )
 def test_a_script_for_an_empty_list_is_valid_in_a_subshell(make: Callable[[], Command]) -> None:
     assert run(["sh", "-n"], Command("x", f"(\n{make().script})\n")).returncode == 0
@@ -59,5 +64,7 @@ def test_a_script_for_an_empty_list_is_valid_in_a_subshell(make: Callable[[], Co
 def test_the_create_script_runs_unchanged_if_the_container_is_missing(
     tmp_path: Path, inspect: str, made: bytes
 ) -> None:
-    action = containers.skip_if_container_exists("docker", "etcd", Action.from_lines("create", ["echo 'set -eu\nexec etcd'"]))
+    action = containers.skip_if_container_exists(
+        "docker", "etcd", Action.from_lines("create", ["echo 'set -eu\nexec etcd'"])
+    )
     assert run(["sh"], action.command, program(tmp_path, "docker", inspect)).stdout == made

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import election
-from fleetrecover.commands.election import ElectionCandidate, trigger_election, build_timeout_now_request
+from fleetrecover.commands.election import ElectionCandidate, build_timeout_now_request, trigger_election
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.messages import encode_timeout_now
 from fleetrecover.etcd.protobuf import iter_fields as read

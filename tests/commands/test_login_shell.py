@@ -15,9 +15,9 @@ from fleetrecover.commands.login_shell import (
     PLAIN,
     SUDO,
     RootAccess,
-    probe_root_via_engine,
-    probe_root_access,
     describe_engine_root_failure,
+    probe_root_access,
+    probe_root_via_engine,
     root_shell_via_engine,
     unprivileged_shell,
 )
@@ -200,7 +200,9 @@ def test_a_container_with_a_live_process_is_running_whatever_docker_reports() ->
 
     def told(status: str, runs: str) -> object:
         text = json.dumps([{"Id": "a", "State": {"Status": status, "ExitCode": 128}}]) + f"\nruns: {runs}\n"
-        [doc] = containers.inspect_etcd_containers("docker", "etcd").parse(Result(Command("x", ""), 0, text.encode(), b""))
+        [doc] = containers.inspect_etcd_containers("docker", "etcd").parse(
+            Result(Command("x", ""), 0, text.encode(), b"")
+        )
         return doc["State"]
 
     assert told("exited", "b a ") == {"Status": "running", "Running": True, "Unseen": True, "ExitCode": 128}

@@ -28,8 +28,12 @@ def test_the_ca_file_may_hold_only_an_intermediate_certificate(tmp_path: Path) -
     bundle = Path(seed.bundle_path(paths, "partial"))
     bundle.parent.mkdir(parents=True)
     (tmp_path / "db").write_bytes(b"content")
-    with subprocess.Popen(["sh", "-c", peer_copy.receive_from_peer(paths, "partial", 7, route).command.script]) as receiver:
-        subprocess.run(["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
+    with subprocess.Popen(
+        ["sh", "-c", peer_copy.receive_from_peer(paths, "partial", 7, route).command.script]
+    ) as receiver:
+        subprocess.run(
+            ["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True
+        )
     assert (receiver.returncode, bundle.read_bytes()) == (0, b"content")
 
 
@@ -45,7 +49,9 @@ def test_the_receiver_accepts_only_a_certificate_that_names_the_sender(tmp_path,
     bundle.parent.mkdir(parents=True)
     (tmp_path / "db").write_bytes(b"content")
     with subprocess.Popen(["sh", "-c", peer_copy.receive_from_peer(paths, "partial", 7, route).command.script]):
-        subprocess.run(["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True)
+        subprocess.run(
+            ["sh", "-c", peer_copy.send_to_peer(str(tmp_path), [("db", 0, 7)], route).command.script], check=True
+        )
     assert bundle.read_bytes() == (b"content" if accepted else b"")
 
 

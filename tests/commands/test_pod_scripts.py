@@ -121,7 +121,12 @@ def test_the_kubelets_settings_tell_docker_from_the_containerd_below_it(shell, t
 def test_a_docker_that_does_not_respond_is_not_a_host_without_pods_or_images(shell, tmp_path, world):
     (tmp_path / "kubelet/kubeadm-flags.env").write_text("--container-runtime-endpoint=unix:///run/cri-dockerd.sock")
     program(tmp_path / "bin", "docker", "echo 'Cannot connect to the Docker daemon' >&2; exit 1")
-    for asked in (pods.read_pod_runtime_version(), pods.list_manifests(), pods.read_image_digest("etcd:1"), pods.fence_pod("1", "etcd", "kept")):
+    for asked in (
+        pods.read_pod_runtime_version(),
+        pods.list_manifests(),
+        pods.read_image_digest("etcd:1"),
+        pods.fence_pod("1", "etcd", "kept"),
+    ):
         done = world.ask(asked.command)
         assert done.returncode != 0 and b"Docker daemon" in done.stderr, asked.command.name
 
@@ -149,7 +154,11 @@ def test_an_unresponsive_crio_is_an_error_and_not_an_empty_listing(
     shell: list[str], tmp_path: Path, world: World
 ) -> None:
     (tmp_path / "mute").touch()
-    for command in (pods.read_pod_runtime_version().command, pods.list_manifests().command, pods.fence_pod("1", "etcd", "kept").command):
+    for command in (
+        pods.read_pod_runtime_version().command,
+        pods.list_manifests().command,
+        pods.fence_pod("1", "etcd", "kept").command,
+    ):
         done = world.ask(command)
         assert done.returncode != 0 and b"crio.sock" in done.stderr, command.name
 
@@ -180,7 +189,9 @@ def test_a_fence_stops_the_pod_and_moves_its_manifest_away(shell: list[str], tmp
 
 def test_on_crio_a_temporary_pod_is_run_by_podman(shell: list[str], tmp_path: Path, world: World) -> None:
     """From the image that is there, its environment over a pipe."""
-    action = pods.run_temporary_container("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["--name=copy", "etcd:1", "a b"], ["A=b c"], "shown")
+    action = pods.run_temporary_container(
+        "copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["--name=copy", "etcd:1", "a b"], ["A=b c"], "shown"
+    )
     done = world.ask(action.command)
     assert done.returncode == 0, done.stderr
     assert "run --pull never" in world.told() and world.told().endswith("--name=copy etcd:1 a b\n")
@@ -191,14 +202,18 @@ def test_on_crio_a_temporary_pod_is_run_by_podman(shell: list[str], tmp_path: Pa
 def test_a_pod_that_fails_to_start_leaves_no_manifest(shell: list[str], tmp_path: Path, world: World) -> None:
     """The manifest that lies aside would pass for it."""
     (tmp_path / "broken").touch()
-    done = world.ask(pods.run_temporary_container("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["etcd:1"], [], "shown").command)
+    done = world.ask(
+        pods.run_temporary_container("copy", "kind: Pod\n", "etcd:1", ["by-ctr"], ["etcd:1"], [], "shown").command
+    )
     assert (done.returncode, done.stderr) == (125, b"Error: no space left on device\n")
     assert not list((tmp_path / "manifests.fleetrecover").iterdir())
 
 
 def test_an_image_that_is_gone_is_named(shell: list[str], tmp_path: Path, world: World) -> None:
     """As where CRI-O has thrown its images away after a power cut."""
-    done = world.ask(pods.run_temporary_container("copy", "kind: Pod\n", "etcd:2", ["by-ctr"], ["etcd:2"], [], "shown").command)
+    done = world.ask(
+        pods.run_temporary_container("copy", "kind: Pod\n", "etcd:2", ["by-ctr"], ["etcd:2"], [], "shown").command
+    )
     assert done.returncode == 1 and done.stderr.endswith(b"crictl pull etcd:2\n")
     assert not (tmp_path / "manifests.fleetrecover").exists()
 

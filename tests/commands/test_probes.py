@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from fleetrecover.commands.probes import parse_data_listing, parse_run_manifest, parse_proof
+from fleetrecover.commands.probes import parse_data_listing, parse_proof, parse_run_manifest
 from fleetrecover.errors import FormatError
 
 DATA = "real=/d\nexists=1\nmember=1\nsize=100\nfree=1000\n"

@@ -18,7 +18,9 @@ from tests.commands.shells import program, run
 def test_a_program_counts_as_present_only_in_the_requested_version(tmp_path: Path, name: str, there: bool) -> None:
     program(tmp_path, "etcd", "echo 'etcd Version: 3.5.30'")
     reference = f"{tmp_path}/{name}"
-    assert run(["sh"], programs.probe_etcd_binary(reference).command).stdout.decode().strip() == (reference if there else "")
+    assert run(["sh"], programs.probe_etcd_binary(reference).command).stdout.decode().strip() == (
+        reference if there else ""
+    )
 
 
 def test_etcd_is_archived_with_the_tools_in_its_directory(tmp_path: Path) -> None:

@@ -20,7 +20,11 @@ def read(probe: Probe[T], text: str) -> T:
 
 
 def test_the_state_of_a_service_is_parsed_by_name() -> None:
-    assert read(services.read_service_state("etcd"), "etcd.service+7\nrunning\nr1\n") == ("etcd.service+7", "running", "r1")
+    assert read(services.read_service_state("etcd"), "etcd.service+7\nrunning\nr1\n") == (
+        "etcd.service+7",
+        "running",
+        "r1",
+    )
     assert read(services.read_service_state("etcd"), "etcd.service+7\nexited") == ("etcd.service+7", "exited", "")
     assert read(services.read_service_state("etcd"), "") is None
 

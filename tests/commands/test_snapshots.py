@@ -21,8 +21,8 @@ from fleetrecover.commands.schedule import (
     PREFIX,
     Schedule,
     SchedulePaths,
-    install_schedule,
     build_schedule_script,
+    install_schedule,
     read_schedule_status,
 )
 from fleetrecover.model import Command, Result
@@ -168,7 +168,9 @@ class Node:
         ctl = Etcdctl(Containers(str(docker)), "abc", "https://127.0.0.1:2379", ("/ca", "/cert", "/key"))
         file = str(self.data / ".fleetrecover-scheduled")
         wanted = Schedule(1, keep, keep_for)
-        Path(self.paths.script).write_text(build_schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted))
+        Path(self.paths.script).write_text(
+            build_schedule_script(str(docker), ctl, "etcd", file, file, self.paths, wanted)
+        )
         self.shell = shell
 
     def run(self, word: str = "now") -> int:

@@ -12,7 +12,7 @@ from fleetrecover.commands import actions, probes, snapshots
 from fleetrecover.commands.codes import NO_SPACE
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.space import read_free_kib, kib_with_margin, check_free_kib
+from fleetrecover.commands.space import check_free_kib, kib_with_margin, read_free_kib
 from fleetrecover.commands.trial import copy_for_trial
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers

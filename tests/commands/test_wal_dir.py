@@ -241,7 +241,9 @@ def test_the_separate_wal_scripts_work_in_every_shell(place: Place, shell: list[
     spare.mkdir()
     for keep in (
         actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)),
-        actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=str(spare), need=1),
+        actions.back_up_to_work_dir(
+            Containers("true").quiet, place.paths, str(place.data), work_dir=str(spare), need=1
+        ),
     ):
         back = [
             actions.restore_original_data(Containers("true").quiet, place.paths, str(place.data)),
@@ -252,7 +254,10 @@ def test_the_separate_wal_scripts_work_in_every_shell(place: Place, shell: list[
             if keep.command.name == "keep-elsewhere"
             else [actions.make_working_copy(place.paths, str(place.data), need=1)]
         )
-        onward = [actions.rename_run_subdir(place.paths, "partial", "reset"), actions.install_verified_copy(place.paths, str(place.data))]
+        onward = [
+            actions.rename_run_subdir(place.paths, "partial", "reset"),
+            actions.install_verified_copy(place.paths, str(place.data)),
+        ]
         for action in (keep, *copy, *onward, *back):
             assert place.run(action, shell=" ".join(shell)) == 0, action.command.name
         assert place.picture() == place.before
@@ -264,7 +269,9 @@ def test_undo_with_a_work_dir_withdraws_the_installed_data_and_wal(place: Place)
     (place.root / "spare").mkdir()
     work = str(place.root / "spare")
     assert (
-        place.run(actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=work, need=1))
+        place.run(
+            actions.back_up_to_work_dir(Containers("true").quiet, place.paths, str(place.data), work_dir=work, need=1)
+        )
         == 0
     )
     Path(place.paths.path_of("partial")).rename(place.paths.path_of("reset"))
@@ -327,7 +334,10 @@ def test_a_symlink_as_wal_backup_directory_is_refused(place: Place) -> None:
     """Whoever may write beside the WAL could put one there for us to move it into."""
     (place.root / "trap").mkdir()
     Path(place.paths.wal_backup_root).symlink_to(place.root / "trap")
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
+    assert (
+        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)))
+        == actions.NOT_OURS
+    )
     assert place.picture() == place.before and list((place.root / "trap").iterdir()) == []
 
 
@@ -415,7 +425,10 @@ def test_a_half_moved_data_directory_and_wal_move_together_under_a_new_backup_na
     assert stop and (place.data / "member").exists()
     assert place.keep().parted
     assert {Path(file.path).name for file in place.seen().files} == set(WHOLE), "it is read as one log all the same"
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-2")) == 0
+    assert (
+        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data), "discarded-2"))
+        == 0
+    )
     assert (Path(place.paths.path_of("discarded-2")) / "member" / "snap" / "db").exists()
     assert (Path(place.paths.wal_link("discarded-2")) / "0.wal").read_text() == "the log"
     assert not place.keep().parted
@@ -440,7 +453,10 @@ def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
 def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None:
     Path(place.paths.wal_backup_root).mkdir()
     os.chown(place.paths.wal_backup_root, 65534, 65534)
-    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == actions.NOT_OURS
+    assert (
+        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)))
+        == actions.NOT_OURS
+    )
     assert place.picture() == place.before
     Path(place.paths.wal_link("original")).symlink_to(place.paths.wal_backup_path("original"))
     (Path(place.paths.wal_backup_path("original"))).mkdir(parents=True)

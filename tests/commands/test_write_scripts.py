@@ -65,7 +65,10 @@ def test_data_is_not_moved_from_under_a_running_etcd(
     (tmp_path / "link").symlink_to(data)
     source = "/" if where == "/" else f"{tmp_path}/{where}"
     tools = container(tmp_path, source)
-    assert code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == actions.STILL_RUNNING
+    assert (
+        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools)
+        == actions.STILL_RUNNING
+    )
     assert (data / "member").is_dir()
 
 
@@ -274,7 +277,9 @@ def test_renaming_a_missing_container_returns_dockers_error(shell: list[str], tm
 def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: list[str], tmp_path: Path) -> None:
     tools = docker(tmp_path, "[ $1 != inspect ] || echo 0")
     for name in ("etcd", "f" * 64):
-        script = containers.exec_via_nsenter("docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x")
+        script = containers.exec_via_nsenter(
+            "docker", name, [("A", "b")], ["etcdctl", "x"], f"docker exec {name} etcdctl x"
+        )
         assert run(shell, Command("ask", script), tools).returncode == 0
         assert told(tmp_path)[-1] == f"exec {name} etcdctl x"
 

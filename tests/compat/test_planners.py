@@ -135,7 +135,9 @@ def test_hosts_that_cannot_join_are_left_out_with_the_reason():
 
 def test_a_joiner_is_prepared_added_as_a_learner_and_handed_over(lost):
     n1, n2, n3 = lost.survey.nodes
-    assert s.KeepData in kinds(lost.prepare_warning_and_binaries(n1, n1)) and s.KeepData not in kinds(lost.prepare_warning_and_binaries(n1, n1, seated=True))
+    assert s.KeepData in kinds(lost.prepare_warning_and_binaries(n1, n1)) and s.KeepData not in kinds(
+        lost.prepare_warning_and_binaries(n1, n1, seated=True)
+    )
     spec, replaced = lost.join_spec(n2, n1)
     assert replaced == () and lost.member_of(n2, spec)[1] == (f"https://{address(2)}:2380",)
     assert lost.etcd_address(n2) == address(2) and DATA in lost.made_anew(n2)

@@ -33,7 +33,9 @@ ALL = ("n1", "n2", "n3")
 
 def bypassed(survey, *names, **disk):
     for name in names:
-        survey = with_data_dir(survey, name, absent=replace(DISK, bypassed=True, **disk), keep_root=runs_root_for_absent_disk(DATA))
+        survey = with_data_dir(
+            survey, name, absent=replace(DISK, bypassed=True, **disk), keep_root=runs_root_for_absent_disk(DATA)
+        )
     return survey
 
 

@@ -289,7 +289,9 @@ def test_dead_is_not_advised_if_no_other_wal_is_readable() -> None:
 
 
 def test_the_advice_for_a_missing_container_names_the_host_to_copy_it_from() -> None:
-    alone = conclude_from_diagnosis(no_container(), diagnose(no_container(), RecoverOptions()), options=RecoverOptions())
+    alone = conclude_from_diagnosis(
+        no_container(), diagnose(no_container(), RecoverOptions()), options=RecoverOptions()
+    )
     assert "`fleetrecover recover` builds one" in alone.next and "rke up" not in alone.next
     [bare] = no_container().nodes
     seen = survey(bare, node(2, None, containers=DOWN))

@@ -62,7 +62,9 @@ def test_a_member_without_a_host_gets_no_advice_to_check_the_local_network() -> 
 def test_an_alarm_on_one_member_fails_the_check_with_advice_to_recover() -> None:
     well = [serves(n, alarms=("NOSPACE 2",) if n == 2 else None) for n in (1, 2, 3)]
     [check] = [
-        each for each in run_verification_checks(survey(*well), None, Expectation(("etcd1",), {})).checks if each.name == "no alarm"
+        each
+        for each in run_verification_checks(survey(*well), None, Expectation(("etcd1",), {})).checks
+        if each.name == "no alarm"
     ]
     assert not check.ok and "`fleetrecover recover` compacts" in check.hint
 

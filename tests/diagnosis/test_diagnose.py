@@ -11,7 +11,7 @@ from fleetrecover.cluster.members import members_of_configuration
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.diagnosis.diagnose import group_hosts_by_cluster_id, diagnose
+from fleetrecover.diagnosis.diagnose import diagnose, group_hosts_by_cluster_id
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Position
@@ -210,7 +210,9 @@ def test_a_reset_closes_the_repairs_before_it() -> None:
         assert other.manifest is not None
         other = replace(other, pin=replace(other.manifest, kind=kind))
         for first, closes in ((reset, over), (replace(reset, pin=replace(reset.manifest, kind="restore")), False)):
-            seen = mark_stale_runs_finished(survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions())
+            seen = mark_stale_runs_finished(
+                survey(node(1, None, keeps=(first,)), node(2, None, keeps=(other,))), RecoverOptions()
+            )
             assert [keep.stale for each in seen.nodes for keep in each.run_dirs] == [False, closes]
 
 
@@ -698,7 +700,9 @@ def test_the_election_timeout_is_the_longest_of_the_running_containers() -> None
     assert isinstance(made.config, EtcdConfig)
     slow = replace(made, config=replace(made.config, election=7000))
     assert longest_election_timeout(survey(node(1, None, containers=(slow,)), node(2, None, containers=(made,)))) == 7.0
-    assert longest_election_timeout(survey(node(1, None, containers=(replace(slow, state="exited"),)))) == DEFAULT_ELECTION
+    assert (
+        longest_election_timeout(survey(node(1, None, containers=(replace(slow, state="exited"),)))) == DEFAULT_ELECTION
+    )
 
 
 def test_an_unreachable_former_member_must_be_accounted_for() -> None:

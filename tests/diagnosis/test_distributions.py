@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.rules.distributions import etcd_binaries_findings
 from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import Binaries, Server
 from fleetrecover.planning.join import why_cannot_be_added
-from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, max_seed_bytes, build_reseed_spec
+from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec, build_reseed_spec, max_seed_bytes
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from fleetrecover.survey.binaries import read_binaries
@@ -102,7 +102,8 @@ def test_a_host_on_which_the_server_was_uninstalled_cannot_be_added():
         "install k3s again" in each.advice for each in diagnose(survey, RESEED_OPTIONS).findings if each.node == "n4"
     )
     assert (
-        why_cannot_be_added(plan_context(survey), survey.node("n4"), survey.node("n1")) == "k3s has to be installed there first"
+        why_cannot_be_added(plan_context(survey), survey.node("n4"), survey.node("n1"))
+        == "k3s has to be installed there first"
     )
 
 

@@ -9,9 +9,15 @@ import pytest
 from fleetrecover.checks import kubernetes
 from fleetrecover.checks.table import ALL
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, find_error_forbidding_remedy, sort_by_severity
+from fleetrecover.diagnosis.finding import (
+    Finding,
+    FindingType,
+    Severity,
+    find_error_forbidding_remedy,
+    sort_by_severity,
+)
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
-from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice, add_dead_to_commands
+from fleetrecover.diagnosis.suggestions import Rerun, add_dead_to_commands, recover_command_with_survivor, render_advice
 from tests.test_layers import modules_of
 
 

@@ -8,7 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.diagnosis.advice import format_ssh_line, format_rename_data_command, pull_image_advice, restore_own_database_advice, undo_first_advice
+from fleetrecover.diagnosis.advice import (
+    format_rename_data_command,
+    format_ssh_line,
+    pull_image_advice,
+    restore_own_database_advice,
+    undo_first_advice,
+)
 from fleetrecover.facts import DataDir, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host, SshSettings
 from fleetrecover.runtime import containers, static_pod, systemd

@@ -17,7 +17,12 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.commands.probes import parse_data_listing
-from fleetrecover.diagnosis.advice import runtime_down_advice, describe_missing_permission, permission_advice, refuse_missing_permissions
+from fleetrecover.diagnosis.advice import (
+    describe_missing_permission,
+    permission_advice,
+    refuse_missing_permissions,
+    runtime_down_advice,
+)
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import host_findings
@@ -97,7 +102,9 @@ def test_the_sudo_advice_has_a_placeholder_for_an_unknown_user() -> None:
 
 
 def test_verify_passes_but_says_that_it_could_not_read_the_backups() -> None:
-    [*_, last] = run_verification_checks(survey(row(1, forbidden="/var/lib/etcd")), None, Expectation(("etcd1",), {})).checks
+    [*_, last] = run_verification_checks(
+        survey(row(1, forbidden="/var/lib/etcd")), None, Expectation(("etcd1",), {})
+    ).checks
     assert (last.name, last.ok) == ("kept by runs", True)
     assert OP in last.detail
     assert run_verification_checks(survey(node(1)), None, Expectation(("etcd1",), {})).checks[-1].name != "kept by runs"

@@ -53,7 +53,10 @@ def test_the_force_flag_on_a_runs_own_container_needs_no_repair() -> None:
     for labels, forced in (({}, True), (made, False)):
         own = container(forced=True, labels=labels)
         there = survey(serves(1, 1, containers=(own,), keeps=(reset_run_dir("r1"),)))
-        assert quorum_held._runs_with_force_new_cluster(there, members_of_configuration(there, configuration((1,)))) is forced
+        assert (
+            quorum_held._runs_with_force_new_cluster(there, members_of_configuration(there, configuration((1,))))
+            is forced
+        )
 
 
 def test_a_healthy_member_in_a_renamed_container_is_repaired() -> None:

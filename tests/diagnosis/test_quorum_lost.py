@@ -103,7 +103,9 @@ def test_rebuilding_from_a_complete_wal_is_preferred_to_another_members_database
 def test_data_is_reported_as_moved_only_if_a_run_has_backed_it_up() -> None:
     there = node(1, None, keeps=(reset_run_dir("r1"),))
     assert quorum_lost._survivor_in_backup_finding(there) is None
-    told = quorum_lost._survivor_in_backup_finding(node(1, None, keeps=(reset_run_dir("r1"), reset_run_dir("r2", original=True))))
+    told = quorum_lost._survivor_in_backup_finding(
+        node(1, None, keeps=(reset_run_dir("r1"), reset_run_dir("r2", original=True)))
+    )
     assert told is not None and "run r2 has moved to a backup" in told.message
 
 

@@ -8,7 +8,13 @@ import pytest
 
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis.verification import CheckResult, Expectation, Hashes, run_verification_checks, expect_all_hosts_as_members
+from fleetrecover.diagnosis.verification import (
+    CheckResult,
+    Expectation,
+    Hashes,
+    expect_all_hosts_as_members,
+    run_verification_checks,
+)
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
@@ -40,7 +46,11 @@ def beside(seen: Survey, node: str, **more: object) -> Survey:
 def check(
     name: str, seen: Survey, hashes: Hashes | None = EQUAL_HASHES, expected: Expectation | None = None
 ) -> CheckResult:
-    [found] = [each for each in run_verification_checks(seen, hashes, expected or expect_all_hosts_as_members(seen)).checks if each.name == name]
+    [found] = [
+        each
+        for each in run_verification_checks(seen, hashes, expected or expect_all_hosts_as_members(seen)).checks
+        if each.name == name
+    ]
     return found
 
 
@@ -175,7 +185,11 @@ def test_one_differing_member_is_replaced_but_three_different_hashes_need_a_rest
     found = {"n1": (7, 0), "n2": (8, 0), "n3": (7, 0)}
 
     def cure(hashes: Hashes) -> str:
-        return next(c.hint for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks if c.name == "same content")
+        return next(
+            c.hint
+            for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks
+            if c.name == "same content"
+        )
 
     assert "`fleetrecover recover` replaces this member" in cure(Hashes(10, found))
     assert "snapshot restore" in cure(Hashes(10, found | {"n3": (9, 0)}))
@@ -184,7 +198,11 @@ def test_one_differing_member_is_replaced_but_three_different_hashes_need_a_rest
 def test_the_advice_for_an_unreachable_host_is_to_run_diagnose() -> None:
     fleet = FakeFleet.broken(3, 0, 1)
     survey = fleet.survey()
-    check = next(c for c in run_verification_checks(survey, None, expect_all_hosts_as_members(survey)).checks if c.name == "restart policies")
+    check = next(
+        c
+        for c in run_verification_checks(survey, None, expect_all_hosts_as_members(survey)).checks
+        if c.name == "restart policies"
+    )
     assert not check.ok and "n3 unreachable" in check.detail
     assert check.hint == "`fleetrecover diagnose` shows why it is unreachable"
 
@@ -271,7 +289,9 @@ def test_a_missing_hash_fails_the_content_check_and_names_the_member() -> None:
     ):
         found = check("same content", healthy_survey(), hashes)
         assert (found.ok, found.detail) == (False, told)
-        judged = run_verification_checks(healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey())).hash_equal
+        judged = run_verification_checks(
+            healthy_survey(), hashes, expect_all_hosts_as_members(healthy_survey())
+        ).hash_equal
         assert judged is (False if hashes is not None and hashes.behind else None)
         assert ("--replace-living" in found.hint) is bool(hashes and len(hashes.behind) == 2)
 
@@ -282,7 +302,11 @@ def test_hashes_split_two_against_two_need_a_restore() -> None:
     seen = fleet.survey()
     for second, alone in (((8, 0), False), ((7, 0), True)):
         hashes = Hashes(10, {"n1": (7, 0), "n2": second, "n3": (8, 0), "n4": (7, 0)})
-        cure = next(c.hint for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks if c.name == "same content")
+        cure = next(
+            c.hint
+            for c in run_verification_checks(seen, hashes, expect_all_hosts_as_members(seen)).checks
+            if c.name == "same content"
+        )
         assert ("replaces this member" in cure) is alone
         assert ("--replace-living" in cure) is not alone
 
@@ -435,7 +459,13 @@ def test_a_read_only_login_adds_no_note_about_unread_backups() -> None:
     reads = replace(data, who="op (uid 1000)", unwritable="/var/lib")
     for there, told in ((reads, False), (replace(reads, forbidden="/var/lib/etcd"), True)):
         seen = survey(serving(1, data=there))
-        assert any(each.name == "kept by runs" for each in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks) is told
+        assert (
+            any(
+                each.name == "kept by runs"
+                for each in run_verification_checks(seen, None, expect_all_hosts_as_members(seen)).checks
+            )
+            is told
+        )
 
 
 @pytest.mark.parametrize("policy", ["no", ""])
@@ -477,20 +507,29 @@ def test_each_container_without_a_restart_policy_gets_its_own_command() -> None:
     for name in ("n1", "n2", "n3"):
         [own] = seen.node(name).containers
         seen = with_node_facts(seen, name, containers=(replace(own, name=f"etcd-{name}", restart_policy="no"),))
-    [check] = [each for each in run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen)).checks if each.name == "restart policies"]
+    [check] = [
+        each
+        for each in run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen)).checks
+        if each.name == "restart policies"
+    ]
     for number in (1, 2, 3):
         assert f'`ssh 10.0.0.{number} "docker update --restart=always etcd-n{number}"`' in check.detail
 
 
 def test_a_check_that_could_not_be_made_is_unknown_and_fails_nothing() -> None:
     seen = healthy_survey()
-    assert {each["status"] for each in verification_document(run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen)))["checks"]} == {
-        "ok"
-    }
+    assert {
+        each["status"]
+        for each in verification_document(
+            run_verification_checks(seen, EQUAL_HASHES, expect_all_hosts_as_members(seen))
+        )["checks"]
+    } == {"ok"}
     seen = replace(
         seen, nodes=(*seen.nodes, NodeFacts(replace(seen.nodes[0].host, name="n4", address="10.0.0.4"), False))
     )
-    told = verification_document(run_verification_checks(seen, EQUAL_HASHES, Expectation(("n1", "n2", "n3"), {"n4": "declared dead"})))
+    told = verification_document(
+        run_verification_checks(seen, EQUAL_HASHES, Expectation(("n1", "n2", "n3"), {"n4": "declared dead"}))
+    )
     unknown = {each["name"] for each in told["checks"] if each["status"] == "unknown"}
     assert unknown == {"no alarm", "no force flag", "no second container", "no returned member"}
     assert told["whole"]

@@ -85,6 +85,12 @@ def test_fuller_data_beside_the_cluster_makes_it_degraded_unless_it_was_given_up
 
 def test_a_restored_cluster_and_another_clusters_data_stay_quiet() -> None:
     one = live()
-    assert may_have_started_empty(one) and not may_have_started_empty(replace(one, status=replace(one.status, revision=400)))
+    assert may_have_started_empty(one) and not may_have_started_empty(
+        replace(one, status=replace(one.status, revision=400))
+    )
     ours, theirs = (Member(77, "m", (f"https://{address}:2380",)) for address in ("10.0.0.1", "10.9.9.9"))
-    assert is_database_ahead_of_cluster(one, 500, [ours]) and not is_database_ahead_of_cluster(one, 500, [theirs]) and not is_database_ahead_of_cluster(one, 5, [ours])
+    assert (
+        is_database_ahead_of_cluster(one, 500, [ours])
+        and not is_database_ahead_of_cluster(one, 500, [theirs])
+        and not is_database_ahead_of_cluster(one, 5, [ours])
+    )

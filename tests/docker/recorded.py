@@ -16,7 +16,7 @@ from typing import Any
 
 from hypothesis import HealthCheck, Phase, given, settings, strategies as st
 
-from fleetrecover.docker.argv import parse_docker_run_argv, format_docker_run, seccomp_profile, build_docker_run_argv
+from fleetrecover.docker.argv import build_docker_run_argv, format_docker_run, parse_docker_run_argv, seccomp_profile
 from fleetrecover.docker.inspect import parse_inspect
 from tests.docker.dockerd import PrivateDockerd
 from tests.docker.generated import bodies

@@ -8,7 +8,13 @@ import subprocess
 import tempfile
 from typing import Any
 
-from fleetrecover.docker.argv import env_file_lines, env_passed_by_name, parse_docker_run_argv, seccomp_profile, build_docker_run_argv
+from fleetrecover.docker.argv import (
+    build_docker_run_argv,
+    env_file_lines,
+    env_passed_by_name,
+    parse_docker_run_argv,
+    seccomp_profile,
+)
 from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.spec import ContainerSpec
 from tests.docker.dockerd import PrivateDockerd

@@ -10,16 +10,16 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.docker.argv import (
-    env_file_lines,
-    env_passed_by_name,
-    parse_docker_run_argv,
-    mask_spec_secrets,
-    options_needing_newer_api,
-    format_docker_run,
-    seccomp_profile,
-    list_spec_secrets,
     build_docker_run_argv,
     container_spec_to_json,
+    env_file_lines,
+    env_passed_by_name,
+    format_docker_run,
+    list_spec_secrets,
+    mask_spec_secrets,
+    options_needing_newer_api,
+    parse_docker_run_argv,
+    seccomp_profile,
 )
 from fleetrecover.docker.parts import Device, DeviceRequest, Endpoint, Healthcheck, Mount, Port, Throttle, Ulimit
 from fleetrecover.docker.spec import ContainerSpec
@@ -57,7 +57,9 @@ def test_the_canonical_form_is_kept_word_for_word(text: str) -> None:
     spec = parse_docker_run_argv(line)
     assert set(build_docker_run_argv(spec, detach=None)) == set(line)
     assert parse_docker_run_argv(build_docker_run_argv(spec, detach=None)) == spec
-    assert build_docker_run_argv(parse_docker_run_argv(build_docker_run_argv(spec, detach=None)), detach=None) == build_docker_run_argv(spec, detach=None)
+    assert build_docker_run_argv(
+        parse_docker_run_argv(build_docker_run_argv(spec, detach=None)), detach=None
+    ) == build_docker_run_argv(spec, detach=None)
 
 
 SPELLINGS = [
@@ -101,7 +103,9 @@ SPELLINGS = [
 def test_a_lone_dash_is_the_image_and_a_seccomp_profile_may_be_inline() -> None:
     assert parse_docker_run_argv(("docker", "run", "-", "-d")) == ContainerSpec("-", command=("-d",))
     profile = '{"defaultAction":"SCMP_ACT_ALLOW"}'
-    assert seccomp_profile(parse_docker_run_argv(("docker", "run", f"--security-opt=seccomp={profile}", "img"))) == profile
+    assert (
+        seccomp_profile(parse_docker_run_argv(("docker", "run", f"--security-opt=seccomp={profile}", "img"))) == profile
+    )
 
 
 @pytest.mark.parametrize(("one", "other"), SPELLINGS)
@@ -238,7 +242,13 @@ def test_masked_hides_what_looks_secret_and_leaves_paths() -> None:
         "img",
         env=("ETCD_ROOT_PASSWORD=x", "ETCDCTL_USER=root:x", "ETCDCTL_KEY=/etc/k.pem", "AWS_SECRET_ACCESS_KEY=x", "A=x"),
     )
-    assert [entry.partition("=")[2] for entry in mask_spec_secrets(spec).env] == ["***", "***", "/etc/k.pem", "***", "***"]
+    assert [entry.partition("=")[2] for entry in mask_spec_secrets(spec).env] == [
+        "***",
+        "***",
+        "/etc/k.pem",
+        "***",
+        "***",
+    ]
 
 
 def test_masking_hides_secrets_in_every_field() -> None:
@@ -351,7 +361,16 @@ def test_a_start_in_the_foreground_is_kept_or_refused() -> None:
 
 def test_an_entrypoint_of_several_words_leads_the_command() -> None:
     spec = ContainerSpec("i", entrypoint=("tini", "--", "etcd"), command=("--name=x",))
-    assert build_docker_run_argv(spec) == ("docker", "run", "--detach", "--entrypoint=tini", "i", "--", "etcd", "--name=x")
+    assert build_docker_run_argv(spec) == (
+        "docker",
+        "run",
+        "--detach",
+        "--entrypoint=tini",
+        "i",
+        "--",
+        "etcd",
+        "--name=x",
+    )
     assert parse_docker_run_argv(build_docker_run_argv(spec)).argv == spec.argv
 
 

@@ -10,19 +10,19 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import parse_docker_run_argv, format_docker_run, build_docker_run_argv
+from fleetrecover.docker.argv import build_docker_run_argv, format_docker_run, parse_docker_run_argv
 from fleetrecover.docker.etcd_config import is_etcd_container
 from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.docker.rewrite import (
     Identity,
-    refuse_force_new_cluster,
-    require_isolated_if_forced,
-    replace_member_identity,
-    has_force_new_cluster,
-    extract_member_identity,
+    derive_isolated_container,
     derive_joining_container,
     derive_normal_container,
-    derive_isolated_container,
+    extract_member_identity,
+    has_force_new_cluster,
+    refuse_force_new_cluster,
+    replace_member_identity,
+    require_isolated_if_forced,
 )
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdCommand, EtcdConfig
@@ -49,7 +49,9 @@ def commands(document: Mapping[str, Any]) -> dict[str, str]:
         "command": format_docker_run(spec),
         "quarantine": format_docker_run(reset),
         "survivor": format_docker_run(derive_normal_container(spec, name="etcd", labels=LABELS)),
-        "joiner": format_docker_run(derive_joining_container(spec, name="etcd", initial_cluster=members, labels=LABELS)),
+        "joiner": format_docker_run(
+            derive_joining_container(spec, name="etcd", initial_cluster=members, labels=LABELS)
+        ),
         "exchange": "".join(f"{item.text}\n" for item in replaced) + format_docker_run(other),
     }
 
@@ -111,9 +113,17 @@ def test_only_the_isolated_container_has_the_force_flag(name: str) -> None:
     assert config.tls_files == ()
     assert all(url.startswith("http://127.0.0.1:") for url in config.listen_client_urls + config.listen_peer_urls)
     assert config.initial_cluster == {config.name: ("http://127.0.0.1:2380",)}
-    for serving in (derive_normal_container(reset, name="x", labels={}), derive_normal_container(spec, name="x", labels={})):
+    for serving in (
+        derive_normal_container(reset, name="x", labels={}),
+        derive_normal_container(spec, name="x", labels={}),
+    ):
         refuse_force_new_cluster(serving)
-    kept = {flag.name for flag in EtcdCommand.from_spec(spec).flags} & {"name", "data-dir", "wal-dir", "quota-backend-bytes"}
+    kept = {flag.name for flag in EtcdCommand.from_spec(spec).flags} & {
+        "name",
+        "data-dir",
+        "wal-dir",
+        "quota-backend-bytes",
+    }
     before, after = EtcdCommand.from_spec(spec), EtcdCommand.from_spec(reset)
     assert all(before.flag_value(flag) == after.flag_value(flag) for flag in kept)
 

@@ -6,18 +6,18 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.docker.etcd_config import set_etcd_flags, is_etcd_container
+from fleetrecover.docker.etcd_config import is_etcd_container, set_etcd_flags
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import (
     EtcdCommand,
     EtcdConfig,
     TlsFiles,
-    find_etcd_binary_index,
-    local_client_url,
     etcdctl_tls_files,
-    parse_initial_cluster,
+    find_etcd_binary_index,
     format_initial_cluster,
+    local_client_url,
+    parse_initial_cluster,
 )
 
 
@@ -187,7 +187,10 @@ def test_an_entrypoint_that_was_given_keeps_its_command() -> None:
     spec = ContainerSpec("img", entrypoint=("tini",), command=("etcd", "--name=b"), from_image=image)
     assert set_etcd_flags(spec, {"name": "a"}).command == ("etcd", "--name=a")
     alone = ContainerSpec("img", entrypoint=("etcd",), command=("--name=b",), from_image=image)
-    assert (set_etcd_flags(alone, {"name": None}).entrypoint, set_etcd_flags(alone, {"name": None}).command) == (("etcd",), None)
+    assert (set_etcd_flags(alone, {"name": None}).entrypoint, set_etcd_flags(alone, {"name": None}).command) == (
+        ("etcd",),
+        None,
+    )
     assert set_etcd_flags(ContainerSpec("img", entrypoint=("etcd", "--x")), {"x": None}).command is None
 
 

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
-from fleetrecover.docker.inspect import parse_inspect_leniently, parse_inspect
+from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
+from fleetrecover.docker.inspect import parse_inspect, parse_inspect_leniently
 from fleetrecover.docker.options import parse_inspect_device
 from fleetrecover.docker.parts import Device, Endpoint, Healthcheck
 from fleetrecover.docker.spec import container_to_host_path, normalize_image_reference
@@ -75,7 +75,9 @@ def test_a_field_that_cannot_be_reproduced_is_named_with_its_value(changes: dict
 
 
 def test_an_empty_unknown_field_is_ignored() -> None:
-    parse_inspect(container(HostConfig__Future=None, Config__Future=[], NetworkSettings__Future={"a": 0}), CASE["image"])
+    parse_inspect(
+        container(HostConfig__Future=None, Config__Future=[], NetworkSettings__Future={"a": 0}), CASE["image"]
+    )
 
 
 @pytest.mark.parametrize("document", [{}, {"Config": {}}, {"Config": {}, "HostConfig": []}])

@@ -16,16 +16,16 @@ from fleetrecover.docker.parts import (
     Port,
     Throttle,
     Ulimit,
-    parse_exposed_ports,
     format_key_value,
+    parse_exposed_ports,
 )
 from fleetrecover.docker.values import (
-    parse_cpus,
-    parse_duration_ns,
-    parse_docker_size,
     format_cpus,
-    format_go_duration,
     format_docker_size,
+    format_go_duration,
+    parse_cpus,
+    parse_docker_size,
+    parse_duration_ns,
 )
 from fleetrecover.errors import Unsupported, UsageError
 

@@ -9,10 +9,10 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
 from fleetrecover.docker.inspect import parse_inspect
-from fleetrecover.docker.podman import why_cannot_fence, is_podman_inspect, refuse_systemd_managed
-from fleetrecover.docker.rewrite import require_isolated_if_forced, derive_isolated_container
+from fleetrecover.docker.podman import is_podman_inspect, refuse_systemd_managed, why_cannot_fence
+from fleetrecover.docker.rewrite import derive_isolated_container, require_isolated_if_forced
 from fleetrecover.docker.spec import ContainerSpec, container_to_host_path
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig

@@ -12,16 +12,16 @@ from fleetrecover.docker.rewrite import (
     Identity,
     NamedPath,
     Replacement,
-    refuse_force_new_cluster,
-    require_isolated_if_forced,
-    replace_member_identity,
-    list_required_host_paths,
-    has_force_new_cluster,
-    extract_member_identity,
-    derive_joining_container,
-    preserve_anonymous_volumes,
-    derive_normal_container,
     derive_isolated_container,
+    derive_joining_container,
+    derive_normal_container,
+    extract_member_identity,
+    has_force_new_cluster,
+    list_required_host_paths,
+    preserve_anonymous_volumes,
+    refuse_force_new_cluster,
+    replace_member_identity,
+    require_isolated_if_forced,
 )
 from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import Refused, Unsupported
@@ -145,7 +145,10 @@ def test_isolation_drops_external_addresses_certificates_and_shared_namespaces()
     assert "metrics" not in words
     assert words.endswith("--snapshot-count=1 --force-new-cluster")
     named = replace(spec, from_image=ImageConfig(env=("ETCDCTL_ENDPOINTS=https://y", "PATH=/bin")))
-    assert "ETCDCTL_ENDPOINTS" not in derive_isolated_container(named, name="q", data_host_path="/copy", labels={}).environment
+    assert (
+        "ETCDCTL_ENDPOINTS"
+        not in derive_isolated_container(named, name="q", data_host_path="/copy", labels={}).environment
+    )
     assert (reset.pid, reset.ipc, reset.mac_address, reset.auto_remove, reset.expose) == ("", "host", "", False, ())
 
 
@@ -156,12 +159,16 @@ def test_a_wal_elsewhere_needs_a_copy_too() -> None:
     reset = derive_isolated_container(spec, name="q", data_host_path="/copy", wal_host_path="/w", labels={})
     assert reset.binds[:2] == ("/copy:/data/etcd:Z", "/w:/wal/etcd")
     inside = with_words("--wal-dir=/data/etcd/wal")
-    assert derive_isolated_container(inside, name="q", data_host_path="/copy", labels={}).binds[0] == "/copy:/data/etcd:Z"
+    assert (
+        derive_isolated_container(inside, name="q", data_host_path="/copy", labels={}).binds[0] == "/copy:/data/etcd:Z"
+    )
 
 
 def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_refused() -> None:
     mounts = (Mount("bind", "/srv/data", "/data"), Mount("bind", "/b", "/b"), Mount("tmpfs", "", "/t"))
-    reset = derive_isolated_container(replace(BASE, binds=(), mounts=mounts), name="q", data_host_path="/copy", labels={})
+    reset = derive_isolated_container(
+        replace(BASE, binds=(), mounts=mounts), name="q", data_host_path="/copy", labels={}
+    )
     assert reset.binds == ("/copy:/data/etcd",)
     assert reset.mounts == (Mount("bind", "/b", "/b", True), Mount("tmpfs", "", "/t"))
     volume = replace(
@@ -180,7 +187,9 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
     reset = derive_isolated_container(read_only, name="q", data_host_path="/copy", labels={})
     assert (reset.binds, reset.mounts) == (("/copy:/data/etcd:Z",), read_only.mounts)
     with pytest.raises(Unsupported, match="another mount is below /data/etcd"):
-        derive_isolated_container(replace(BASE, binds=(*BASE.binds, "/n:/data/etcd/member")), name="q", data_host_path="/c", labels={})
+        derive_isolated_container(
+            replace(BASE, binds=(*BASE.binds, "/n:/data/etcd/member")), name="q", data_host_path="/c", labels={}
+        )
 
 
 # --- the starts ---
@@ -188,7 +197,9 @@ def test_data_in_a_mount_or_a_volume_is_replaced_and_data_in_the_container_is_re
 
 def test_a_plain_start_changes_name_and_labels_alone() -> None:
     spec = replace(BASE, labels=(("a", "b"),))
-    assert derive_normal_container(spec, name="new", labels={"c": "d"}) == replace(spec, name="new", labels=(("a", "b"), ("c", "d")))
+    assert derive_normal_container(spec, name="new", labels={"c": "d"}) == replace(
+        spec, name="new", labels=(("a", "b"), ("c", "d"))
+    )
 
 
 def test_anonymous_volumes_are_kept_by_name() -> None:
@@ -235,9 +246,15 @@ def test_a_joiner_gets_the_new_initial_cluster_in_the_original_order() -> None:
     assert derive_joining_container(spec, name="etcd", initial_cluster=text, labels={}).restart == "always"
     with pytest.raises(Refused, match="the joining member etcd-node1"):
         derive_joining_container(spec, name="etcd", initial_cluster={"n2": "http://b:1"}, labels={})
-    named = derive_joining_container(spec, name="etcd", initial_cluster={"n9": "http://b:1"}, labels={}, member_name="n9")
+    named = derive_joining_container(
+        spec, name="etcd", initial_cluster={"n9": "http://b:1"}, labels={}, member_name="n9"
+    )
     assert EtcdConfig.from_spec(named).name == "n9"
-    refuse_force_new_cluster(derive_joining_container(with_words("--force-new-cluster", spec=spec), name="e", initial_cluster=cluster, labels={}))
+    refuse_force_new_cluster(
+        derive_joining_container(
+            with_words("--force-new-cluster", spec=spec), name="e", initial_cluster=cluster, labels={}
+        )
+    )
 
 
 # --- identity ---
@@ -398,7 +415,9 @@ def test_the_identity_is_replaced_in_variables_labels_binds_and_hostname() -> No
 )
 def test_a_host_name_is_exchanged_where_both_are_known(old: str, new: str, after: str) -> None:
     before, other = replace(OLD, hostname=old), replace(NEW, hostname=new)
-    spec, _ = replace_member_identity(replace(BASE, hostname="node1", env=("NODE=node1", "AT=http://[::1]:1")), before, other)
+    spec, _ = replace_member_identity(
+        replace(BASE, hostname="node1", env=("NODE=node1", "AT=http://[::1]:1")), before, other
+    )
     assert (spec.hostname, spec.env) == (after, (f"NODE={after}", "AT=http://[::1]:1"))
     assert replace_member_identity(BASE, before, other)[0].hostname == ""
 
@@ -467,8 +486,14 @@ def test_a_containers_identity_is_its_member_name_addresses_and_hostname() -> No
     )
     named = extract_member_identity(replace(spec, hostname="given"), {"Config": {"Hostname": "node1"}})
     assert named.hostname == "given"
-    assert extract_member_identity(with_words("--listen-client-urls=unix:///run/etcd,http://localhost:1")).addresses == ()
-    assert extract_member_identity(spec, {"Config": {"Hostname": None}}).hostname == extract_member_identity(spec).hostname == ""
+    assert (
+        extract_member_identity(with_words("--listen-client-urls=unix:///run/etcd,http://localhost:1")).addresses == ()
+    )
+    assert (
+        extract_member_identity(spec, {"Config": {"Hostname": None}}).hostname
+        == extract_member_identity(spec).hostname
+        == ""
+    )
 
 
 OCTET = st.integers(0, 255)

@@ -6,21 +6,21 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
 from fleetrecover.docker.options import THROTTLES, parse_inspect_mount
 from fleetrecover.docker.parts import DeviceRequest, Endpoint, Healthcheck, Mount, MountPoint, Port, Throttle
 from fleetrecover.docker.spec import (
     ContainerSpec,
     ImageConfig,
-    require_container_spec,
-    parse_docker_inspect,
-    container_to_host_path,
-    is_empty_json,
-    find_mount_for_path,
-    normalize_image_reference,
     choose_image_reference,
+    container_to_host_path,
+    find_mount_for_path,
+    is_empty_json,
+    normalize_image_reference,
+    parse_docker_inspect,
     parse_image_inspect,
     parse_mount_points,
+    require_container_spec,
 )
 from fleetrecover.errors import FormatError, Refused, Unsupported
 from fleetrecover.systemd.unit import UnitSpec
@@ -211,7 +211,9 @@ def test_image_defaults_are_omitted_from_the_spec() -> None:
     spec = parse_docker_inspect(document(**same), image)
     assert (spec.entrypoint, spec.command, spec.env, spec.workdir, spec.user) == (None, None, ("A=1",), "", "")
     assert spec.argv == ("/entry", "/etcd")
-    other = parse_docker_inspect(document(**{**same, "Cmd": ["/etcd", "--name=n1"], "Env": ["PATH=/sbin"], "User": "0"}), image)
+    other = parse_docker_inspect(
+        document(**{**same, "Cmd": ["/etcd", "--name=n1"], "Env": ["PATH=/sbin"], "User": "0"}), image
+    )
     assert (other.entrypoint, other.command, other.env, other.user) == (
         None,
         ("/etcd", "--name=n1"),
@@ -227,7 +229,10 @@ def test_the_longest_matching_mount_decides_the_host_path() -> None:
         tmpfs=(("/d/tmp", ""),),
         mount_points=(MountPoint("volume", "/var/lib/docker/volumes/named/_data", "/v", "named"),),
     )
-    assert [container_to_host_path(spec, path) for path in ("/d/member", "/d/wal/0.wal", "/d/walk", "/v/x", "/d/tmp/x", "/e")] == [
+    assert [
+        container_to_host_path(spec, path)
+        for path in ("/d/member", "/d/wal/0.wal", "/d/walk", "/v/x", "/d/tmp/x", "/e")
+    ] == [
         "/srv/member",
         "/srv/wal/0.wal",
         "/srv/walk",

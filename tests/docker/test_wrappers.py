@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.docker import rewrite
 from fleetrecover.docker.argv import parse_docker_run_argv
-from fleetrecover.docker.etcd_config import set_etcd_flags, is_etcd_container
+from fleetrecover.docker.etcd_config import is_etcd_container, set_etcd_flags
 from fleetrecover.docker.parts import Healthcheck
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Unsupported
@@ -69,7 +69,9 @@ def test_a_wrapped_command_is_never_rewritten(name: str) -> None:
         lambda: EtcdConfig.from_spec(container),
         lambda: set_etcd_flags(container, {"name": "x"}),
         lambda: rewrite.derive_isolated_container(container, name="q", data_host_path="/copy", labels={}),
-        lambda: rewrite.derive_joining_container(container, name="j", initial_cluster={"n1": "http://a:2380"}, labels={}),
+        lambda: rewrite.derive_joining_container(
+            container, name="j", initial_cluster={"n1": "http://a:2380"}, labels={}
+        ),
     ):
         with pytest.raises(Unsupported, match="does not run etcd directly") as caught:
             attempt()
@@ -198,7 +200,9 @@ def test_config_file_durations_are_nanoseconds_and_empty_values_are_unset() -> N
 
 
 def test_a_shell_wrapper_is_reported_before_a_config_file() -> None:
-    assert EtcdConfig.parse_for_reading(spec("sh", "-c", "etcd --config-file=/f"), "name: n1").opaque.startswith("sh -c")
+    assert EtcdConfig.parse_for_reading(spec("sh", "-c", "etcd --config-file=/f"), "name: n1").opaque.startswith(
+        "sh -c"
+    )
 
 
 def test_an_empty_file_has_only_defaults() -> None:
@@ -227,5 +231,7 @@ def test_a_joiner_drops_a_health_check_that_docker_run_cannot_express(
     check = Healthcheck(test, interval=5)
     assert check.is_expressible_in_cli is writable
     container = replace(spec("etcd", "--name=n1", "--data-dir=/data"), healthcheck=check)
-    joiner = rewrite.derive_joining_container(container, name="etcd", initial_cluster={"n1": "http://a:2380"}, labels={})
+    joiner = rewrite.derive_joining_container(
+        container, name="etcd", initial_cluster={"n1": "http://a:2380"}, labels={}
+    )
     assert joiner.healthcheck == (check if writable else None)

@@ -127,7 +127,9 @@ class Bystander:
         )
         if not self.as_unit:
             options = f"--detach --name={NAME} --restart=always --network=host -v {DATA}:{DATA}"
-            self.lab.shell(host, f"docker run {options} {rke.rke_etcd_image_name(self.lab.version)} /usr/local/bin/etcd {flags}")
+            self.lab.shell(
+                host, f"docker run {options} {rke.rke_etcd_image_name(self.lab.version)} /usr/local/bin/etcd {flags}"
+            )
             return
         self.lab.shell(host, f"mkdir -p {_PROGRAMS}")
         for program in kubespray.fetch_etcd_binaries(self.lab.version):

@@ -13,7 +13,7 @@ import yaml
 from fleetrecover.lab import conda, image, kubelets, pods
 from fleetrecover.lab.api_client import ApiClient
 from fleetrecover.lab.client import Client, Tls
-from fleetrecover.lab.packages import cache_directory, fetch_kubernetes_programs, create_directory_atomically
+from fleetrecover.lab.packages import cache_directory, create_directory_atomically, fetch_kubernetes_programs
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 
@@ -101,7 +101,9 @@ class Stacked:
         sources = {"etcd": etcd, "pause": kubelets.PAUSE}
         for component in COMPONENTS:
             sources[component] = f"{etcd.partition('/')[0]}/{component}:v{VERSION}"  # the name in the lab's cache
-            pods.StaticPod().import_layer(lab, spec, sources[component], image.build_program_image(found[component], VERSION))
+            pods.StaticPod().import_layer(
+                lab, spec, sources[component], image.build_program_image(found[component], VERSION)
+            )
         lab.write(name, "/root/cluster.yaml", yaml.safe_dump(self._cluster()).encode())
         for wanted in lab.shell(name, "kubeadm config images list --config /root/cluster.yaml").split():
             source = sources[wanted.rpartition("/")[2].partition(":")[0]]

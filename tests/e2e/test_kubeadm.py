@@ -78,7 +78,10 @@ def use_keys(lab: Lab, *names: str) -> None:
 @pytest.mark.slow
 def test_a_snapshot_from_before_a_key_rotation_is_refused_until_the_key_is_back(fleet: Fleet) -> None:
     lab, tool = fleet(1, "3.5.16", runtime="static-pod", kubernetes_version="1.34.3")
-    api, flag = control_plane.create_api_client(lab.state), "--encryption-provider-config=/etc/kubernetes/pki/encryption.yaml"
+    api, flag = (
+        control_plane.create_api_client(lab.state),
+        "--encryption-provider-config=/etc/kubernetes/pki/encryption.yaml",
+    )
     use_keys(lab, "old")
     lab.shell("etcd1", f"sed '/^    - kube-apiserver$/a\\    - {flag}' {MANIFESTS}/kube-apiserver.yaml >/root/new")
     lab.shell("etcd1", f"mv /root/new {MANIFESTS}/kube-apiserver.yaml")

@@ -69,7 +69,9 @@ def compacted_with_leases(lab):
         client.put("/twice", value)
     with closing(client.connect("etcd1")) as connection:
         lease = connection.request("POST", "/v3/lease/grant", {"TTL": 3600})["ID"]
-        connection.request("POST", "/v3/kv/put", {"key": encode_base64("/leased"), "value": encode_base64("x"), "lease": lease})
+        connection.request(
+            "POST", "/v3/kv/put", {"key": encode_base64("/leased"), "value": encode_base64("x"), "lease": lease}
+        )
 
 
 @pytest.mark.slow

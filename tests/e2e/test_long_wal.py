@@ -12,7 +12,7 @@ from fleetrecover.commands.probes import parse_proof
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import _connecting, open_transport
-from fleetrecover.survey.verify import verify_cluster, expect_all_hosts_as_members
+from fleetrecover.survey.verify import expect_all_hosts_as_members, verify_cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -41,7 +41,9 @@ def test_the_wal_stays_on_its_host_and_is_replayed_once(fleet, version):
 
     def compared(proof):
         with closing(open_transport(inventory, inventory.hosts)) as transport:
-            _, found = verify_cluster(inventory, transport, lambda survey: replace(expect_all_hosts_as_members(survey), proof=proof))
+            _, found = verify_cluster(
+                inventory, transport, lambda survey: replace(expect_all_hosts_as_members(survey), proof=proof)
+            )
         return next(check for check in found.checks if check.name == "revision")
 
     assert proof.bump and "matches the survivor's" in compared(proof).detail

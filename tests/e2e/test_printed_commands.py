@@ -43,7 +43,13 @@ def run_etcd(lab: Lab, name: str, *swaps: tuple[str, str]) -> None:
     lab.shell(name, line)
 
 
-@types(manual.stop_instance_command, manual.set_autostart, manual.rename_instances_command, manual.remove_instance_command, manual.toggle_cron_lines)
+@types(
+    manual.stop_instance_command,
+    manual.set_autostart,
+    manual.rename_instances_command,
+    manual.remove_instance_command,
+    manual.toggle_cron_lines,
+)
 @types(ContainerManualCommands.autostart, ContainerManualCommands.no_autostart)
 @types(ContainerManualCommands.rename, ContainerManualCommands.remove)
 def test_commands_for_containers_and_cron_leave_one_etcd_that_starts_by_itself(fleet: Fleet) -> None:

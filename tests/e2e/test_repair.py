@@ -9,7 +9,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
-from tests.e2e.tool import Tool, query_leader, original_containers
+from tests.e2e.tool import Tool, original_containers, query_leader
 
 pytestmark = pytest.mark.lab
 

@@ -103,7 +103,9 @@ def restore(cluster, file):
 def bump(data, by=BUMP):
     database = data / "member/snap/db"
     with database.open("rb") as file:
-        patches = bbolt.run_read_plan(plan_revision_bump("db", facts_of(database).revision + by), snapshot.file_range_reader(file))
+        patches = bbolt.run_read_plan(
+            plan_revision_bump("db", facts_of(database).revision + by), snapshot.file_range_reader(file)
+        )
     for patch in patches:
         overwrite(database, patch.offset, patch.data)
 

@@ -25,7 +25,7 @@ from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import CRC, ENTRY, FRAME, Damage, encode_wal_frame, parse_record, record_span
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.snap import parse_snap_file
-from fleetrecover.etcd.stores import diff_wal_and_db_members, complete_members_from_db
+from fleetrecover.etcd.stores import complete_members_from_db, diff_wal_and_db_members
 from fleetrecover.etcd.wal import build_commit_advance_record, read_log
 from tests.etcd import cases, writers
 
@@ -137,7 +137,9 @@ class Source:
     @property
     def body(self) -> bytes:
         """The raftpb.Snapshot in the .snap file, without its checksum."""
-        return protobuf.bytes_in_field(protobuf.parse_message(self.snap[1], {1: protobuf.VARINT, 2: protobuf.BYTES}, source=""), 2)
+        return protobuf.bytes_in_field(
+            protobuf.parse_message(self.snap[1], {1: protobuf.VARINT, 2: protobuf.BYTES}, source=""), 2
+        )
 
     @property
     def saved(self) -> bytes:
@@ -153,7 +155,9 @@ def read_wal(source: Source, data: bytes) -> object:
     with contextlib.suppress(FormatError):
         read_log([(SECOND, data)], partial=True)
     with contextlib.suppress(FormatError):
-        diff_wal_and_db_members(complete_members_from_db(read_log([(SECOND, data)], by_record=True), source.facts), source.facts)
+        diff_wal_and_db_members(
+            complete_members_from_db(read_log([(SECOND, data)], by_record=True), source.facts), source.facts
+        )
     log = read_log([(FIRST, data)], [source.snap])
     build_commit_advance_record(log)
     diff_wal_and_db_members(log, source.facts)
@@ -251,7 +255,9 @@ def targets(source: Source) -> tuple[Target, ...]:
         Target(f"wal, {source.name}", lambda chance: mutate(chance, source.wal), partial(read_wal, source)),
         Target(f"wal, {source.name}, resealed", lambda chance: reseal(chance, source.wal), partial(read_wal, source)),
         Target(f"snap, {source.name}", lambda chance: mutate(chance, source.snap[1]), partial(parse_snap_file, "x")),
-        Target(f"snap, {source.name}, resealed", lambda chance: reseal_snap(chance, body), partial(parse_snap_file, "x")),
+        Target(
+            f"snap, {source.name}, resealed", lambda chance: reseal_snap(chance, body), partial(parse_snap_file, "x")
+        ),
         Target(f"bbolt, {source.name}", lambda chance: mutate(chance, source.db), partial(read_db, source)),
         Target(
             f"bbolt, {source.name}, resealed", lambda chance: reseal_db(chance, source.db), partial(read_db, source)

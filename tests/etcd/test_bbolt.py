@@ -75,7 +75,9 @@ def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyP
     data = DbWriter().build({b"key": rows, b"meta": {}})
     assert len(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))) == 10
     monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
-    assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
+    assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [
+        revision(n) for n in (9, 10, 11)
+    ]
 
 
 def test_for_one_write_only_its_own_pages_are_read() -> None:
@@ -187,7 +189,9 @@ def test_a_damaged_branch_page_of_the_key_bucket_is_a_format_error(at: int, form
 
 def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
     one, other = (
-        bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}})))
+        bbolt.run_read_plan(
+            bbolt.plan_write_digests_read("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}}))
+        )
         for key in (revision(5), revision(5, tombstone=True))
     )
     assert one.keys() == other.keys()
@@ -338,7 +342,9 @@ def test_a_multi_page_metadata_bucket_is_read_completely_or_refused(
 
 def stored(**buckets: dict[bytes, bytes]) -> bbolt.DbFacts:
     whole: dict[bytes, dict[bytes, bytes]] = {b"key": {}, b"meta": {}}
-    return bbolt.read_db_facts(Recorder(DbWriter().build(whole | {name.encode(): rows for name, rows in buckets.items()})))
+    return bbolt.read_db_facts(
+        Recorder(DbWriter().build(whole | {name.encode(): rows for name, rows in buckets.items()}))
+    )
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,13 @@
 
 import pytest
 
-from fleetrecover.etcd.clock import LEASES, RevisionClock, find_worst_clock_skew, parse_lease_renewal, drop_fast_clock_renewals
+from fleetrecover.etcd.clock import (
+    LEASES,
+    RevisionClock,
+    drop_fast_clock_renewals,
+    find_worst_clock_skew,
+    parse_lease_renewal,
+)
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from tests.fakes.history import stored
 

@@ -13,10 +13,24 @@ from hypothesis import given, strategies as st
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, entries, etcdctl, frames, membership, protobuf, snapshot, wal
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import CRC, ENTRY, _try_parse_record_head, encode_wal_frame, parse_record_head, parse_record, record_span
-from fleetrecover.etcd.membership import compute_cluster_id, hex_id, member_from_json, compute_member_id, parse_member_id
+from fleetrecover.etcd.frames import (
+    CRC,
+    ENTRY,
+    _try_parse_record_head,
+    encode_wal_frame,
+    parse_record,
+    parse_record_head,
+    record_span,
+)
+from fleetrecover.etcd.membership import (
+    compute_cluster_id,
+    compute_member_id,
+    hex_id,
+    member_from_json,
+    parse_member_id,
+)
 from fleetrecover.etcd.protobuf import encode_varint
-from fleetrecover.etcd.snap import parse_snap_name, parse_snap_file
+from fleetrecover.etcd.snap import parse_snap_file, parse_snap_name
 from tests.etcd import cases
 from tests.etcd.fuzz import ANSWERS
 from tests.etcd.writers import bytes_field, etcd_db, snap, varint_field
@@ -76,7 +90,11 @@ def test_each_protobuf_field_is_returned_with_its_offset() -> None:
 def test_packed_and_unpacked_number_lists_are_read_alike() -> None:
     one_by_one = varint_field(1, 7) + varint_field(1, 300)
     packed = bytes_field(1, encode_varint(7) + encode_varint(300))
-    assert membership.parse_conf_state(one_by_one) == membership.parse_conf_state(packed) == membership.ConfState((7, 300), ())
+    assert (
+        membership.parse_conf_state(one_by_one)
+        == membership.parse_conf_state(packed)
+        == membership.ConfState((7, 300), ())
+    )
     with pytest.raises(FormatError, match="field 1 is not a list of numbers"):
         membership.parse_conf_state(b"\x0d\x07\0\0\0")
 
@@ -271,7 +289,9 @@ def test_a_snapshot_is_read_with_or_without_a_checksum() -> None:
     assert bare.checksum.sha256 == hashlib.sha256(data).hexdigest()
     told: list[int] = []
     whole = data + hashlib.sha256(data).digest()
-    assert snapshot.verify_snapshot_checksum(io.BytesIO(whole), told.append) == snapshot.Checksum(True, True, bare.checksum.sha256)
+    assert snapshot.verify_snapshot_checksum(io.BytesIO(whole), told.append) == snapshot.Checksum(
+        True, True, bare.checksum.sha256
+    )
     assert sum(told) == len(data)
     facts = snapshot.read_snapshot(io.BytesIO(whole), full=True)
     assert facts.status is not None

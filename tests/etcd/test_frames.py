@@ -7,7 +7,16 @@ import pytest
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import frames
 from fleetrecover.etcd.crc import crc32c
-from fleetrecover.etcd.frames import ENTRY, METADATA, SECTOR, SNAPSHOT, STATE, check_segment_tail, encode_wal_frame, classify_torn_or_corrupt
+from fleetrecover.etcd.frames import (
+    ENTRY,
+    METADATA,
+    SECTOR,
+    SNAPSHOT,
+    STATE,
+    check_segment_tail,
+    classify_torn_or_corrupt,
+    encode_wal_frame,
+)
 from fleetrecover.etcd.wal import read_log
 from tests.etcd.writers import cluster, put
 

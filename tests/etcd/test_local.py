@@ -88,7 +88,9 @@ def test_inspecting_a_snapshot_verifies_its_checksum(tmp_path: Path) -> None:
     found = inspect_path(path)
     assert (found.kind, found.is_intact) == ("snapshot", True)
     assert "matches" in describe_inspection(found)
-    assert "contents    hash " in describe_inspection(inspect_path(path, full=True)) and "contents" not in describe_inspection(found)
+    assert "contents    hash " in describe_inspection(
+        inspect_path(path, full=True)
+    ) and "contents" not in describe_inspection(found)
     path.write_bytes(content[:-1] + b"?")
     assert not inspect_path(path).is_intact
     assert "DOES NOT MATCH" in describe_inspection(inspect_path(path))

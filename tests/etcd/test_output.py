@@ -2,7 +2,14 @@
 
 import pytest
 
-from fleetrecover.etcd.output import NEXT_LOG, LogLevel, LogRecord, find_fatal_error, is_fatal_only_in_wrapper, parse_log_records
+from fleetrecover.etcd.output import (
+    NEXT_LOG,
+    LogLevel,
+    LogRecord,
+    find_fatal_error,
+    is_fatal_only_in_wrapper,
+    parse_log_records,
+)
 
 RANCHER = "2026/01/01 00:00:00 [FATAL] etcd exited"
 

@@ -299,7 +299,9 @@ def test_a_manual_reset_of_a_wiped_member_in_term_1_is_detected(version: str, tm
     with Cluster(version, tmp_path / "cluster", size=3, flags=("--election-timeout=50000",)) as cluster:
         emptied = cluster.nodes[0]
         cluster.start(emptied)
-        while not any(emptied.data.glob("member/wal/*.wal")) or not getattr(inspect_path(emptied.data).log, "commit", 0):
+        while not any(emptied.data.glob("member/wal/*.wal")) or not getattr(
+            inspect_path(emptied.data).log, "commit", 0
+        ):
             time.sleep(0.05)
         cluster.kill_all()
     with reset(version, emptied.data, tmp_path / "forced", None) as (cluster, node):

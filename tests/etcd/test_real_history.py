@@ -52,7 +52,9 @@ def replayed(cluster, path):
     directory = node.data / "member" / "wal"
     sizes = {each.name: each.stat().st_size for each in directory.glob("*.wal")}
     wal = read_unbroken_log(LogFiles(sizes, {}, lambda name: (directory / name).read_bytes(), None))
-    history = KeyHistory(sqlite3.connect(":memory:"), io.BytesIO(), snapshot.file_range_reader(io.BytesIO(path.read_bytes())), "")
+    history = KeyHistory(
+        sqlite3.connect(":memory:"), io.BytesIO(), snapshot.file_range_reader(io.BytesIO(path.read_bytes())), ""
+    )
     replay_wal(history, wal, wal.log.commit, lambda index: None, version=parse_version_numbers(cluster.version))
     read = snapshot.file_range_reader(io.BytesIO((node.data / "member" / "snap" / "db").read_bytes()))
     keys = sorted(each for each in dict(bbolt.iter_key_revisions(read)).items() if each[1])

@@ -17,10 +17,10 @@ from fleetrecover.etcd.seed import (
     Seed,
     encode_appended_records,
     encode_hard_state,
+    encode_removal_entry,
+    encode_remove_conf_change,
     encode_wal_metadata,
     forge_crc_bytes,
-    encode_remove_conf_change,
-    encode_removal_entry,
     plan_seeded_segments,
 )
 from fleetrecover.etcd.wal import read_log
@@ -116,7 +116,9 @@ def test_a_seeded_segment_keeps_its_first_checksum_and_gets_new_metadata() -> No
     [made] = plan_seeded_segments(log, {name: data[:HEAD]}, {name: len(data)}, Seed.from_log(log, 300, TERM))
     crc = made.head[:16]
     assert crc == data[:16]
-    assert (encode_wal_metadata(300, log.cluster_id) in made.head) and (encode_wal_metadata(1, log.cluster_id) not in made.head)
+    assert (encode_wal_metadata(300, log.cluster_id) in made.head) and (
+        encode_wal_metadata(1, log.cluster_id) not in made.head
+    )
     state = made.head.index(encode_hard_state(0, 0) + b"\x7d")
     assert made.head[state - 1] == len(encode_hard_state(0, 0)) + 5, "the length of its data"
     assert (made.begin, made.begin + made.size) == (40, log.tail.offset)
@@ -215,7 +217,10 @@ def test_a_segment_may_end_right_after_its_metadata() -> None:
 def written(*payloads: bytes) -> bytes:
     """Frames as a booted copy adds them: each entry, and a state."""
     entries = (b"\x08\x00\x10\x02\x18\x05" + (bytes([0x22, len(each)]) + each if each else b"") for each in payloads)
-    return b"".join(encode_wal_frame(STATE, seed.encode_hard_state(2, 5), 1) + encode_wal_frame(ENTRY, entry, 1) for entry in entries)
+    return b"".join(
+        encode_wal_frame(STATE, seed.encode_hard_state(2, 5), 1) + encode_wal_frame(ENTRY, entry, 1)
+        for entry in entries
+    )
 
 
 REVOKE, ALARMS = b"\x4a\x02\x08\x07", b"\x52\x00"

@@ -18,7 +18,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
-from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members, complete_members_from_db
+from fleetrecover.etcd.stores import Differences, complete_members_from_db, diff_wal_and_db_members
 from fleetrecover.etcd.wal import load_log
 from tests.etcd import binaries, cases
 from tests.etcd.cluster import Cluster, Node
@@ -92,15 +92,23 @@ class TestDifferences:
 
     def test_an_outdated_peer_url_in_the_database_is_reported(self) -> None:
         old = replace(member(3), peer_urls=("https://10.9.9.9:2380",))
-        assert [m.peer_urls for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], old)).moved] == [member(3).peer_urls]
-        assert not diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], old, applied=25)).moved  # it may have moved since
+        assert [m.peer_urls for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], old)).moved] == [
+            member(3).peer_urls
+        ]
+        assert not diff_wal_and_db_members(
+            log(1, [(2, 20)]), db(*WHOLE[:2], old, applied=25)
+        ).moved  # it may have moved since
         changed = replace(log(1, [(2, 20)]), updated_at=12)
-        assert diff_wal_and_db_members(changed, db(*WHOLE[:2], old, applied=12)).moved, "though more is decided than it has applied"
+        assert diff_wal_and_db_members(changed, db(*WHOLE[:2], old, applied=12)).moved, (
+            "though more is decided than it has applied"
+        )
         assert not diff_wal_and_db_members(changed, db(*WHOLE[:2], old, applied=11)).moved, "it has not come there yet"
 
     def test_a_stale_learner_gets_its_name_from_the_wal(self) -> None:
         nameless = replace(member(3, learner=True), name="")
-        assert [m.name for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], nameless)).stale_learners] == ["etcd3"]
+        assert [
+            m.name for m in diff_wal_and_db_members(log(1, [(2, 20)]), db(*WHOLE[:2], nameless)).stale_learners
+        ] == ["etcd3"]
 
     def test_a_log_without_members_knows_no_ghost(self) -> None:
         assert diff_wal_and_db_members(log(1, [(2, 20)], voters=()), db(*WHOLE)).ghosts == ()

@@ -8,9 +8,9 @@ import pytest
 
 from fleetrecover.commands.paths import LAST_CLEANED_RUN
 from fleetrecover.commands.shell import quote
-from fleetrecover.commands.symptoms import read_notable_log_lines, read_log_and_last_clean_time
+from fleetrecover.commands.symptoms import read_log_and_last_clean_time, read_notable_log_lines
 from fleetrecover.etcd.output import NEXT_LOG
-from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, parse_wal_fsync_metrics, parse_log_symptoms
+from fleetrecover.etcd.symptoms import REMOVED, RUN_ENDED, FlushTimes, parse_log_symptoms, parse_wal_fsync_metrics
 from fleetrecover.model import Command
 
 NOW = datetime(2026, 1, 2, 12, tzinfo=UTC).timestamp()
@@ -101,7 +101,9 @@ def test_only_the_stops_after_a_cleaned_run_count():
 
 
 def test_the_boot_takes_the_place_of_a_cleaned_runs_record():
-    script = read_log_and_last_clean_time(Command("log", "true")).command.script.replace(LAST_CLEANED_RUN, "/no/such/file")
+    script = read_log_and_last_clean_time(Command("log", "true")).command.script.replace(
+        LAST_CLEANED_RUN, "/no/such/file"
+    )
     printed = subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=True).stdout
     at, text = printed.splitlines()[-1].removeprefix("@").split(" ", 1)
     assert text == RUN_ENDED and 0 < int(at) <= time.time()

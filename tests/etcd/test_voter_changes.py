@@ -166,7 +166,10 @@ def test_many_changes_take_no_quadratic_time() -> None:
 
 def test_a_peer_url_update_shows_that_the_member_had_joined() -> None:
     told = [change(5, "add", 4), change(6, "update", 4), change(7, "remove", 4)]
-    assert voter_changes_in_snapshot({1, 2, 3}, told) == (VoterChange(5, 4, joined=True), VoterChange(7, 4, joined=False))
+    assert voter_changes_in_snapshot({1, 2, 3}, told) == (
+        VoterChange(5, 4, joined=True),
+        VoterChange(7, 4, joined=False),
+    )
 
 
 def test_adding_a_peer_url_already_in_the_snapshot_is_rejected() -> None:

@@ -12,9 +12,17 @@ from fleetrecover.errors import FormatError
 from fleetrecover.etcd import entries, frames, wal
 from fleetrecover.etcd.frames import SECTOR, _declared_record_length, encode_wal_frame
 from fleetrecover.etcd.log import Broken, HardState, Position, V2Left, compare_logs
-from fleetrecover.etcd.membership import Attributes, Change, ClusterVersion, ConfChange, Member, Roster, removal_indexes_in_snapshot
+from fleetrecover.etcd.membership import (
+    Attributes,
+    Change,
+    ClusterVersion,
+    ConfChange,
+    Member,
+    Roster,
+    removal_indexes_in_snapshot,
+)
 from fleetrecover.etcd.protobuf import encode_varint
-from fleetrecover.etcd.wal import SnapshotUnusable, load_log, choose_files_to_read, build_commit_advance_record
+from fleetrecover.etcd.wal import SnapshotUnusable, build_commit_advance_record, choose_files_to_read, load_log
 from tests.etcd.both_ways import read_log, try_read_log
 from tests.etcd.writers import WalWriter, add, bytes_field, cluster, conf_change, put, snap, varint_field
 

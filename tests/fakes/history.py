@@ -14,7 +14,9 @@ from fleetrecover.etcd.rewind import write_database
 
 
 def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", labels=(), finalizer=""):
-    meta = encode_bytes_field(5, uid.encode()) + (encode_bytes_field(9, encode_number_field(1, 1)) if terminating else b"")
+    meta = encode_bytes_field(5, uid.encode()) + (
+        encode_bytes_field(9, encode_number_field(1, 1)) if terminating else b""
+    )
     for name, value in dict(labels).items():
         meta += encode_bytes_field(11, encode_bytes_field(1, name.encode()) + encode_bytes_field(2, value.encode()))
     if controller:
@@ -22,7 +24,9 @@ def stored(uid="", *, terminating=False, controller="", spec=b"", status=b"", la
         meta += encode_bytes_field(13, name + encode_bytes_field(4, controller.encode()) + encode_number_field(6, 1))
     if finalizer:
         meta += encode_bytes_field(14, finalizer.encode())
-    return b"k8s\0" + encode_bytes_field(2, encode_bytes_field(1, meta) + encode_bytes_field(2, spec) + encode_bytes_field(3, status))
+    return b"k8s\0" + encode_bytes_field(
+        2, encode_bytes_field(1, meta) + encode_bytes_field(2, spec) + encode_bytes_field(3, status)
+    )
 
 
 def nested(*path):
@@ -79,7 +83,9 @@ class Story:
     @property
     def clock(self):
         writes = self.history.iter_writes(LEASES)
-        return RevisionClock(((each.revision, parse_lease_renew_time(each.key, self.history.read_value(each))) for each in writes), 1e9)
+        return RevisionClock(
+            ((each.revision, parse_lease_renew_time(each.key, self.history.read_value(each))) for each in writes), 1e9
+        )
 
     def existing(self, keys):
         return set(self.values(keys))

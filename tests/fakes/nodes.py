@@ -427,7 +427,9 @@ class FakeFleet:
         node.others = [c for c in node.others if c is not node.container]
 
     def _preserve(self, node: Node, step: s.Preserve) -> None:
-        assert step.new or (node.container is not None and node.container.is_removed_on_stop), "there is nothing to be like"
+        assert step.new or (node.container is not None and node.container.is_removed_on_stop), (
+            "there is nothing to be like"
+        )
         model = node.container or make_container(node.number, len(self.nodes), version=self.version)
         if all(c.name != step.keep_as for c in node.containers):
             labels = {RUN_LABEL: step.paths.run, ROLE_LABEL: Role.TWIN.value}

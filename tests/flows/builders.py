@@ -148,7 +148,9 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
         monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(hold))
         made.hold = hold
         applier: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
-            reconnect_policy=None, run_step=made.run_step, run_stage=lambda stage: [made.run_step(each) for each in stage.steps] and {}
+            reconnect_policy=None,
+            run_step=made.run_step,
+            run_stage=lambda stage: [made.run_step(each) for each in stage.steps] and {},
         )
         monkeypatch.setattr(single_step, "Driver", applier)
         monkeypatch.setattr(recover_run, "Driver", applier)

@@ -140,7 +140,9 @@ def test_the_rebuild_is_undone_alone_once_the_first_run_has_been_cleaned(rebuilt
 
 def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
     world, __, first, second = rebuilt
-    monkeypatch.setattr("fleetrecover.planning.undo.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {})
+    monkeypatch.setattr(
+        "fleetrecover.planning.undo.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {}
+    )
     assert say(world, "undo", run=LAST).code == 20
     assert available(world) == {1, 3} and not world.host("n1").kept[second].undone
 
@@ -185,7 +187,10 @@ def test_an_open_etcd_port_keeps_a_failed_host_in_only_if_it_cannot_be_fenced(is
 def test_a_run_continues_without_lost_hosts_unless_they_are_a_quorum(voters, lost, guard):
     hosts = [f"n{number + 1}" for number in range(voters)]
     gone = hosts[-lost:]
-    assert find_reason_not_to_continue(Stakes(hosts=hosts, electorates=[hosts]), cluster(size=voters).survey(), gone, gone) is guard
+    assert (
+        find_reason_not_to_continue(Stakes(hosts=hosts, electorates=[hosts]), cluster(size=voters).survey(), gone, gone)
+        is guard
+    )
 
 
 @pytest.mark.parametrize(("kind", "code"), [(s.KeepData, 21), (s.Join, 10)])

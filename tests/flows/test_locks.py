@@ -11,7 +11,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.etcd import bbolt, snapshot, wal
 from fleetrecover.etcd._leases import LeasedKeys
 from fleetrecover.flows import _locks
-from fleetrecover.flows._locks import read_leased_keys_from_file, collect_survivor_leased_keys
+from fleetrecover.flows._locks import collect_survivor_leased_keys, read_leased_keys_from_file
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.report._locks import leased_key_warning_rows
 from tests.etcd.writers import DbWriter, bytes_field, cluster, revision, varint_field
@@ -100,7 +100,10 @@ def test_a_lock_that_only_the_wal_has_is_named_without_a_ttl(tmp_path, later):
 )
 def test_nothing_is_read_if_no_write_can_be_missing(tmp_path, change):
     transport = LocalTransport()
-    assert collect_survivor_leased_keys(replace(LOSSY, revision=change), survivor(tmp_path, HISTORY), transport).leased is None
+    assert (
+        collect_survivor_leased_keys(replace(LOSSY, revision=change), survivor(tmp_path, HISTORY), transport).leased
+        is None
+    )
     assert not transport.names
 
 

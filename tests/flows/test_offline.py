@@ -126,7 +126,9 @@ def test_the_snapshot_listing_of_a_saved_survey_is_used_in_the_diagnosis() -> No
 
 
 def good() -> dict[str, Any]:
-    document: dict[str, Any] = json.loads(offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3, wiped=2).survey())))
+    document: dict[str, Any] = json.loads(
+        offline.serialize_saved_survey(SavedSurvey(FakeFleet.broken(3, wiped=2).survey()))
+    )
     return document
 
 
@@ -247,7 +249,9 @@ def test_redaction_does_not_change_the_diagnosis_of_generated_scenarios() -> Non
     for seed in range(15):
         held = SavedSurvey(draw(seed).world.survey(True))
         made, _ = offline.redact_saved_survey(held)
-        assert offline.outline_diagnosis_and_plan(made) == redact.map_strings(offline.outline_diagnosis_and_plan(held), redact.Redactor.from_survey(held.survey)), seed
+        assert offline.outline_diagnosis_and_plan(made) == redact.map_strings(
+            offline.outline_diagnosis_and_plan(held), redact.Redactor.from_survey(held.survey)
+        ), seed
         assert made.survey.fleet.cluster != held.survey.fleet.cluster or held.survey.fleet.cluster in redact.COMMON
 
 

@@ -139,7 +139,10 @@ def test_a_run_of_the_previous_release_is_undone(data: Path) -> None:
         "PutDataBack",
     ]
     paths = RunPaths(f"{data}.fleetrecover", RUN)
-    for action in (actions.mark_run_state(paths, "undoing"), actions.restore_original_data(Containers("true").quiet, paths, str(data))):
+    for action in (
+        actions.mark_run_state(paths, "undoing"),
+        actions.restore_original_data(Containers("true").quiet, paths, str(data)),
+    ):
         assert LocalShell().run(action.command).ok
     assert not is_reset_copy_installed(facts(data), RUN)
     assert keep_of(data).undoing

@@ -60,7 +60,9 @@ def test_nothing_is_changed_if_the_cluster_recovers_during_the_prompt(
     scenario: Callable[..., Scenario], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in (observe, salvage):
-        monkeypatch.setattr(module, "collect_member_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0))))
+        monkeypatch.setattr(
+            module, "collect_member_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0)))
+        )
     seen = scenario(broken(), recovered_survey())
     report = flow.recover(seen.means(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])
@@ -392,7 +394,9 @@ class TestRevisionToReach:
         one = node(1, log(1, [(2, 56)]), db=database(46, applied=56), containers=(container("exited"),))
         other = node(2, log(2, [(2, 16)]), db=database(6, applied=16), containers=(container("exited"),))
         seen = survey(one, other, node(3, None))
-        assert highest_retained_revision(seen, diagnose(seen, RecoverOptions(survivor="etcd2"))) == SeenRevision(6, "etcd2")
+        assert highest_retained_revision(seen, diagnose(seen, RecoverOptions(survivor="etcd2"))) == SeenRevision(
+            6, "etcd2"
+        )
         assert highest_retained_revision(seen, diagnose(seen, RecoverOptions())) == SeenRevision(46, "etcd1")
 
     def test_data_that_an_open_run_has_backed_up_does_not_count(self) -> None:
@@ -418,7 +422,9 @@ class TestRevisionToReach:
         ]
         seen = survey(*nodes)
         monkeypatch.setattr(
-            recover_run, "verify_cluster", lambda _, __, wanted, *_seen: (seen, run_verification_checks(seen, Hashes(10, {}), wanted(seen)))
+            recover_run,
+            "verify_cluster",
+            lambda _, __, wanted, *_seen: (seen, run_verification_checks(seen, Hashes(10, {}), wanted(seen))),
         )
         scenario = Scenario([seen])
         run = recover_run.RecoveryRun(
@@ -530,9 +536,9 @@ def test_nothing_was_lost_is_printed_only_for_provably_complete_data() -> None:
     assert choice is not None
     proven, best = (replace(choice, proof=kind) for kind in (ProofKind.COMPLETE, ProofKind.BEST))
     assert flow._describe_recovered_data(proven) == flow._describe_recovered_data(None) == "and nothing was lost"
-    assert "nothing was lost" not in flow._describe_recovered_data(best) and f"{choice.survivor}'s data" in flow._describe_recovered_data(
+    assert "nothing was lost" not in flow._describe_recovered_data(
         best
-    )
+    ) and f"{choice.survivor}'s data" in flow._describe_recovered_data(best)
 
 
 @pytest.mark.parametrize(("serving", "code"), [(3, 0), (2, 10), (0, 21)])

@@ -28,7 +28,7 @@ from fleetrecover.commands.salvage import verify_tree_and_read_rows
 from fleetrecover.errors import CommandFailed, FormatError, InputError
 from fleetrecover.etcd import bbolt, integrity, local, snapshot
 from fleetrecover.etcd.pair import BaseKind
-from fleetrecover.etcd.salvage import LogFiles, find_database_damage, describe_obvious_damage
+from fleetrecover.etcd.salvage import LogFiles, describe_obvious_damage, find_database_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.facts import NodeFacts, Restored, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
@@ -38,7 +38,7 @@ from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
-from fleetrecover.records.redact import Redactor, redact_survey, iter_strings
+from fleetrecover.records.redact import Redactor, iter_strings, redact_survey
 from fleetrecover.report.losses import loss_rows_for_prompt
 from fleetrecover.steps import AssemblePair
 from fleetrecover.survey.data_files import _read_data_unless_cached
@@ -111,11 +111,15 @@ class Hosts:
         for host in fleet.hosts:
             reader, member = NodeReader(host, self.transport), str(self.members[host.name])
             files = reader.read(probes.list_member_files(member))
-            nodes.append(_read_data_unless_cached(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache()))
+            nodes.append(
+                _read_data_unless_cached(reader, NodeFacts(host, True, cli_version="1"), member, files, ReadCache())
+            )
         return Survey(fleet, tuple(nodes), "")
 
     def examine(self, **options):
-        self.survey = check_files_and_compare_hashes(self.surveyed(), self.transport, RecoverOptions(**options), ReadCache())
+        self.survey = check_files_and_compare_hashes(
+            self.surveyed(), self.transport, RecoverOptions(**options), ReadCache()
+        )
         node = self.survey.node("n1")
         assert node.check is None or not node.check.failure
         return node
@@ -125,7 +129,9 @@ class Hosts:
         if node.pair is None:
             return self.members["n1"].parent
         origin = self.paths(node.pair.base.host or "n1").at("original")
-        assemble_database_and_wal(Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0))
+        assemble_database_and_wal(
+            Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0)
+        )
         assert read(self.directory / "n1/run/salvaged") == node.log
         return self.directory / "n1/run/salvaged"
 
@@ -289,7 +295,9 @@ def test_the_keys_that_are_lost_are_named_first(pasts, hosts, faults):
     choice = Choice("n1", "", ProofKind.BEST, 1, 1, 1, (), ("n1",))
     listed = compute_survivor_choice_losses(hosts.survey, hosts.transport, choice, None)
     assert {(name, group.effect) for group, names in listed.names.items() for name in names} == lost
-    assert "/k/" not in repr([*iter_strings(redact_survey(hosts.survey, Redactor.from_survey(hosts.survey))), node.pair])
+    assert "/k/" not in repr(
+        [*iter_strings(redact_survey(hosts.survey, Redactor.from_survey(hosts.survey))), node.pair]
+    )
 
 
 @pytest.mark.parametrize("version", BOTH)
@@ -529,7 +537,9 @@ def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
     for written in (1, None, 2):
         for path in member.glob("*/*") if written else ():
             os.utime(path, (written, written))
-        assert check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), memory).nodes[0].pair is not None
+        assert (
+            check_files_and_compare_hashes(survey, hosts.transport, RecoverOptions(), memory).nodes[0].pair is not None
+        )
         downloads.append(hosts.transport.names.count("snapshot-fetch"))
     assert downloads == [1, 1, 2]
 
@@ -618,7 +628,9 @@ def test_a_database_is_checked_again_only_after_a_write_or_a_reboot(pasts, hosts
     [node] = survey.nodes
 
     def checks(**changed):
-        check_files_and_compare_hashes(replace(survey, nodes=(replace(node, **changed),)), hosts.transport, RecoverOptions(), memory)
+        check_files_and_compare_hashes(
+            replace(survey, nodes=(replace(node, **changed),)), hosts.transport, RecoverOptions(), memory
+        )
         return hosts.transport.names.count("tree-check")
 
     assert [checks(), checks(db=replace(node.db, txid=node.db.txid + 1))] == [1, 1]

@@ -16,7 +16,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.flows import trial
-from fleetrecover.records.journal import read_past_runs, read_events
+from fleetrecover.records.journal import read_events, read_past_runs
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport
@@ -41,7 +41,9 @@ def _held(monkeypatch: pytest.MonkeyPatch, tmp_path: Any) -> None:
 
 def tried(found: Survey) -> list[trial.Trial]:
     events: Any = SimpleNamespace(note=lambda _: None)
-    return trial.trial_boot_candidates(found, diagnose(found, RecoverOptions()), FakeTransport({}), events, sleep=lambda _: None)
+    return trial.trial_boot_candidates(
+        found, diagnose(found, RecoverOptions()), FakeTransport({}), events, sleep=lambda _: None
+    )
 
 
 def test_a_trial_returns_revision_keys_and_hash_and_is_journaled(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -167,7 +167,11 @@ def _busy() -> Iterator[Made]:
     yield "claim", busy.claim_busy_marker("/d.keep/hold", "fence", 60.0, refusal_code=98)
     yield (
         "claim odd names",
-        [line for name in ("", "a b/ä_.-" + "x" * 80) for line in busy.claim_busy_marker("/h", name, 7.0, refusal_code=98)],
+        [
+            line
+            for name in ("", "a b/ä_.-" + "x" * 80)
+            for line in busy.claim_busy_marker("/h", name, 7.0, refusal_code=98)
+        ],
     )
     yield "clear_stale", busy.clear_stale_marker("/d.keep", "/d.keep/hold")
     yield "mark_of", busy.busy_marker_path("/d.keep/hold")
@@ -266,11 +270,16 @@ def _probes() -> Iterator[Made]:
     yield (
         "restart_policy",
         [
-            inspect.restart_policy_from_inspect({"HostConfig": {"RestartPolicy": {"Name": name, "MaximumRetryCount": count}}})
+            inspect.restart_policy_from_inspect(
+                {"HostConfig": {"RestartPolicy": {"Name": name, "MaximumRetryCount": count}}}
+            )
             for name, count in (("on-failure", 5), ("on-failure", 0), ("always", 5), ("", 0))
         ],
     )
-    yield "restart_policy of nothing", [inspect.restart_policy_from_inspect(each) for each in ({}, {"HostConfig": None})]
+    yield (
+        "restart_policy of nothing",
+        [inspect.restart_policy_from_inspect(each) for each in ({}, {"HostConfig": None})],
+    )
     yield "wal_file", p.wal_file("/f")
     yield "wal_outline", p.wal_outline("/f.wal")
     yield "wal_outlines", p.wal_outlines("/f.wal", 0, "/g.wal")
@@ -299,7 +308,10 @@ def _peers() -> Iterator[Made]:
     yield "has_openssl", peer_copy.probe_openssl()
     yield "receive", peer_copy.receive_from_peer(PLAIN, "partial", 5000, route)
     yield "send", peer_copy.send_to_peer("/d/member", [("snap/db", 0, 4096), ("wal/0.wal", 56, 904)], route)
-    yield "call", election.trigger_election(election.ElectionCandidate("https://10.0.0.1:2380", 1, 2, 3, 4, 1, (2380,), files))
+    yield (
+        "call",
+        election.trigger_election(election.ElectionCandidate("https://10.0.0.1:2380", 1, 2, 3, 4, 1, (2380,), files)),
+    )
 
 
 def _salvage() -> Iterator[Made]:
@@ -361,14 +373,19 @@ def _snapshots() -> Iterator[Made]:
         (" raised", restore.RestoreTool("etcdutl", True), 10**9),
     ):
         more: dict[str, Any] = {"size": 1 << 20, "bump": by, "owner": "0:0"}
-        yield f"restore_into{odd}", restore.restore_snapshot_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more)
+        yield (
+            f"restore_into{odd}",
+            restore.restore_snapshot_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more),
+        )
     yield "boot_proof", restore.boot_restored_trial("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
     yield "digest", s.digest("/f", 1 << 20)
     yield "operating_system", restore.read_operating_system()
     yield "digest no checksum", s.digest("/f", 1 << 20, checksum=False)
     yield "fetch", s.fetch("/f", 1 << 20)
     yield "file_size", s.file_size("/f")
-    script = schedule.build_schedule_script("docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400))
+    script = schedule.build_schedule_script(
+        "docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400)
+    )
     yield "schedule_script", script
     yield (
         "schedule_script plain",
@@ -499,7 +516,10 @@ def _distributions() -> Iterator[Made]:
         etcdctl.Etcdctl(Systemd(), "k3s", CTL.endpoint, ("/server/tls/etcd/ca", "c", "k")).list_members(),
     )
     yield "keep_bootstrap", distributions.back_up_bootstrap_files(PLAIN, "/s/db/etcd", SHELL_ODD)
-    yield "restore_bootstrap", distributions.restore_bootstrap_files(services.refuse_open_data_files, PLAIN, "/s/db/etcd", SHELL_ODD)
+    yield (
+        "restore_bootstrap",
+        distributions.restore_bootstrap_files(services.refuse_open_data_files, PLAIN, "/s/db/etcd", SHELL_ODD),
+    )
 
 
 def _services() -> Iterator[Made]:

@@ -129,7 +129,9 @@ def with_services(survey: Survey) -> Survey:
 
     nodes = tuple(
         replace(
-            node, containers=tuple(served(c) for c in node.containers), cli_version="252" if node.is_accessible else None
+            node,
+            containers=tuple(served(c) for c in node.containers),
+            cli_version="252" if node.is_accessible else None,
         )
         for node in survey.nodes
     )

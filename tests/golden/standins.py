@@ -45,7 +45,11 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
     for name in ("install_schedules", "query_schedule_statuses"):
         yield fleetrecover.snapshots.schedule, name, lambda *_: _scheduled()
     gone = ScheduleStatus(False, "", 0, 0, 0, None, "", "", None, "", 0, DAY)
-    yield fleetrecover.snapshots.schedule, "remove_schedules", lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3))
+    yield (
+        fleetrecover.snapshots.schedule,
+        "remove_schedules",
+        lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3)),
+    )
     late = datetime(2026, 2, 1, tzinfo=UTC)
     yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: select_expired_snapshots(catalogue(), 1, 0, late)
     yield fleetrecover.snapshots.prune, "delete_pruned_snapshots", lambda *_: None

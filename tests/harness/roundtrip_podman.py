@@ -19,7 +19,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
 from fleetrecover.docker.inspect import parse_inspect
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.lab import image

@@ -45,7 +45,9 @@ def test_hosts_and_variables_match_ansibles_own_reading(tmp_path: Path, count: i
         hosts = theirs.hosts_in_group("etcd")
         assert ours.hosts_in_group("etcd") == hosts, told
         for host in hosts:
-            mine = {key: value for key, value in ours.merge_host_variables(host).items() if key != "ansible_group_priority"}
+            mine = {
+                key: value for key, value in ours.merge_host_variables(host).items() if key != "ansible_group_priority"
+            }
             yours = theirs.merge_host_variables(host)
             yours.pop("ansible_group_priority", None)
             assert mine == yours, f"{told}: {host}"

@@ -14,7 +14,7 @@ from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.ansible.files import read_ansible_inventory
 from fleetrecover.inventory.ansible.ssh_options import parse_proxy_jump_host, parse_ssh_options
 from fleetrecover.inventory.detect import draft_from_path
-from fleetrecover.inventory.draft import format_gateway, render_inventory_toml, hoist_shared_settings
+from fleetrecover.inventory.draft import format_gateway, hoist_shared_settings, render_inventory_toml
 
 
 @pytest.fixture(autouse=True)

@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
 from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.detect import draft_from_path as from_file
-from fleetrecover.inventory.draft import Draft, HostRow, render_inventory_toml, hoist_shared_settings
+from fleetrecover.inventory.draft import Draft, HostRow, hoist_shared_settings, render_inventory_toml
 from fleetrecover.inventory.from_node import draft_from_node
 from fleetrecover.model import Fleet, Host
 from tests.fakes.nodes import FakeFleet

@@ -41,7 +41,9 @@ def test_an_open_port_on_a_host_that_shows_no_etcd_keeps_all_out_and_the_note_le
     others = survey(replace(WITH_DATA, containers=()), EMPTY)
     monkeypatch.setattr(_discovery, "connect_to_hosts", lambda *_: nullcontext())
     monkeypatch.setattr(collect, "take_survey", lambda *_: others)
-    monkeypatch.setattr(_second_opinion, "probe_targets_from_nodes", lambda *_: [Sighting(address="10.0.0.1", peer="open")])
+    monkeypatch.setattr(
+        _second_opinion, "probe_targets_from_nodes", lambda *_: [Sighting(address="10.0.0.1", peer="open")]
+    )
     draft = draft_from_snapshot(SPARE, "prod", "nightly", MEMBERS)
     found = Mock(snapshot=Mock(members=MEMBERS))
     drafted = _discovery._survey_and_add_snapshot_hosts(draft, found, ClusterSource("ops@10.0.0.9", sudo=True))

@@ -12,7 +12,7 @@ from fleetrecover.cli.root import run_command_line
 from fleetrecover.inventory.ansible import program
 from fleetrecover.inventory.ansible.convert import ANSIBLES_OWN, MATTERS
 from fleetrecover.inventory.from_rke import CAMEL, NODE
-from fleetrecover.inventory.spelling import likely_typo_notes, find_closest_word
+from fleetrecover.inventory.spelling import find_closest_word, likely_typo_notes
 
 NODES: list[dict[str, object]] = [{"address": "10.0.0.1", "role": ["etcd"]}, {"address": "10.0.0.2", "role": ["etcd"]}]
 

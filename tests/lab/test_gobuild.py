@@ -45,7 +45,10 @@ def fake_go(
 
 class TestModules:
     def test_one_of_each_minor_version_is_pinned(self) -> None:
-        assert [rke.parse_version_tuple(version)[:2] for version in gobuild.list_buildable_versions()] == [(3, 6), (3, 7)]
+        assert [rke.parse_version_tuple(version)[:2] for version in gobuild.list_buildable_versions()] == [
+            (3, 6),
+            (3, 7),
+        ]
 
     @pytest.mark.parametrize("version", gobuild.list_buildable_versions())
     def test_all_programs_are_pinned_to_one_version_with_checksums(self, version: str) -> None:

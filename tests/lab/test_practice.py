@@ -19,7 +19,15 @@ from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.lab import practice
 from fleetrecover.lab.breaks import BREAKAGES, FAULTS
 from fleetrecover.lab.client import EtcdFailed, WriteAudit
-from fleetrecover.lab.practice import SCENES, Score, Watch, choose_random_scenario, run_practice_drill, write_shell_wrappers, parse_command_log
+from fleetrecover.lab.practice import (
+    SCENES,
+    Score,
+    Watch,
+    choose_random_scenario,
+    parse_command_log,
+    run_practice_drill,
+    write_shell_wrappers,
+)
 
 
 def score(**more: Any) -> Score:
@@ -48,7 +56,9 @@ def test_the_score_fails_on_lost_writes_or_an_unrecovered_cluster() -> None:
 
 
 def test_a_refused_change_counts_as_a_wrong_step() -> None:
-    typed = parse_command_log("0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n")
+    typed = parse_command_log(
+        "0 diagnose\n20 plan\n20 recover --dead etcd1\n130 recover\n2 recvoer\n0 recover\nnonsense\n"
+    )
     assert typed[2] == (20, "recover --dead etcd1")
     assert score(typed=typed).wrong_steps == ("`fleetrecover recover --dead etcd1` was refused as unsafe",)
 

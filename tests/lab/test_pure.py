@@ -109,14 +109,18 @@ class TestFiles:
 
     def test_the_inventory_names_each_hosts_runtime(self) -> None:
         units, mixed = (replace(lab_state(), hosts=of(text)) for text in ("systemd", "docker,docker,systemd"))
-        assert tomllib.loads(files.render_lab_inventory(units, Path("/k"), Path("/h")))["etcd"] == {"runtime": "systemd"}
+        assert tomllib.loads(files.render_lab_inventory(units, Path("/k"), Path("/h")))["etcd"] == {
+            "runtime": "systemd"
+        }
         parsed = tomllib.loads(files.render_lab_inventory(mixed, Path("/k"), Path("/h")))
         assert [host["runtime"] for host in parsed["hosts"]] == ["docker", "docker", "systemd"]
 
     def test_the_lab_scripts_are_valid_sh(self) -> None:
         state = lab_state()
         for text in (
-            files.render_boot_script(state, state.hosts[0], "sshd", systemd.build_init_script(state, state.hosts[0]), Path("/")),
+            files.render_boot_script(
+                state, state.hosts[0], "sshd", systemd.build_init_script(state, state.hosts[0]), Path("/")
+            ),
             files.render_dockerd_script(state, state.hosts[0], "d"),
         ):
             done = subprocess.run(["sh", "-n"], input=text, text=True, capture_output=True, check=False)
@@ -249,7 +253,9 @@ class TestApt:
         versions = {package.upstream for package in packages.KNOWN_PACKAGES}
         assert versions == {"3.3.25", "3.4.23", "3.5.16", "3.5.30"}
         for version in versions:
-            assert {package.name for package in packages.KNOWN_PACKAGES if package.upstream == version} == set(packages.NAMES)
+            assert {package.name for package in packages.KNOWN_PACKAGES if package.upstream == version} == set(
+                packages.NAMES
+            )
 
     def test_a_version_is_three_numbers(self) -> None:
         with pytest.raises(InputError):
@@ -336,7 +342,10 @@ class TestHost:
 
 class TestInstall:
     def test_the_first_available_package_is_taken(self) -> None:
-        assert install.choose_packages(["docker", "dockerd"], ["docker-cli", "docker.io"]) == ["docker-cli", "docker.io"]
+        assert install.choose_packages(["docker", "dockerd"], ["docker-cli", "docker.io"]) == [
+            "docker-cli",
+            "docker.io",
+        ]
         assert install.choose_packages(["docker", "dockerd"], ["docker.io"]) == ["docker.io"]
 
     def test_an_existing_policy_stays(self, tmp_path: Path) -> None:

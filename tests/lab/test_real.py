@@ -325,7 +325,9 @@ MOMENTS: dict[str, Callable[[Path, str], bool]] = {
     "before the state is written": lambda path, _: path.exists(),
     "while disks are made": lambda path, _: (path / "etcd1/disk.img").exists(),
     "while hosts boot": lambda path, _: (path / "etcd1/boot.log").exists(),
-    "when a host is plugged in": lambda path, _: bool(system.list_links_with_prefix(f"frv-{layout.hash_lab_directory(path)}")),
+    "when a host is plugged in": lambda path, _: bool(
+        system.list_links_with_prefix(f"frv-{layout.hash_lab_directory(path)}")
+    ),
     "when hosts are up": lambda _, said: "hosts are up" in said,
     "at the end": lambda _, said: "is up:" in said,
 }

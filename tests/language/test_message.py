@@ -72,4 +72,8 @@ def test_a_stored_template_is_translated_after_its_fields_were_renamed():
     stored = Message("mark the earlier run {old_name} as finished", old_name="r1")
     current = Message("mark the earlier run {run} as finished", run="r1")
     document = json.loads(json.dumps([stored, extract_templates(stored)]))
-    assert load_chinese_translator().translate(restore_messages(*document)) == load_chinese_translator().translate(current) != current
+    assert (
+        load_chinese_translator().translate(restore_messages(*document))
+        == load_chinese_translator().translate(current)
+        != current
+    )

@@ -53,7 +53,9 @@ def terminal(tmp_path: Path) -> Iterator[Terminal]:
         patch.setattr(loader, "load_fleet", lambda _path: world.fleet)
         patch.setattr(context, "connect_to_hosts", lambda *_: nullcontext(world))
         patch.setattr(collect, "start_background_survey", lambda *_: None)
-        patch.setattr(session, "lock_nodes", lambda *_: nullcontext(SimpleNamespace(token="token", is_uncontended=True)))
+        patch.setattr(
+            session, "lock_nodes", lambda *_: nullcontext(SimpleNamespace(token="token", is_uncontended=True))
+        )
         # Unlike the other tests on a simulated cluster, these write a journal.
         patch.setattr(session, "Journal", Journal)
         for name in ("diagnosis_document", "plan_document", "report_document"):

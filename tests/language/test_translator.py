@@ -12,7 +12,18 @@ from hypothesis import given, strategies as st
 from rich.cells import cell_len
 
 from fleetrecover.errors import Unreachable
-from fleetrecover.language import Translated, _, pluralize, format_text, join_text, detect_language, pad_text, set_language, current_translator, translate
+from fleetrecover.language import (
+    Translated,
+    _,
+    current_translator,
+    detect_language,
+    format_text,
+    join_text,
+    pad_text,
+    pluralize,
+    set_language,
+    translate,
+)
 from fleetrecover.language.layout import wrap_wide_text
 from fleetrecover.language.translator import Translator
 from tests.language.catalogue import compiled

@@ -20,12 +20,12 @@ from fleetrecover.flows import observe, recover as flow
 from fleetrecover.flows.observe import RecoverEnvironment, check_and_conclude
 from fleetrecover.planning.conclusion import (
     Conclusion,
-    standalone_next_advice,
     conclude_from_diagnosis,
     diagnose_and_verify,
+    next_step_advice,
     non_voter_hosts,
     reduced_cluster_advice,
-    next_step_advice,
+    standalone_next_advice,
 )
 from tests.cluster.builders import fleet_with_swapped_disks
 from tests.fakes import surveys
@@ -185,7 +185,9 @@ def test_members_with_different_hashes_are_degraded() -> None:
     assert (told.verdict, told.diagnosis.remedy) == (Verdict.DEGRADED, Remedy.NONE)
     assert next(finding.code for finding in told.diagnosis.findings) == "not-whole"
     assert "cannot fix this" in told.next
-    assert diagnose_and_verify(seen, RecoverOptions()).verdict is Verdict.HEALTHY, "nothing is said of what was not asked"
+    assert diagnose_and_verify(seen, RecoverOptions()).verdict is Verdict.HEALTHY, (
+        "nothing is said of what was not asked"
+    )
 
 
 def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
@@ -234,5 +236,8 @@ def test_manual_advice_joins_the_advice_of_errors_and_warnings() -> None:
         return conclude_from_diagnosis(seen, Diagnosis(Verdict.DEGRADED, Remedy.NONE, (), findings))
 
     mute, aside = (Severity.WARNING, ""), (Severity.INFO, "clean some day")
-    assert standalone_next_advice(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside)) == "stop it; disarm"
+    assert (
+        standalone_next_advice(of((Severity.ERROR, "stop it"), mute, (Severity.WARNING, "disarm"), aside))
+        == "stop it; disarm"
+    )
     assert standalone_next_advice(of(mute, aside)).startswith("`fleetrecover recover` cannot fix this")

@@ -74,7 +74,9 @@ def test_a_weaker_proof_after_the_fence_stops_the_run(fleet: FakeFleet) -> None:
             found = replace(judged, logs_read=read, doubts=doubts)
             require_plan_still_holds(plan, replace(choice, proof=ProofKind.COMPLETE), fresh, found)
     more = replace(judged, proof=ProofKind.COMPLETE)
-    assert require_plan_still_holds(plan, choice, fresh, more) is fresh, "more than was hoped for is no reason to ask again"
+    assert require_plan_still_holds(plan, choice, fresh, more) is fresh, (
+        "more than was hoped for is no reason to ask again"
+    )
 
 
 def test_an_etcd_restarted_after_the_fence_stops_the_run(fleet: FakeFleet) -> None:

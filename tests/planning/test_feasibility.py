@@ -11,8 +11,8 @@ from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice, add_dead_to_commands
-from fleetrecover.planning.conclusion import check_remedy_by_planning, update_diagnosis_from_plan, drop_recover_promises
+from fleetrecover.diagnosis.suggestions import add_dead_to_commands, recover_command_with_survivor, render_advice
+from fleetrecover.planning.conclusion import check_remedy_by_planning, drop_recover_promises, update_diagnosis_from_plan
 from fleetrecover.planning.plan import Plan
 from tests.planning.builders import stopped_survey, with_node
 

@@ -156,7 +156,10 @@ def test_the_learner_flag_and_the_work_directory_are_part_of_the_fingerprint() -
     seen, plan = reset()
     add = next(step for step in plan.steps if isinstance(step, AddMember))
     other = altered(plan, add, replace(add, learner=False))
-    assert "additional steps: AddMember of n2 as a voter" in describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, other))[-1]
+    assert (
+        "additional steps: AddMember of n2 as a voter"
+        in describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, other))[-1]
+    )
     keep = next(step for step in plan.steps if isinstance(step, KeepData))
     places = [
         fingerprint(seen, altered(plan, keep, KeepElsewhere(keep.node, keep.paths, keep.data, work, 1)))
@@ -189,7 +192,9 @@ def test_a_joiners_container_may_come_and_go_during_the_prompt_only_if_its_unit_
 def test_reordered_steps_are_reported_as_a_difference() -> None:
     seen, plan = reset()
     turned = replace(plan, stages=plan.stages[::-1])
-    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, turned)) == ("the steps are in another order",)
+    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, turned)) == (
+        "the steps are in another order",
+    )
 
 
 def test_a_directory_just_created_by_a_wiped_member_is_not_a_difference() -> None:
@@ -219,9 +224,9 @@ def test_a_fingerprint_has_16_characters_as_in_saved_plans() -> None:
 
 def test_only_the_facts_that_differ_are_reported() -> None:
     seen, plan = reset()
-    assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, replace(plan, survivor=None))) == (
-        "the survivor: was n1, is none",
-    )
+    assert describe_basis_changes(
+        build_fingerprint_basis(seen, plan), build_fingerprint_basis(seen, replace(plan, survivor=None))
+    ) == ("the survivor: was n1, is none",)
     keep = RunDir("r1", "/k/r1", RunManifest("r1", "fake", "n1", "", "reset"), original=True, booted=True)
     begun = with_node(seen, "n1", keeps=(keep,))
     assert describe_basis_changes(build_fingerprint_basis(seen, plan), build_fingerprint_basis(begun, plan)) == (
@@ -231,7 +236,10 @@ def test_only_the_facts_that_differ_are_reported() -> None:
 
 def test_removed_and_added_steps_are_reported_separately() -> None:
     before, after = ({("", "step   1"): "Fence on n1", ("", "step   2"): f"Join on {name}"} for name in ("n2", "n3"))
-    assert describe_basis_changes(before, after) == ("steps no longer needed: Join on n2", "additional steps: Join on n3")
+    assert describe_basis_changes(before, after) == (
+        "steps no longer needed: Join on n2",
+        "additional steps: Join on n3",
+    )
 
 
 @pytest.mark.parametrize(

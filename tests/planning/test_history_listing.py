@@ -38,7 +38,9 @@ class Cluster(Story):
     def screen(self, *namespaces):
         opened, scope = OpenHistory(self.history, "nightly", "etcd1", replayed=True), Scope(namespaces)
         found = list_deletions_in_scope(self.history, opened.clock, scope)
-        return printed(print_history, "prod", opened, found, whole=False, begun=list_terminating_objects(self.history), scope=scope)
+        return printed(
+            print_history, "prod", opened, found, whole=False, begun=list_terminating_objects(self.history), scope=scope
+        )
 
     def offer(self, *namespaces):
         lines = [line for line in self.screen(*namespaces).splitlines() if line.startswith("Next:")]
@@ -160,13 +162,17 @@ def test_the_helm_release_of_a_pending_upgrade_is_not_restored(encrypted):
 def test_replace_removes_no_replica_of_a_statefulset_that_would_delete_its_claims(start):
     cluster, policy = Cluster(), nested(10, 2, "Delete")
     at = cluster.put("statefulsets/shop/db", spec=encode_number_field(1, 1) + policy)
-    cluster.put("statefulsets/shop/db", spec=encode_number_field(1, 3) + policy + nested(11, encode_number_field(1, start)))
+    cluster.put(
+        "statefulsets/shop/db", spec=encode_number_field(1, 3) + policy + nested(11, encode_number_field(1, start))
+    )
     plan = plan_undelete(cluster.history, Wanted("shop"), at, cluster, lambda value: "", replace=True)
     if start:
         assert not plan.writes and plan.conflicts[0].protected
     else:
         [write] = plan.writes
-        assert pod_ordinals(plan.value_to_write(cluster.history, write, cluster.history.value_at(write.key))) == range(3)
+        assert pod_ordinals(plan.value_to_write(cluster.history, write, cluster.history.value_at(write.key))) == range(
+            3
+        )
 
 
 def test_a_printed_time_resolves_to_its_revision_and_an_ambiguous_time_is_refused():
@@ -195,4 +201,8 @@ def test_a_snapshot_is_advised_only_if_it_has_the_lost_keys():
     options, now = UndeleteOptions(Wanted("shop")), Story()
     before, during = Cluster("secrets/shop/db"), Cluster("secrets/shop/db")
     during.put("namespaces/shop", terminating=True)
-    assert [has_keys_missing_from_cluster(each.history, options, now) for each in (before, during, now)] == [True, False, False]
+    assert [has_keys_missing_from_cluster(each.history, options, now) for each in (before, during, now)] == [
+        True,
+        False,
+        False,
+    ]

@@ -14,13 +14,19 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.fencing import plan_fence, nodes_in_fencing_order
+from fleetrecover.planning.fencing import nodes_in_fencing_order, plan_fence
 from fleetrecover.planning.instances import plan_start_own_instance, temporary_instance_name
-from fleetrecover.planning.join import switch_to_own_instances_stage, join_stage, joins_as_learner, plan_joiner_preparation, select_joiners
+from fleetrecover.planning.join import (
+    join_stage,
+    joins_as_learner,
+    plan_joiner_preparation,
+    select_joiners,
+    switch_to_own_instances_stage,
+)
 from fleetrecover.planning.methods.reset import update_survivor_url_stage
 from fleetrecover.planning.planner import build_plan, make_plan
 from fleetrecover.planning.repair import promotion_stage
-from fleetrecover.planning.run_record import plan_close_stale_runs, unused_discard_dir_name, plan_open_run
+from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN
 from tests.fakes.surveys import database, status
@@ -93,7 +99,9 @@ def test_a_joiner_needs_its_image_and_the_files_that_its_command_names() -> None
     seen, node = third(
         own_container(spec=replace(spec, binds=tuple(bind for bind in spec.binds if bind.startswith(DATA))))
     )
-    assert [type(step) for step in plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))] == [s.EnsureImage]
+    assert [type(step) for step in plan_joiner_preparation(plan_context(seen), node, seen.node("n1"))] == [
+        s.EnsureImage
+    ]
 
 
 @pytest.mark.parametrize(
@@ -192,7 +200,9 @@ def test_a_joined_member_gets_its_original_container_or_keeps_the_joining_one(
 
 
 def test_a_joining_container_that_stays_is_reopened_with_its_own_spec() -> None:
-    spec = replace(require_container_spec(own_container().spec), command=("etcd", "--listen-client-urls=http://10.0.0.3:4001"))
+    spec = replace(
+        require_container_spec(own_container().spec), command=("etcd", "--listen-client-urls=http://10.0.0.3:4001")
+    )
     seen, node = third(ours(spec=spec), has_member=True)
     part = switch_to_own_instances_stage(plan_context(seen), [(node, False)], seen.node("n1"))
     assert part is not None
@@ -257,7 +267,9 @@ def test_only_an_unsettled_container_of_this_run_is_temporary() -> None:
         seen, node = third(there, *([] if there.role is None else [ASIDE]))
         assert temporary_instance_name(plan_context(seen), node) == name
     seen, node = third(replace(ours("member"), settled=True))
-    assert temporary_instance_name(plan_context(seen), node) is None, "the run is over there, and it is the node's own now"
+    assert temporary_instance_name(plan_context(seen), node) is None, (
+        "the run is over there, and it is the node's own now"
+    )
 
 
 def test_a_rebuilt_container_does_not_get_the_originals_restart_policy_at_promotion() -> None:
@@ -301,7 +313,9 @@ def test_the_original_container_is_started_unless_it_runs_with_its_name_and_rest
         names={own_container().id: "etcd"},
     )
     seen, node = third(*containers, has_member=True, keeps=(kept,))
-    assert [type(step).__name__ for step in plan_start_own_instance(plan_context(seen), node, waits_for="nothing")] == steps
+    assert [
+        type(step).__name__ for step in plan_start_own_instance(plan_context(seen), node, waits_for="nothing")
+    ] == steps
 
 
 def test_a_running_rebuilt_container_is_awaited_until_it_is_healthy() -> None:

@@ -11,7 +11,12 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.join import plan_learner_container_switch, switch_to_own_instances_stage, join_stage, plan_joiner_preparation
+from fleetrecover.planning.join import (
+    join_stage,
+    plan_joiner_preparation,
+    plan_learner_container_switch,
+    switch_to_own_instances_stage,
+)
 from fleetrecover.steps import AddMember, Join, KeepData, Promote, RestorePolicy, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_container
 from tests.fakes.recovery import planned
@@ -25,7 +30,9 @@ def joining(*containers: Container, seats: tuple[ClusterMember, ...] = ()) -> tu
         Diagnosis(Verdict.DEGRADED, Remedy.REPAIR, seats, ()),
     )
     return (
-        PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=found, options=RecoverOptions()),
+        PlanContext.from_diagnosis(
+            survey=seen, run="r1", started="", tool="", diagnosis=found, options=RecoverOptions()
+        ),
         seen.node("n2"),
         seen.node("n1"),
     )
@@ -41,7 +48,8 @@ def ours(role: Role, number: int = 2) -> Container:
 def test_a_joiners_data_is_backed_up_unless_it_keeps_its_data_as_a_voter(seated: bool) -> None:
     ctx, joiner, chief = joining(make_container(2, 3))
     assert (
-        any(isinstance(step, KeepData) for step in plan_joiner_preparation(ctx, joiner, chief, retains_data=seated)) is not seated
+        any(isinstance(step, KeepData) for step in plan_joiner_preparation(ctx, joiner, chief, retains_data=seated))
+        is not seated
     )
 
 

@@ -319,7 +319,11 @@ def test_a_host_stays_left_out_after_the_fence_has_hidden_a_rejecting_firewall()
     confirmed = make_plan(running, diagnose(running, options), options, run="r1", started="")
     options = with_confirmed_choices(options, confirmed)
     again = make_plan(stopped, diagnose(stopped, options), options, run="r1", started="")
-    assert (again.method.name, again.hosts_unable_to_join) == (confirmed.method.name, confirmed.hosts_unable_to_join) == ("reset", ("n3",))
+    assert (
+        (again.method.name, again.hosts_unable_to_join)
+        == (confirmed.method.name, confirmed.hosts_unable_to_join)
+        == ("reset", ("n3",))
+    )
 
 
 def with_cluster_of(survey, node):

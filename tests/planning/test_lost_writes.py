@@ -12,6 +12,7 @@ from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
 from fleetrecover.flows._lost_writes import _last_safely_replayable_index
 from fleetrecover.planning._lost_writes import (
     LostWrites,
+    append_lost_keys,
     classify_lost_writes,
     find_last_shared_revision,
     has_served_since_recovery,
@@ -19,7 +20,6 @@ from fleetrecover.planning._lost_writes import (
     lost_writes_warnings,
     read_newest_requests_after,
     undelete_from_backup_advice,
-    append_lost_keys,
     with_later_deletions_applied,
 )
 from tests.etcd.writers import bytes_field, cluster, put, varint_field
@@ -74,7 +74,9 @@ def test_only_keys_that_the_survivor_never_had_are_missing():
     __, history = logged(*shared, *lost)
     old, new = StoredKey(b"old", 1, 2, created=2), StoredKey(b"v", 1, 900, created=900)
     live = {b"/changed": old, b"/deleted": old, b"/back": new, b"/brief": new}
-    found = classify_lost_writes(LOST, history, 6, ((write, live.get(key)) for key, write in last_writes_after(history, 6).items()))
+    found = classify_lost_writes(
+        LOST, history, 6, ((write, live.get(key)) for key, write in last_writes_after(history, 6).items())
+    )
     assert (found.missing, found.changed, found.deleted) == ((b"/new",), (b"/changed",), (b"/deleted",))
     assert (found.gone, found.present) == ((b"/gone", b"/made-again"), (b"/back",))
 
@@ -108,7 +110,9 @@ def test_with_authentication_the_replay_ends_before_a_write_that_may_have_been_d
 def test_unreadable_keys_are_not_called_absent_and_the_backup_is_named():
     unread = replace(LOST, problem="database is missing")
     assert append_lost_keys("n2 is ahead", unread).endswith("could not be read: database is missing")
-    assert "n2:/k/original" in undelete_from_backup_advice(unread) and "undelete" not in undelete_from_backup_advice(unread)
+    assert "n2:/k/original" in undelete_from_backup_advice(unread) and "undelete" not in undelete_from_backup_advice(
+        unread
+    )
     assert undelete_from_backup_advice(replace(LOST, present=(b"/a",))) == ""
 
 
@@ -127,7 +131,9 @@ def test_the_advised_replace_selects_one_changed_key(keys, selector):
 def test_the_advised_replace_says_which_keys_clients_have_written_since():
     __, history = logged(put("/old", "old"), put("/new", "old"), put("/old"), put("/new"))
     live = {b"/old": StoredKey(b"old", 1, 2, created=2), b"/new": StoredKey(b"later", 2, 900, created=3)}
-    found = classify_lost_writes(LOST, history, 3, ((write, live[key]) for key, write in last_writes_after(history, 3).items()))
+    found = classify_lost_writes(
+        LOST, history, 3, ((write, live[key]) for key, write in last_writes_after(history, 3).items())
+    )
     assert lost_writes_warnings(found, found.changed)[1].endswith("--replace overwrites that: /new")
     assert len(lost_writes_warnings(found, [b"/old"])) == 1
 

@@ -24,11 +24,11 @@ from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_fence
 from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.instances import fleet_restart_policy, require_rewritable_definition
-from fleetrecover.planning.join import switch_to_own_instances_stage, member_name_and_peer_urls
+from fleetrecover.planning.join import member_name_and_peer_urls, switch_to_own_instances_stage
 from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import derive_definition_from_node
-from fleetrecover.planning.run_record import plan_close_stale_runs, needs_run_closed, build_recovery_manifest
+from fleetrecover.planning.run_record import build_recovery_manifest, needs_run_closed, plan_close_stale_runs
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.runtime.containers import Containers
@@ -88,7 +88,9 @@ def test_a_joining_container_with_force_new_cluster_is_rejected() -> None:
     own = require_container_spec(join.spec)
     forced = replace(own, command=(*(own.command or ()), "--force-new-cluster"))
     with pytest.raises(FleetRecoverError):
-        check_plan_invariants(known, replace(plan, stages=(*plan.stages, s.Stage("x", "", ((replace(join, spec=forced),),)))))
+        check_plan_invariants(
+            known, replace(plan, stages=(*plan.stages, s.Stage("x", "", ((replace(join, spec=forced),),))))
+        )
 
 
 def test_only_the_survivor_whose_copy_is_in_place_is_left_unfenced() -> None:
@@ -216,7 +218,10 @@ def test_a_joiner_is_reopened_with_its_own_command_and_not_that_of_a_leftover_co
     part = switch_to_own_instances_stage(plan_context(seen), [(seen.node("n2"), True)], seen.node("n1"))
     assert part is not None
     [asked] = [step for step in part.steps if isinstance(step, s.Reopen)]
-    assert member_name_and_peer_urls(plan_context(seen), seen.node("n2"), asked.spec) == ("etcd-n2", ("https://10.0.0.2:2380",))
+    assert member_name_and_peer_urls(plan_context(seen), seen.node("n2"), asked.spec) == (
+        "etcd-n2",
+        ("https://10.0.0.2:2380",),
+    )
 
 
 def test_closing_a_stale_run_restores_a_restart_policy_only_if_it_changed() -> None:
@@ -298,7 +303,10 @@ def test_a_resumed_run_keeps_its_recorded_method_and_stays_a_reset_once_data_was
         under_way = UnderWay(run, "n1", kind, pinned, ("n1",), "2026-01-01T00:00:00Z", (), method="reseed")
         found = replace(there, open_run=under_way)
         pin = build_recovery_manifest(
-            PlanContext.from_diagnosis(survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()), "n1"
+            PlanContext.from_diagnosis(
+                survey=seen, run=RUN, started="", tool="", diagnosis=found, options=RecoverOptions()
+            ),
+            "n1",
         )
         assert (pin.kind, pin.method) == kept
 

@@ -160,7 +160,9 @@ def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() ->
         ("fence", [("Fence", "n1"), ("StopNeighbours", "n2"), ("Fence", "n3")]),
         ("fence-leader", [("Fence", "n2")]),
     ]
-    assert r.fingerprint_restore_plan(survey, led_by(2)) == r.fingerprint_restore_plan(survey, led_by(3)), "an election at the prompt is harmless"
+    assert r.fingerprint_restore_plan(survey, led_by(2)) == r.fingerprint_restore_plan(survey, led_by(3)), (
+        "an election at the prompt is harmless"
+    )
 
 
 def test_running_members_that_cannot_be_queried_block_a_restore() -> None:
@@ -463,7 +465,9 @@ def test_a_restore_without_any_usable_host_is_refused_with_the_reason() -> None:
 
 
 def test_a_host_whose_etcd_settings_are_unreadable_is_fenced_and_left_out() -> None:
-    config = replace(EtcdConfig.from_spec(require_container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it")
+    config = replace(
+        EtcdConfig.from_spec(require_container_spec(THREE.nodes[1].containers[0].spec)), opaque="a script starts it"
+    )
     hidden = with_container(THREE, "n2", config=config, spec_problem="a script starts it")
     plan = plan_restore(hidden)
     assert (plan.targets, kinds(plan, "n2")) == (("n1", "n3"), ["OpenRun", "Fence", "KeepData"])
@@ -556,5 +560,7 @@ def test_a_snapshot_above_the_quota_gets_a_warning_or_a_new_container_with_a_lar
     empty = replace(roomy, nodes=tuple(replace(node, containers=()) for node in roomy.nodes))
     made = {node.name: (node.containers[0].spec, ()) for node in roomy.nodes}
     plan = plan_restore(empty, chosen=large, definitions=made)
-    quotas = {EtcdConfig.from_spec(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)}
+    quotas = {
+        EtcdConfig.from_spec(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)
+    }
     assert quotas == {7 << 30} and not any("REJECT WRITES" in note for note in plan.notes)

@@ -17,7 +17,7 @@ from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
 from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import KIND, is_from_other_cluster, has_restore_moved_data
+from fleetrecover.planning.restore_inputs import KIND, has_restore_moved_data, is_from_other_cluster
 from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -126,7 +126,8 @@ def test_the_trial_boot_is_skipped_once_data_is_staged_everywhere_or_was_moved(
     parts: tuple[str, ...], proves: bool
 ) -> None:
     assert (
-        plan_restore(begun(), states={name: restore_state(*parts) for name in ("n1", "n2")}).find_stage("prove") is not None
+        plan_restore(begun(), states={name: restore_state(*parts) for name in ("n1", "n2")}).find_stage("prove")
+        is not None
     ) is proves
 
 
@@ -143,7 +144,9 @@ def test_the_fingerprint_changes_with_moved_data_containers_or_host_access() -> 
     plan = plan_restore(seen)
     assert r.fingerprint_restore_plan(seen, plan) == r.fingerprint_restore_plan(FakeFleet.broken(2).survey(), plan)
     assert len(r.fingerprint_restore_plan(seen, plan)) == 16
-    assert r.fingerprint_restore_plan(begun(), plan) != r.fingerprint_restore_plan(with_open_run(seen, KIND, original=False), plan)
+    assert r.fingerprint_restore_plan(begun(), plan) != r.fingerprint_restore_plan(
+        with_open_run(seen, KIND, original=False), plan
+    )
     [own] = seen.node("n2").containers
     for change in (
         {"containers": (replace(own, id="new"),)},
@@ -172,7 +175,11 @@ def test_a_snapshot_belongs_to_this_cluster_if_any_member_id_or_address_matches(
             host = replace(host, address="10.7.7.7")
         case "its address for etcd":
             host = replace(host, etcd_address="10.7.7.7")
-    there = (own(config=EtcdConfig.parse_for_reading(parse_docker_run_argv(OWN_URL))),) if known == "its container's" else ()
+    there = (
+        (own(config=EtcdConfig.parse_for_reading(parse_docker_run_argv(OWN_URL))),)
+        if known == "its container's"
+        else ()
+    )
     here = replace(seen, nodes=(replace(node, host=host, containers=there),))
     assert not is_from_other_cluster(
         here, replace(restore_inputs(here, chosen=replace(SNAPSHOT, members=(member,))), seats=seats)
@@ -184,7 +191,9 @@ def test_a_restore_is_under_way_once_data_was_backed_up_or_installed() -> None:
     for parts, moved in ((("restored",), False), (("adopted",), True), (("original",), True)):
         assert has_restore_moved_data(restore_inputs(begun(), states={"n1": restore_state(*parts)})) is moved
     noted = restore_state("original")
-    assert not has_restore_moved_data(restore_inputs(begun(), states={"n1": replace(noted, note=None)})), "nothing was restored yet"
+    assert not has_restore_moved_data(restore_inputs(begun(), states={"n1": replace(noted, note=None)})), (
+        "nothing was restored yet"
+    )
 
 
 def test_containers_that_could_restart_or_have_the_etcd_name_are_fenced() -> None:

@@ -16,12 +16,12 @@ from fleetrecover.planning.data_layout import require_movable_data
 from fleetrecover.planning.space import (
     JOIN_MARGIN,
     SPACE_MARGIN,
-    work_dir_backup_step,
-    size_working_copy,
     extra_bytes_for_wal_copy,
-    why_no_space_to_join,
-    plan_reflink_probe,
     needs_work_dir_backup,
+    plan_reflink_probe,
+    size_working_copy,
+    why_no_space_to_join,
+    work_dir_backup_step,
 )
 from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
@@ -202,7 +202,10 @@ def test_reflink_support_is_probed_only_while_space_is_short_and_the_copy_is_pen
 def test_the_work_directory_is_used_until_the_copy_exists(keep: RunDir | None, without: bool, named: bool) -> None:
     """A run that began with --work-dir keeps using it, and an existing backup is not moved."""
     there, bare = disk(0, keep), disk(0, keep, has_member=False)
-    assert (needs_work_dir_backup(room(there), there, keep), needs_work_dir_backup(room(there, work=WORK), there, keep)) == (
+    assert (
+        needs_work_dir_backup(room(there), there, keep),
+        needs_work_dir_backup(room(there, work=WORK), there, keep),
+    ) == (
         without,
         named,
     )
@@ -226,7 +229,9 @@ def test_new_data_must_fit_beside_the_old(least: int, at: str, data: dict[str, A
     assert why_no_space_to_join(site, enough, chief) is None
     assert "the new data needs" in (why_no_space_to_join(site, short, chief) or "")
     assert why_no_space_to_join(site, short, replace(chief, db=None)) is None, "nobody knows how much it is"
-    assert why_no_space_to_join(site, disk(0, None, has_member=False, **(data | {at: least - 1})), chief), "an empty host too"
+    assert why_no_space_to_join(site, disk(0, None, has_member=False, **(data | {at: least - 1})), chief), (
+        "an empty host too"
+    )
 
 
 @pytest.mark.parametrize(

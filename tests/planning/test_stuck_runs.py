@@ -112,7 +112,9 @@ def test_undo_stops_a_container_that_the_run_started() -> None:
     assert stops(own)
     assert not stops(own, ran=frozenset({own.id}))
     assert not stops(container("exited"))
-    assert u.describe_undo_leftovers(survey(after(own)), RUN) == ["etcd1: container etcd is running, but was not before the run"]
+    assert u.describe_undo_leftovers(survey(after(own)), RUN) == [
+        "etcd1: container etcd is running, but was not before the run"
+    ]
     assert u.describe_undo_leftovers(survey(after(own, ran=frozenset({own.id}))), RUN) == []
     assert u.describe_undo_leftovers(survey(after(container("exited"))), RUN) == []
 
@@ -171,7 +173,9 @@ def test_a_member_whose_peer_url_another_serves_is_removed_if_every_disk_is_iden
     unread = node(3, data=replace(two.data, has_member=True))
     assert find_displaced_members(survey(one, two, unread), seats) == (), "it may be what that disk holds"
     assert find_displaced_members(survey(one, two, node(3)), seats) != ()
-    assert find_displaced_members(survey(one, two, unread), seats, frozenset({"etcd3"})) != (), "that one is gone for good"
+    assert find_displaced_members(survey(one, two, unread), seats, frozenset({"etcd3"})) != (), (
+        "that one is gone for good"
+    )
     assert find_displaced_members(survey(one, two), seats, frozenset({"etcd7"})) == (), "declared dead itself"
 
 
@@ -280,5 +284,8 @@ def test_a_member_with_writes_is_ahead_of_an_empty_live_cluster() -> None:
     other = node(3, log(3, [(2, 25)], commit=24), status=status(3, leader=1))
     assert find_nodes_ahead_of_cluster(survey(*live, other)) == (other,)
     assert (
-        find_nodes_ahead_of_cluster(survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))) == ()
+        find_nodes_ahead_of_cluster(
+            survey(*live, replace(other, log=log(3, [(2, 25)], commit=24, writes=0), status=None))
+        )
+        == ()
     )

@@ -9,7 +9,7 @@ from fleetrecover.cluster.objects import ObjectName, parse_object_metadata
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from fleetrecover.planning.history_listing import build_deletion_listing
-from fleetrecover.planning.undelete import Wanted, format_key_name, find_last_deletion_revision, plan_undelete
+from fleetrecover.planning.undelete import Wanted, find_last_deletion_revision, format_key_name, plan_undelete
 from fleetrecover.planning.undelete_order import split_into_transactions
 from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
 
@@ -245,5 +245,7 @@ def test_a_claim_that_was_made_again_gets_the_steps_to_its_deleted_retain_volume
     [alone] = planned(story, at=at).conflicts
     assert "kubectl patch pv new " in alone.steps[0] and alone.steps[2].endswith(f"--include {volume}`")
     scope = Scope(("shop",))
-    listing = build_deletion_listing(story.history, list_deletions_in_scope(story.history, story.clock, scope), (), scope)
+    listing = build_deletion_listing(
+        story.history, list_deletions_in_scope(story.history, story.clock, scope), (), scope
+    )
     assert listing.command.arguments[-2:] == ("--include", volume)

@@ -143,7 +143,10 @@ def test_a_plan_that_replaces_an_object_says_that_the_api_server_checks_nothing(
 def service(address, *node_ports, chosen=(), kind="NodePort", managed=True, **meta):
     """Its ports are 80, 81 and so on. `chosen` are the fields that a client set."""
     ports = [
-        nested(1, nested(1, f"p{number}") + nested(2, "TCP") + encode_number_field(3, number) + encode_number_field(5, port))
+        nested(
+            1,
+            nested(1, f"p{number}") + nested(2, "TCP") + encode_number_field(3, number) + encode_number_field(5, port),
+        )
         for number, port in enumerate(node_ports, 80)
     ]
     value = stored(address, spec=b"".join(ports) + nested(3, address) + nested(4, kind) + nested(18, address), **meta)

@@ -59,7 +59,9 @@ def test_a_terminating_volume_is_let_go_only_if_the_history_has_it_from_before(i
     assert format_retain_volumes_command(["disk-0"]) in screen
     assert ("finalizers" in screen, "prints the command that brings it back" in screen) == (is_in_reach, is_in_reach)
     assert ("could not bring it back" in screen) != is_in_reach
-    document = history_document("prod", OpenHistory(shop.history, "nightly"), [], list_terminating_objects(shop.history))
+    document = history_document(
+        "prod", OpenHistory(shop.history, "nightly"), [], list_terminating_objects(shop.history)
+    )
     assert bool(document["cautions"]) != is_in_reach
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from fleetrecover.cluster import objects
 from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
-from fleetrecover.cluster.objects import ObjectName, parse_object_metadata, object_name_of
+from fleetrecover.cluster.objects import ObjectName, object_name_of, parse_object_metadata
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows._late_changes import with_late_change_cautions
 from fleetrecover.flows.history import OpenHistory
@@ -90,7 +90,11 @@ def test_a_custom_resource_is_updated_and_its_restored_dependent_names_the_live_
     rescue(story, at=at, replace=True)
     widget = json.loads(live(story, WIDGET))
     assert (widget["spec"], widget["status"], widget["metadata"]["generation"]) == ({"size": 1}, {"of": "new"}, 2)
-    assert parse_object_metadata(live(story, "lab.test/widgets/shop/part")).owners == (widget["metadata"]["uid"],) == ("new",)
+    assert (
+        parse_object_metadata(live(story, "lab.test/widgets/shop/part")).owners
+        == (widget["metadata"]["uid"],)
+        == ("new",)
+    )
 
 
 def test_an_object_made_again_with_the_same_content_needs_no_replace_and_gets_its_dependents(story):
@@ -99,7 +103,11 @@ def test_an_object_made_again_with_the_same_content_needs_no_replace_and_gets_it
     story.delete(WIDGET, SECRET)
     story.put(WIDGET, uid="new/main")
     plan = rescue(story, at=at)
-    assert names(plan) == [SECRET] and not plan.is_partial and parse_object_metadata(live(story, SECRET)).owners == ("new/main",)
+    assert (
+        names(plan) == [SECRET]
+        and not plan.is_partial
+        and parse_object_metadata(live(story, SECRET)).owners == ("new/main",)
+    )
 
 
 def test_a_live_object_is_not_given_an_owner_that_is_gone(story):
@@ -157,7 +165,9 @@ def test_a_claims_labels_come_back_on_its_live_volume_but_its_size_does_not(stor
     at = story.put(CLAIM, labels={"backup": "daily"}, spec=nested(2, "1Gi"))
     story.put(CLAIM, spec=nested(2, "1Gi") + nested(3, "disk"), finalizer="kubernetes.io/pvc-protection")
     assert not rescue(story, at=at, replace=True).is_partial
-    assert objects.bound_volume_name(live(story, CLAIM)) == "disk" and parse_object_metadata(live(story, CLAIM)).finalizers
+    assert (
+        objects.bound_volume_name(live(story, CLAIM)) == "disk" and parse_object_metadata(live(story, CLAIM)).finalizers
+    )
     story.put(CLAIM, spec=nested(2, "2Gi") + nested(3, "disk"))
     [conflict] = planned(story, at=at, replace=True).conflicts
     assert conflict.protected and "kubectl delete" not in "".join(conflict.steps)
@@ -356,7 +366,9 @@ def test_a_snapshot_is_advised_for_an_overwrite_as_of_the_moment(story):
     for cluster in (snapshot, story):
         cluster.put(SECRET, spec=b"new")
     options, keys = UndeleteOptions(Wanted("shop")), snapshot.history
-    assert has_keys_missing_from_cluster(keys, options, story, at=good) and not has_keys_missing_from_cluster(keys, options, story)
+    assert has_keys_missing_from_cluster(keys, options, story, at=good) and not has_keys_missing_from_cluster(
+        keys, options, story
+    )
 
     moments = (
         Moment(good),

@@ -15,10 +15,10 @@ from fleetrecover.apply.undelete import find_vanished_and_changed_keys
 from fleetrecover.cli.subcommands.history import _parse_object_names, _parse_undelete_selectors
 from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
 from fleetrecover.errors import Refused
-from fleetrecover.etcd.protobuf import encode_bytes_field, iter_fields, encode_number_field
+from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field, iter_fields
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, resolve_selection, note_unselected_deletions
+from fleetrecover.flows.undelete_selection import UndeleteOptions, note_unselected_deletions, resolve_selection
 from fleetrecover.planning.history_listing import build_deletion_listing
 from fleetrecover.planning.undelete import format_key_name, plan_undelete
 from fleetrecover.report.history import print_undelete_plan, print_undelete_result
@@ -50,7 +50,8 @@ def volume_spec(claim, policy):
 
 def service(address, port):
     return Object(
-        {"spec": encode_bytes_field(1, encode_number_field(5, port)) + nested(3, address)}, holds=frozenset((address, port))
+        {"spec": encode_bytes_field(1, encode_number_field(5, port)) + nested(3, address)},
+        holds=frozenset((address, port)),
     )
 
 
@@ -70,7 +71,9 @@ def application(namespace, number, draw):
             {"spec": volume_spec(claim, policy)}, needs=(claim,), claim=claim, policy=policy
         ),
         f"persistentvolumes/sealed-{namespace}": Object({"value": ENCRYPTED}, policy="unknown"),
-        f"statefulsets/{namespace}/db": Object({"spec": encode_number_field(1, 1) + nested(4, 1, 1, "data")}, needs=(claim,)),
+        f"statefulsets/{namespace}/db": Object(
+            {"spec": encode_number_field(1, 1) + nested(4, 1, 1, "data")}, needs=(claim,)
+        ),
         f"deployments/{namespace}/web": Object({"spec": nested(3, 2, pod)}, needs=(secret, config, uploads)),
         f"services/specs/{namespace}/web": service(f"10.43.0.{number}", 30000 + number),
         f"rolebindings/{namespace}/admin": Object(grants=True),
@@ -243,7 +246,12 @@ class World:
         parser.add_argument("--without-dependencies", action="store_true")
         typed = parser.parse_args(shlex.split(command))
         wanted, *more = _parse_undelete_selectors(
-            typed.namespace, typed.object, typed.prefix, bool(typed.deletion), has_moment=bool(typed.at), is_from_backup=False
+            typed.namespace,
+            typed.object,
+            typed.prefix,
+            bool(typed.deletion),
+            has_moment=bool(typed.at),
+            is_from_backup=False,
         )
         options = UndeleteOptions(
             wanted,

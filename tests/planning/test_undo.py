@@ -174,7 +174,9 @@ def restoring() -> UndoFleet:
     for node in fleet.nodes:
         keep = node.keeps[RUN]
         assert keep.manifest is not None
-        node.keeps[RUN] = replace(keep, pin=replace(keep.manifest, kind="restore"), proof=None, original=True, no_data=False)
+        node.keeps[RUN] = replace(
+            keep, pin=replace(keep.manifest, kind="restore"), proof=None, original=True, no_data=False
+        )
     return fleet
 
 

@@ -54,7 +54,9 @@ def test_after_any_interrupted_undo_recover_finishes_or_asks_for_the_undo(
 def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> None:
     fleet = recovered()
     assert interrupted_undo_finding(fleet.survey()) is None
-    fleet.do([step for step in u.make_undo_plan(fleet.survey(), RUN).stages[0].steps if isinstance(step, BeginUndo)][:1])
+    fleet.do(
+        [step for step in u.make_undo_plan(fleet.survey(), RUN).stages[0].steps if isinstance(step, BeginUndo)][:1]
+    )
     finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
@@ -139,7 +141,10 @@ def test_a_run_begun_under_another_cluster_name_is_refused_with_that_name() -> N
     found = diagnose(survey, RecoverOptions())
     assert found.open_run is not None
     assert found.forbidding_finding is not None
-    assert (found.forbidding_finding.code, 'cluster = "fake"' in found.forbidding_finding.advice) == ("other-name", True)
+    assert (found.forbidding_finding.code, 'cluster = "fake"' in found.forbidding_finding.advice) == (
+        "other-name",
+        True,
+    )
     assert diagnose(fleet.survey(), RecoverOptions()).forbidding_finding is None
 
 

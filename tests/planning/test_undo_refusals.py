@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.runs import closed_run_ids, run_kind_of, run_by_id
+from fleetrecover.cluster.runs import closed_run_ids, run_by_id, run_kind_of
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import Refused
 from fleetrecover.facts import (
@@ -228,7 +228,9 @@ def test_a_missing_container_is_reported_unless_it_was_recreated() -> None:
     there = node(1, log(1, [(2, 9)]), keeps=(recorded_run(original=True),), containers=())
     assert u.make_undo_plan(survey(there), RUN).gone == ("etcd1: container etcd",)
     assert u.make_undo_plan(survey(replace(there, containers=(RUNNING_ETCD,))), RUN).gone == ()
-    assert u.make_undo_plan(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), "RKE recreated it"
+    assert u.make_undo_plan(survey(replace(there, containers=(container(id="anew"),))), RUN).gone == (), (
+        "RKE recreated it"
+    )
 
 
 def test_undo_warns_when_reseeded_members_hold_the_last_copy_of_the_survivors_data() -> None:
@@ -258,7 +260,9 @@ def test_the_warning_that_the_cluster_is_available_appears_only_if_it_is() -> No
 
 def test_a_run_that_became_a_reset_is_undone_as_one_despite_an_outdated_record() -> None:
     early = replace(recorded_run(), pin=RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "repair"))
-    plan = u.make_undo_plan(survey(node(2, keeps=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN)
+    plan = u.make_undo_plan(
+        survey(node(2, keeps=(early,)), serving(1, recorded_run(finished=True, original=True))), RUN
+    )
     assert (plan.kind, plan.survivor, plan.finished) == ("reset", "etcd1", True)
 
 

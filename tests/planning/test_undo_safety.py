@@ -7,13 +7,23 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cluster.lineage import BackupLead, UndoChange, compare_backups_with_cluster, estimate_undo_loss_and_gain
+from fleetrecover.cluster.lineage import (
+    BackupLead,
+    UndoChange,
+    compare_backups_with_cluster,
+    estimate_undo_loss_and_gain,
+)
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import AcceptedLoss, refuse_any_unaccepted_loss, refuse_unaccepted_loss, make_clean_plan
+from fleetrecover.planning.clean import (
+    AcceptedLoss,
+    make_clean_plan,
+    refuse_any_unaccepted_loss,
+    refuse_unaccepted_loss,
+)
 from fleetrecover.planning.undo_start_order import StartOrder, decide_start_order
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
@@ -456,13 +466,19 @@ def test_undoing_a_repair_while_others_serve_loses_nothing_and_gains_the_backups
     seen = survey(out, serves(2, 40), disk(3, 41))
     assert estimate_undo_loss_and_gain(seen, RUN, "repair", [out]) == UndoChange(0, 0, 5)
     assert estimate_undo_loss_and_gain(survey(out, serves(2, 46)), RUN, "repair", [out]) == UndoChange(0, 0, 0)
-    assert estimate_undo_loss_and_gain(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(0, 0, 5)
-    assert estimate_undo_loss_and_gain(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), "nobody else serves"
+    assert estimate_undo_loss_and_gain(survey(bare(out), serves(2, 40)), RUN, "repair", [bare(out)]) == UndoChange(
+        0, 0, 5
+    )
+    assert estimate_undo_loss_and_gain(survey(out, disk(2, 42)), RUN, "repair", [out]) == UndoChange(5, None, 0), (
+        "nobody else serves"
+    )
     assert estimate_undo_loss_and_gain(survey(out, disk(2, 57)), RUN, "repair", [out]) == UndoChange(0, None, 7)
     down = disk(1, 44, keep=its(original=True, kept=(part("original", 45),)))
     aside = bare(disk(2, 99, keep=its(original=True)))
     for todo in ([down, aside], [down]):
-        assert estimate_undo_loss_and_gain(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), "99 is not in place"
+        assert estimate_undo_loss_and_gain(survey(down, aside), RUN, "repair", todo) == UndoChange(0, None, 1), (
+            "99 is not in place"
+        )
     gone = replace(out, keeps=(its(),))
     assert estimate_undo_loss_and_gain(survey(gone, serves(2, 40)), RUN, "repair", [gone]) == UndoChange(0)
 

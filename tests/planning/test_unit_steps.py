@@ -25,7 +25,10 @@ def units(*nodes: NodeFacts) -> Units:
 
 def around(*lane: s.Step, second: NodeFacts = TWO, spared: str = "", alone: str = "") -> list[s.Step]:
     stages = units(ONE, second).add_unit_steps(
-        [s.build_stage("x", "X", [lane])], spared=frozenset(spared.split()), alone=frozenset(alone.split()), release=True
+        [s.build_stage("x", "X", [lane])],
+        spared=frozenset(spared.split()),
+        alone=frozenset(alone.split()),
+        release=True,
     )
     return [step for part in stages if part is not None for step in part.steps]
 
@@ -94,4 +97,6 @@ def test_an_auto_remove_container_keeps_its_name_and_is_stopped_even_if_its_unit
 def test_only_steps_on_its_own_host_hold_a_unit(by: str) -> None:
     one = node(1, starters=(replace(RECREATING_SUPERVISOR, held_by=by),))
     for name, free in (("etcd1", set[str]()), ("etcd2", {RECREATING_SUPERVISOR.name})):
-        assert find_unblocked_units(survey(one, TWO), one, [s.HoldUnit(name, *WHERE, RECREATING_SUPERVISOR.name)]) == free
+        assert (
+            find_unblocked_units(survey(one, TWO), one, [s.HoldUnit(name, *WHERE, RECREATING_SUPERVISOR.name)]) == free
+        )

@@ -8,7 +8,12 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, is_recreated_by_unit, instance_names_of, units_starting_etcd
+from fleetrecover.cluster.supervisors import (
+    describe_why_unit_unblockable,
+    instance_names_of,
+    is_recreated_by_unit,
+    units_starting_etcd,
+)
 from fleetrecover.diagnosis.advice import missing_instance_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
@@ -248,7 +253,9 @@ def test_a_unit_cannot_be_held_with_an_unsafe_path_or_if_it_recreates_a_forced_c
     [unit] = node.starters
     assert describe_why_unit_unblockable(node, unit) == ""
     assert node.data is not None
-    assert "my data" in describe_why_unit_unblockable(replace(node, data=replace(node.data, keep_root="/my data")), unit)
+    assert "my data" in describe_why_unit_unblockable(
+        replace(node, data=replace(node.data, keep_root="/my data")), unit
+    )
     assert describe_why_unit_unblockable(replace(node, data=replace(node.data, keep_root="/100%/etcd")), unit)
     forced = replace(node, containers=(replace(node.containers[0], forced=True),))
     assert "--force-new-cluster" in describe_why_unit_unblockable(forced, unit)
@@ -347,7 +354,9 @@ def around(*steps: s.Step, spared: set[str]) -> list[str]:
     """The names of the stages around one of these steps, and whose units are held."""
     survey = lost().survey()
     units = Units(survey, RUN, lambda node: (steps[0].paths, steps[0].data))
-    stages = units.add_unit_steps([s.build_stage("x", "X", [steps])], spared=frozenset(spared), alone=frozenset(), release=True)
+    stages = units.add_unit_steps(
+        [s.build_stage("x", "X", [steps])], spared=frozenset(spared), alone=frozenset(), release=True
+    )
     first = next((part for part in stages if part is not None and part.name == HOLD), None)
     return sorted({step.node for step in first.steps}) if first else []
 
@@ -377,7 +386,9 @@ def test_stopping_a_unit_targets_only_its_own_containers() -> None:
     survey, base = fleet.survey(), first_plan(lost()).steps[0]
     units = Units(survey, RUN, lambda node: (base.paths, base.data))
     [step] = units.plan_stop(survey.nodes[0], units.fence_targets_on(survey.nodes[0]))
-    assert [(target.id, target.keep_as) for target in step.targets] == [("own1", base.paths.backup_container_name("etcd"))]
+    assert [(target.id, target.keep_as) for target in step.targets] == [
+        ("own1", base.paths.backup_container_name("etcd"))
+    ]
 
 
 def test_a_serving_members_unit_is_held_only_if_touched_and_none_if_nothing_is_touched() -> None:
@@ -402,7 +413,9 @@ def test_a_unit_is_an_info_finding_and_a_leftover_hold_is_a_warning_with_command
     assert (found.node, found.severity) == ("n1", Severity.WARNING)
     assert "rm /etc/systemd/system/etcd.service.d/50-fleetrecover.conf" in found.advice
     assert "systemctl start etcd.service" in found.advice
-    [other] = [each for each in supervisor_findings(with_supervisor(left, 0, was_active=False)) if each.code == UNIT_HELD]
+    [other] = [
+        each for each in supervisor_findings(with_supervisor(left, 0, was_active=False)) if each.code == UNIT_HELD
+    ]
     assert "systemctl start" not in other.advice
 
 
@@ -429,10 +442,14 @@ def test_a_container_recreated_by_its_unit_does_not_change_the_confirmed_plan() 
         make_plan(each, diagnose(each, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
         for each in (plain, other)
     )
-    assert describe_basis_changes(build_fingerprint_basis(plain, one), build_fingerprint_basis(other, two)), "without a unit, another id is another container"
+    assert describe_basis_changes(build_fingerprint_basis(plain, one), build_fingerprint_basis(other, two)), (
+        "without a unit, another id is another container"
+    )
     free = with_supervisor(survey, 1, name="other.service")
     held = make_plan(free, diagnose(free, RecoverOptions()), RecoverOptions(), run=RUN, started="t")
-    assert describe_basis_changes(build_fingerprint_basis(survey, plan), build_fingerprint_basis(free, held)), "which units are held is agreed to"
+    assert describe_basis_changes(build_fingerprint_basis(survey, plan), build_fingerprint_basis(free, held)), (
+        "which units are held is agreed to"
+    )
 
 
 def replace_starters(survey: Survey) -> Survey:

@@ -29,10 +29,10 @@ from fleetrecover.lab.practice import Score
 from fleetrecover.records.documents import (
     diagnosis_document,
     error_document,
-    verification_document,
     plan_document,
     report_document,
     survey_document,
+    verification_document,
 )
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -67,7 +67,9 @@ def test_json_of_generated_scenarios_matches_the_schemas() -> None:
         try:
             found, told = offline.conclude_saved_survey(each, RecoverOptions())
             check("diagnose", shown(diagnosis_document(found, told.diagnosis)))
-            found, diagnosis, plan = offline.plan_from_saved_survey(each, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")
+            found, diagnosis, plan = offline.plan_from_saved_survey(
+                each, RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z"
+            )
         except FleetRecoverError as error:
             check("error", shown(error_document(error)))
             continue
@@ -115,7 +117,9 @@ class Quiet:
 
 def test_the_events_of_a_plan_match_the_schema(tmp_path: Path) -> None:
     found = FakeFleet.broken(3, wiped=2).survey()
-    plan = offline.plan_from_saved_survey(SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z")[2]
+    plan = offline.plan_from_saved_survey(
+        SavedSurvey(found), RecoverOptions(), run="r1", started="2026-01-01T00:00:00Z"
+    )[2]
     assert plan is not None
     lines = Lines(pytest.fail)
     lines.add_file(tmp_path / "l")

@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.docker._passwords import find_script_passwords, find_container_passwords
-from fleetrecover.docker.argv import parse_docker_run_argv, mask_spec_secrets, build_docker_run_argv
+from fleetrecover.docker._passwords import find_container_passwords, find_script_passwords
+from fleetrecover.docker.argv import build_docker_run_argv, mask_spec_secrets, parse_docker_run_argv
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import format_plan_file, read_plan
 from fleetrecover.remote.credentials import Credentials, SecretKind
 from fleetrecover.report.events import Lines
-from fleetrecover.util._secrets import exempt_from_masking, register_secrets, redact_secrets
+from fleetrecover.util._secrets import exempt_from_masking, redact_secrets, register_secrets
 
 PASSWORD = "planted4c1d"
 
@@ -89,7 +89,9 @@ def test_a_password_is_masked_in_any_field_of_a_definition(options: list[str]) -
 
 def test_names_and_addresses_are_not_taken_for_passwords() -> None:
     command = ("etcd", "--initial-cluster=keystone=https://a:2380", "--key-file=/k.pem", "--user", "1000:1000")
-    spec = parse_docker_run_argv(["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"])
+    spec = parse_docker_run_argv(
+        ["docker", "run", "--env=MY_IP=10.0.0.1", "--env=ETCD_INITIAL_CLUSTER_TOKEN=production", "img"]
+    )
     assert mask_spec_secrets(replace(spec, command=command)).command == command
     assert find_container_passwords(replace(spec, command=command)) == set()
 

@@ -70,7 +70,9 @@ def test_a_host_key_of_another_type_is_not_reported_as_changed(kind: str) -> Non
 
 
 def test_the_hint_for_an_ecdsa_host_names_its_key_file() -> None:
-    error = failures.untrusted_host_key_error(target(), ShownKey("ecdsa-sha2-nistp256", "SHA256:x"), Trust(keys=(key("ssh-rsa"),)))
+    error = failures.untrusted_host_key_error(
+        target(), ShownKey("ecdsa-sha2-nistp256", "SHA256:x"), Trust(keys=(key("ssh-rsa"),))
+    )
     assert "ssh_host_ecdsa_key.pub" in str(error.hint)
 
 
@@ -120,7 +122,9 @@ def test_servers_that_accept_only_sha1_rsa_signatures_are_detected(
 
 
 def test_an_rsa_login_key_at_an_old_server_is_named() -> None:
-    error = failures.login_failed_error(target(), ["/k"], "no key was accepted", rsa_refused=True, only_sha1="OpenSSH_6.6")
+    error = failures.login_failed_error(
+        target(), ["/k"], "no key was accepted", rsa_refused=True, only_sha1="OpenSSH_6.6"
+    )
     assert "OpenSSH_6.6 accepts RSA keys only with SHA-1 signatures, which Paramiko does not support" in error.message
     assert "`PubkeyAcceptedAlgorithms +ssh-rsa`" in str(error.hint)
     maybe = failures.login_failed_error(target(), ["/k"], "no key was accepted", rsa_refused=True)

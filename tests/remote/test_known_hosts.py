@@ -143,7 +143,9 @@ def test_hashed_names_and_fingerprints_match_ssh_keygen(tmp_path: Path) -> None:
     wanted = base64.b64decode(encoded)
     for host, port in (("etcd1", 22), ("10.0.0.1", 22), ("10.0.0.2", 2222)):
         assert known.find_host_keys(host, port).accepts(wanted)
-        subprocess.run(["ssh-keygen", "-F", format_known_hosts_name(host, port), "-f", path], check=True, capture_output=True)
+        subprocess.run(
+            ["ssh-keygen", "-F", format_known_hosts_name(host, port), "-f", path], check=True, capture_output=True
+        )
     assert not known.find_host_keys("10.0.0.2", 22).accepts(wanted)
     shown = subprocess.run(
         ["ssh-keygen", "-lf", tmp_path / "key.pub"], check=True, capture_output=True, text=True

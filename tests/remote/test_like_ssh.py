@@ -23,7 +23,10 @@ from fleetrecover.remote.openssh import OpenSshTransport
 from tests.remote.agents import EcdsaToken, Ed25519Token, HardwareAgent, real_agent
 from tests.remote.sshd import Sshd, make_key, public
 
-pytestmark = [pytest.mark.lab, pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge")]
+pytestmark = [
+    pytest.mark.lab,
+    pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge"),
+]
 
 RELAY = """
 import os, socket, sys, threading

@@ -27,7 +27,13 @@ from fleetrecover.remote import fan_out, open_transport
 from fleetrecover.remote.config.resolve import Query, find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.connection import SshTransport
-from fleetrecover.remote.openssh import STRICT, OpenSshTransport, build_master_argv, build_session_argv, make_socket_directory
+from fleetrecover.remote.openssh import (
+    STRICT,
+    OpenSshTransport,
+    build_master_argv,
+    build_session_argv,
+    make_socket_directory,
+)
 from fleetrecover.remote.openssh_errors import parse_ssh_error
 from tests.remote.sshd import Sshd, make_key, public
 from tests.remote.test_script import running

@@ -13,8 +13,8 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.remote import (
-    PROBE_POLICY,
     MEMBER_ADD_POLICY,
+    PROBE_POLICY,
     READ_POLICY,
     RECONNECT_POLICY,
     Policy,

@@ -477,7 +477,9 @@ def test_an_unterminated_separator_is_not_buffered_forever() -> None:
 def test_exported_shellopts_do_not_corrupt_the_output(option: str) -> None:
     """An honest node: bash takes options from its environment, and shows the script on standard error."""
     script = opened(
-        build_batch_script([Command("hello", "echo hello; false; echo $unset; echo on > /dev/null"), Command("x", "echo x")])
+        build_batch_script(
+            [Command("hello", "echo hello; false; echo $unset; echo on > /dev/null"), Command("x", "echo x")]
+        )
     )
     done = subprocess.run(
         ["bash", "--posix"],

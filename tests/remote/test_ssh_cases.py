@@ -16,7 +16,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.flows.hosts import ssh_settings_document, resolve_ssh_targets
+from fleetrecover.flows.hosts import resolve_ssh_targets, ssh_settings_document
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config import tokens
 from fleetrecover.remote.config.resolve import find_ssh_client
@@ -244,8 +244,14 @@ def entry(directory: Path, case: Case, client: str) -> dict[str, Any]:
     config.write_bytes(case.config.replace("@HERE@", str(directory)).encode())
     (directory / "part").write_text("User included\n")
     fleet = Fleet("c", (Host("h", case.host, **case.inventory),))
-    shown = json.dumps(ssh_settings_document(fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client))))
-    shown = shown.replace(f"{tokens.find_home_directory()}/", "~/")  # the tests' home; ssh(1) prints paths in the real one
+    shown = json.dumps(
+        ssh_settings_document(
+            fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client))
+        )
+    )
+    shown = shown.replace(
+        f"{tokens.find_home_directory()}/", "~/"
+    )  # the tests' home; ssh(1) prints paths in the real one
     found: dict[str, Any] = json.loads(shown.replace(f"{find_home_directory()}/", "~/"))["hosts"][0]
     found["known_hosts"] = [path for path in found["known_hosts"] if not path.startswith("/etc/")]
     return found

@@ -11,13 +11,16 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import InputError
-from fleetrecover.flows.hosts import ssh_settings_document, resolve_ssh_targets
+from fleetrecover.flows.hosts import resolve_ssh_targets, ssh_settings_document
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import TargetResolver
 from tests.remote.ssh_worlds import World, make
 
-pytestmark = [pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge"), pytest.mark.long]
+pytestmark = [
+    pytest.mark.skipif(not find_ssh_client(), reason="needs the ssh client: it is the judge"),
+    pytest.mark.long,
+]
 
 CONFIGS = int(os.environ.get("FLEETRECOVER_SSH_CONFIGS", "100"))
 FIRST = int(os.environ.get("FLEETRECOVER_SSH_SEED", "20261127"))
@@ -119,7 +122,9 @@ def got(world: World, config: Path, client: str) -> dict[str, Any] | InputError:
     host = Host("h", world.host, user=world.user, port=world.port, gateway=world.gateway)
     fleet = Fleet("c", (host,))
     try:
-        [entry] = ssh_settings_document(fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client)))["hosts"]
+        [entry] = ssh_settings_document(
+            fleet, resolve_ssh_targets(fleet, TargetResolver(fleet, config=str(config), client=client))
+        )["hosts"]
     except InputError as error:
         return error
     del entry["name"], entry["agent"]

@@ -323,6 +323,7 @@ def test_findings_that_differ_only_by_node_are_merged() -> None:
     ]
     others = [found("n1", "n1 has no container"), found("n2", "n2 has no container"), found("n1", "n1: no n10 there")]
     assert judging.merge_similar_findings(others) == others
-    assert [f.advice for f in judging.merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])] == [
-        "switch it on"
-    ]
+    assert [
+        f.advice
+        for f in judging.merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])
+    ] == ["switch it on"]

@@ -84,7 +84,9 @@ def test_a_row_begins_with_its_namespaces_and_fits_two_lines(length, namespaces)
     cluster.put(lost[0])
     opened = OpenHistory(cluster.history)
     console = Console(file=(out := io.StringIO()), width=80, force_terminal=True, color_system=None)
-    print_history(console, "prod", opened, list_deletions_in_scope(cluster.history, opened.clock, Scope()), verbose=False)
+    print_history(
+        console, "prod", opened, list_deletions_in_scope(cluster.history, opened.clock, Scope()), verbose=False
+    )
     row = out.getvalue().split("Deletions,")[1].split("-v lists")[0].splitlines()[1:]
     assert len(row) <= 2 and all(len(line) <= 80 for line in row), row
     [text] = rows(cluster)

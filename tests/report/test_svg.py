@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.report import html, markdown
-from fleetrecover.report.summary import list_remaining_backups, list_members_before_after, build_run_summary
+from fleetrecover.report.summary import build_run_summary, list_members_before_after, list_remaining_backups
 from fleetrecover.report.svg import GAP, lay_out_step_bars
 from fleetrecover.report.timeline import Timeline, build_timeline
 from fleetrecover.steps.labels import step_display_name
@@ -234,7 +234,9 @@ def test_backups_are_listed_until_they_are_cleaned() -> None:
 
 
 def test_the_markdown_report_lists_each_step_and_escapes_markup() -> None:
-    nasty: Timeline = build_timeline(NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")])
+    nasty: Timeline = build_timeline(
+        NASTY, NASTY, [*WHOLE[:-1], *step(20, "Join", "etcd2", 1.0, error=f"a|b\n# {NASTY}")]
+    )
     text = markdown.render_markdown(nasty)
     rows = [line for line in text.splitlines() if line.startswith("| etcd")]
     assert len(rows) == 5 + len(list_remaining_backups(nasty))

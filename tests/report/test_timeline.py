@@ -14,8 +14,8 @@ from fleetrecover.cli import root
 from fleetrecover.records.journal import Journal
 from fleetrecover.report import markdown
 from fleetrecover.report.html import render_html
-from fleetrecover.report.summary import list_remaining_backups, build_run_summary
-from fleetrecover.report.timeline import timeline_document, build_timeline
+from fleetrecover.report.summary import build_run_summary, list_remaining_backups
+from fleetrecover.report.timeline import build_timeline, timeline_document
 
 NASTY = "<script>alert(1)</script> & \"quoted\" 'too' [bold]x[/]"
 
@@ -194,7 +194,9 @@ def test_a_restore_is_summarised_by_its_snapshot_and_lists_only_backups() -> Non
         for step, detail in (("KeepData", "/kept/original"), ("AdoptRestored", "/var/lib/etcd"))
         for kind in ("intent", "result")
     ]
-    story = build_timeline("r1", "prod", [start, *steps, event("end", outcome="restored", revision_after=1077, hash_equal=True)])
+    story = build_timeline(
+        "r1", "prod", [start, *steps, event("end", outcome="restored", revision_after=1077, hash_equal=True)]
+    )
     rows = dict(build_run_summary(story))
     assert (rows["snapshot"], rows["revision"]) == ("nightly, taken 1970-01-02 00:00:00 UTC", "1077, raised by 1,000")
     assert rows["what may be lost"] == "all writes after revision 77"
@@ -220,7 +222,9 @@ def test_a_run_by_fab_is_measured_from_its_first_task() -> None:
 def test_the_container_and_etcd_of_a_host_that_was_not_reached_are_unknown() -> None:
     def page(**node: Any) -> str:
         return render_html(
-            build_timeline("r1", "prod", [begin(diagnosis={"verdict": "quorum-lost", "nodes": [{"name": "n1", **node}]})])
+            build_timeline(
+                "r1", "prod", [begin(diagnosis={"verdict": "quorum-lost", "nodes": [{"name": "n1", **node}]})]
+            )
         )
 
     assert page(reachable=False, error="no route to host").count(">unknown</td>") == 2

@@ -60,7 +60,10 @@ def test_support_packs_a_trace_without_a_run_and_without_names(trace):
 def test_support_refuses_to_pack_nothing_or_another_file(tmp_path):
     (tmp_path / "other").write_text('{"password": "x"}\n')
     assert root.run_command_line(["support"]) == 2
-    assert [root.run_command_line(["support", "--trace", str(tmp_path / name)]) for name in ("other", "missing")] == [3, 3]
+    assert [root.run_command_line(["support", "--trace", str(tmp_path / name)]) for name in ("other", "missing")] == [
+        3,
+        3,
+    ]
 
 
 @pytest.mark.lab

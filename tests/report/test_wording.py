@@ -13,7 +13,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
-from fleetrecover.planning.conclusion import non_voter_hosts, next_step_advice
+from fleetrecover.planning.conclusion import next_step_advice, non_voter_hosts
 from fleetrecover.report.console import print_nothing_to_do
 from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis, print_finding
 from fleetrecover.report.tables import wrap_words

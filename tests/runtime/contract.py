@@ -102,7 +102,13 @@ class Node:
 def lives(node: Node, paths: RunPaths, data: str) -> None:
     """The life of an etcd on a host where one runs, called `etcd`, on `data`: looked at, fenced, put back, copied, removed."""
     rt, own = node.rt, node.one("etcd")
-    assert node.read(rt.version()) and own.is_running and own.runs_or_autostarts and own.role is None and own.data_path == data
+    assert (
+        node.read(rt.version())
+        and own.is_running
+        and own.runs_or_autostarts
+        and own.role is None
+        and own.data_path == data
+    )
     assert own.spec is not None and node.read(rt.ctl(own).query_status()).header.member_id
     assert node.state("nobody") is None and not node.quiet(data)
     _logs_across_a_restart(node)
@@ -111,7 +117,13 @@ def lives(node: Node, paths: RunPaths, data: str) -> None:
     aside = f"etcd.fleetrecover-{RUN}"
     node.act(rt.fence(own.id, "etcd", aside))
     kept = node.one(aside)
-    assert (kept.id, kept.is_running, kept.runs_or_autostarts, kept.run, kept.name_before_backup) == (own.id, False, False, RUN, "etcd")
+    assert (kept.id, kept.is_running, kept.runs_or_autostarts, kept.run, kept.name_before_backup) == (
+        own.id,
+        False,
+        False,
+        RUN,
+        "etcd",
+    )
     assert node.quiet(data) and node.state("etcd") is None
     [keep] = node.read(list_data_dir(data)).keeps
     assert keep.names == {own.id: "etcd"} and keep.ran == {own.id} and keep.policies[own.id] == own.restart_policy
@@ -160,7 +172,12 @@ def _made_for_a_while(node: Node, own: Definition, data: str) -> None:
     made = rt.quarantined(own, name="copy", data=copy, wal=None, run=RUN)
     node.act(rt.launch(made, "copy"), again=False)
     found = node.one("copy")
-    assert (found.role, found.created_by_run, found.is_isolated, found.runs_or_autostarts) == (Role.QUARANTINE, RUN, True, True)
+    assert (found.role, found.created_by_run, found.is_isolated, found.runs_or_autostarts) == (
+        Role.QUARANTINE,
+        RUN,
+        True,
+        True,
+    )
     assert not node.quiet(copy) and node.quiet(data)
     state = node.state("copy")
     assert state is not None and (state.is_running, state.has_exited, state.made_by) == (True, False, RUN), node.read(

@@ -16,8 +16,8 @@ from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.shell import join, quote, flush_path, write_file
-from fleetrecover.docker.argv import parse_docker_run_argv, build_docker_run_argv
+from fleetrecover.commands.shell import flush_path, join, quote, write_file
+from fleetrecover.docker.argv import build_docker_run_argv, parse_docker_run_argv
 from fleetrecover.docker.spec import ContainerSpec, require_container_spec
 from fleetrecover.errors import Unsupported
 from fleetrecover.facts import RUN_LABEL, Container, Definition
@@ -149,7 +149,11 @@ class Processes(ContainerDefinitions):
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         one = '{"Id":"%s","Name":"/%s","State":{"Status":"%s"},"HostConfig":{"RestartPolicy":{"Name":"%s"}}}'
         each = f'printf \'%s{one}\' "$s" "$(cat "$d/id")" "${{d##*/}}" "$(status)" "$(cat "$d/policy")"; s=,'
-        there, known, file = wal_dir.data_exists_condition(paths, f"{data}/member"), "|".join(ids) or "-", quote(paths.containers_file)
+        there, known, file = (
+            wal_dir.data_exists_condition(paths, f"{data}/member"),
+            "|".join(ids) or "-",
+            quote(paths.containers_file),
+        )
         return _act(
             "record-containers",
             f"[ ! -s {file} ] || exit 0",

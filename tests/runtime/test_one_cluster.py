@@ -8,7 +8,11 @@ import pytest
 
 from fleetrecover.facts import RUN_LABEL
 from fleetrecover.runtime.identity import Belongs, belongs_to_cluster
-from fleetrecover.runtime.one_cluster import select_own_instances_by_host, identify_cluster, drop_other_clusters_instances
+from fleetrecover.runtime.one_cluster import (
+    drop_other_clusters_instances,
+    identify_cluster,
+    select_own_instances_by_host,
+)
 from tests.runtime.instances import WORKLOAD, etcd, member, peer, shop
 
 OTHERS = [

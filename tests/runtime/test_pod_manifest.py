@@ -18,7 +18,7 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
 from fleetrecover.lab.layout import build_host_specs
 from fleetrecover.lab.pods import render_etcd_manifest
 from fleetrecover.runtime.base import Listed
-from fleetrecover.runtime.pod_manifest import spec_from_manifest, find_etcd_container, parse, render_manifest
+from fleetrecover.runtime.pod_manifest import find_etcd_container, parse, render_manifest, spec_from_manifest
 from fleetrecover.runtime.static_pod import StaticPods
 
 HOSTS = build_host_specs("10.0.0.0/24", 3, ["static-pod"] * 3)

@@ -12,9 +12,9 @@ from fleetrecover.etcd.membership import (
     ConfChange,
     Member,
     Roster,
-    voter_changes_in_snapshot,
-    replay_membership_changes,
     removal_indexes_in_snapshot,
+    replay_membership_changes,
+    voter_changes_in_snapshot,
 )
 from tests.etcd.writers import WalWriter, conf_change, put, snap
 

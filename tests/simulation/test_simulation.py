@@ -166,7 +166,10 @@ def test_the_models_disks_read_the_same_through_real_bytes() -> None:
         for node in cluster.nodes.values():
             real, model = read_log(*written(node)), log_of(node)
             assert (real.last, real.hard_state, real.terms) == (model.last, model.hard_state, model.terms)
-            assert (real.snapshot, real.first_index_of_voter_history) == (model.snapshot, model.first_index_of_voter_history)
+            assert (real.snapshot, real.first_index_of_voter_history) == (
+                model.snapshot,
+                model.first_index_of_voter_history,
+            )
             for mine, theirs in (
                 (real.configuration, model.configuration),
                 (real.configuration_at_end, model.configuration_at_end),

@@ -131,7 +131,9 @@ def test_each_command_and_exit_code_has_its_page_in_both_languages(pages: Path) 
     kinds = [
         each for each in vars(errors).values() if isinstance(each, type) and issubclass(each, errors.FleetRecoverError)
     ]
-    wanted = [f"commands/{entry.path.replace(' ', '-')}" for entry in list_manual_entries(build_click_group()) if entry.path]
+    wanted = [
+        f"commands/{entry.path.replace(' ', '-')}" for entry in list_manual_entries(build_click_group()) if entry.path
+    ]
     wanted += [f"exit-codes/{kind.code}" for kind in kinds]
     for name in [*wanted, "findings/force-flag", "findings/unaccounted"]:
         for ending in (".md", ".zh.md"):

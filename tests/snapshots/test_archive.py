@@ -11,7 +11,13 @@ from hypothesis import given, settings, strategies as st
 
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.snapshots import archive
-from fleetrecover.snapshots.archive import ArchiveKind, validate_snapshot_name, write_snapshot_zip, identify_archive_kind, extract_database
+from fleetrecover.snapshots.archive import (
+    ArchiveKind,
+    extract_database,
+    identify_archive_kind,
+    validate_snapshot_name,
+    write_snapshot_zip,
+)
 from tests.snapshots.files import rke_zip, snapshot, zip_of
 
 WHOLE = snapshot()

@@ -14,12 +14,12 @@ import pytest
 
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.model import Fleet, Host
-from fleetrecover.snapshots.bucket import PART, BucketStore, fetch_snapshot_from_s3, build_upload_metadata
+from fleetrecover.snapshots.bucket import PART, BucketStore, build_upload_metadata, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import SnapshotState, select_snapshot, snapshot_finding
 from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
 from fleetrecover.snapshots.prune import select_expired_uploads
 from fleetrecover.snapshots.store import StoreError, fetch_first_readable_copy
-from fleetrecover.snapshots.transfer import extract_and_inspect_db, sha256_of, ignore_progress
+from fleetrecover.snapshots.transfer import extract_and_inspect_db, ignore_progress, sha256_of
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey
 from tests.snapshots.files import rke_zip, snapshot
@@ -58,8 +58,12 @@ def test_an_upload_is_listed_and_restorable_by_name_and_by_url(server, tmp_path)
     assert url == "s3://backups/prod/rke_etcd_snapshot_2020-01-01T00:00:00Z.zip"
     [row] = list_snapshots(fleet, LocalTransport()).rows
     assert (row.state, row.places) == (SnapshotState.WHOLE, ("s3://backups",))
-    unread = select_snapshot(list_snapshots(fleet, LocalTransport(), downloads=0), "rke_etcd_snapshot_2020-01-01T00:00:00Z")
-    by_name = fetch_first_readable_copy(unread, {}, LocalTransport(), tmp_path, ignore_progress, BucketStore(server.settings))
+    unread = select_snapshot(
+        list_snapshots(fleet, LocalTransport(), downloads=0), "rke_etcd_snapshot_2020-01-01T00:00:00Z"
+    )
+    by_name = fetch_first_readable_copy(
+        unread, {}, LocalTransport(), tmp_path, ignore_progress, BucketStore(server.settings)
+    )
     assert by_name.path.read_bytes() == snapshot(1)
     assert fetch_snapshot_from_s3(fleet, LocalTransport(), url, tmp_path).attachments.rke_state == b"secrets"
 
@@ -68,7 +72,10 @@ def test_a_url_needs_no_table_in_the_inventory(server, tmp_path):
     """The endpoint then comes from AWS_ENDPOINT_URL, which the fixture points at its server."""
     (server.folder / "bare").write_bytes(snapshot())
     (server.folder / ".bare.members.json").write_bytes(b"{}")
-    assert fetch_snapshot_from_s3(fleet_of(None), LocalTransport(), "s3://backups/prod/bare", tmp_path).attachments.members == b"{}"
+    assert (
+        fetch_snapshot_from_s3(fleet_of(None), LocalTransport(), "s3://backups/prod/bare", tmp_path).attachments.members
+        == b"{}"
+    )
 
 
 def test_more_than_one_page_is_listed_and_only_the_latest_are_downloaded(server):

@@ -156,7 +156,12 @@ def test_no_restore_is_advised_if_the_wal_of_an_older_database_reaches_the_snaps
 def test_latest_is_the_newest_intact_snapshot_unless_one_has_that_name() -> None:
     assert select_snapshot(make_catalogue(FILES), "latest").first_copy.revision == 90
     assert select_snapshot(make_catalogue(FILES[:3]), "latest").first_copy.revision == 12
-    assert select_snapshot(make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest").first_copy.revision == 5
+    assert (
+        select_snapshot(
+            make_catalogue((*FILES, found("etcd1", "latest.zip", "e" * 64, 5))), "latest"
+        ).first_copy.revision
+        == 5
+    )
     with pytest.raises(InputError, match="no snapshot called latest"):
         select_snapshot(make_catalogue([replace(FILES[0], foreign=True)]), "latest")
 

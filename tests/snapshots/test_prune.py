@@ -19,8 +19,15 @@ from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
-from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, estimate_restore_loss, make_catalogue
-from fleetrecover.snapshots.prune import Pruning, has_generated_name, group_by_point_in_time, select_expired_snapshots
+from fleetrecover.snapshots.catalogue import (
+    Catalogue,
+    LatestData,
+    SnapshotCopy,
+    SnapshotState,
+    estimate_restore_loss,
+    make_catalogue,
+)
+from fleetrecover.snapshots.prune import Pruning, group_by_point_in_time, has_generated_name, select_expired_snapshots
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
 
@@ -146,7 +153,9 @@ def test_manually_named_snapshots_are_pruned_only_on_request() -> None:
     assert len(found.retain_manually_named().kept) == 2
     assert not found.retain_manually_named().by_hand
     both = make_catalogue([*files, file("etcd2", "copy of it", identity=files[1].identity)])
-    assert len(select_expired_snapshots(both, 1, 0, NOW, HOURS).by_hand) == 2, "a scheduled one of which somebody has a copy, too"
+    assert len(select_expired_snapshots(both, 1, 0, NOW, HOURS).by_hand) == 2, (
+        "a scheduled one of which somebody has a copy, too"
+    )
 
 
 # --- what it rests on ---

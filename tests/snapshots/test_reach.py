@@ -27,7 +27,9 @@ def transport_with(*listings):
 
 def reach(transport):
     nodes = [surveys.node(n, make_log(n, 3, 20), status=surveys.status(n, healthy=True, leader=1)) for n in (1, 2, 3)]
-    return probe_history_reach(surveys.survey(*nodes), transport, Catalogue((SnapshotRow((SNAPSHOT,), newest=True),), None))
+    return probe_history_reach(
+        surveys.survey(*nodes), transport, Catalogue((SnapshotRow((SNAPSHOT,), newest=True),), None)
+    )
 
 
 def test_the_members_are_listed_in_parallel_and_the_longest_wal_counts(monkeypatch):

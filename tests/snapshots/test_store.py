@@ -100,7 +100,8 @@ def test_a_file_is_found_anywhere_on_the_nodes(tmp_path: Path) -> None:
 
     def places(wanted: str) -> list[tuple[tuple[str, ...], tuple[str, ...]]]:
         return [
-            (row.names, row.places) for row in list_snapshots_at_path(survey(node(1), node(2)).fleet, LocalTransport(), wanted).rows
+            (row.names, row.places)
+            for row in list_snapshots_at_path(survey(node(1), node(2)).fleet, LocalTransport(), wanted).rows
         ]
 
     assert places(f"{tmp_path}/db") == [(("db",), ("etcd1", "etcd2"))]

@@ -16,11 +16,11 @@ from fleetrecover.commands.schedule import (
     SYSTEMD,
     UNIT,
     SchedulePaths,
-    install_schedule,
-    remove_schedule,
-    read_schedule_status,
-    detect_scheduler,
     build_timer_unit_files,
+    detect_scheduler,
+    install_schedule,
+    read_schedule_status,
+    remove_schedule,
 )
 from tests.commands.test_snapshots import Node
 from tests.snapshots.systemd import NotPossible, systemd

@@ -18,8 +18,8 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
-from fleetrecover.steps.labels import list_step_classes, step_time_limit, step_display_name
-from fleetrecover.util.run_names import LAST, MIN_SUFFIX, match_run_id, find_similar_run_ids
+from fleetrecover.steps.labels import list_step_classes, step_display_name, step_time_limit
+from fleetrecover.util.run_names import LAST, MIN_SUFFIX, find_similar_run_ids, match_run_id
 from fleetrecover.util.text import pluralize
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
@@ -39,7 +39,9 @@ def test_every_step_explains_itself_and_a_task_of_fab_is_one_that_exists() -> No
         assert kind.explain is not Step.explain, kind
         assert set(kind.tasks) <= set(single_step.TASKS), kind
         if issubclass(kind, ActionStep):
-            assert kind.actions is not ActionStep.actions and kind.describe_result is not ActionStep.describe_result, kind
+            assert kind.actions is not ActionStep.actions and kind.describe_result is not ActionStep.describe_result, (
+                kind
+            )
 
 
 def plans() -> Iterator[tuple[Fleet, Plan]]:

@@ -18,7 +18,13 @@ from fleetrecover.errors import FormatError, RemoteError, Unreachable
 from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
-from fleetrecover.survey.collect import REREADS, find_just_started_nodes, reread_lagging_nodes, find_nodes_read_too_early, take_survey
+from fleetrecover.survey.collect import (
+    REREADS,
+    find_just_started_nodes,
+    find_nodes_read_too_early,
+    reread_lagging_nodes,
+    take_survey,
+)
 from fleetrecover.survey.reader import NodeReader, ReadCache, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport

@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.etcd import bbolt
 from fleetrecover.model import Host
-from fleetrecover.survey.reader import HEAD, NodeReader, read_remote_db, make_remote_page_reader
+from fleetrecover.survey.reader import HEAD, NodeReader, make_remote_page_reader, read_remote_db
 from tests.etcd.fuzz import reader as in_memory
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport

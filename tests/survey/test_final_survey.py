@@ -73,7 +73,9 @@ def test_a_membership_flaw_of_the_survivor_forces_a_full_final_survey() -> None:
     for odd in (replace(first, learner=True), replace(first, id=99), replace(first, peer_urls=("https://old:2380",))):
         assert needs_full_final_survey(with_database(seen, members=(odd, *rest)), plan)
     learns = replace(chief.configuration_at_end, members=(replace(first, learner=True), *rest), learners=frozenset({1}))
-    assert needs_full_final_survey(with_log(with_database(seen, members=learns.members), "n1", configuration_at_end=learns), plan)
+    assert needs_full_final_survey(
+        with_log(with_database(seen, members=learns.members), "n1", configuration_at_end=learns), plan
+    )
     assert needs_full_final_survey(with_log(seen, "n1", v2=V2Left(kept=True)), plan)
     assert needs_full_final_survey(with_node(seen, "n1", log=None), plan)
     assert needs_full_final_survey(with_node(with_node(seen, "n2", db=seen.node("n1").db), "n1", db=None), plan)

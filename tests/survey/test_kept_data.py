@@ -72,7 +72,9 @@ def fleet(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Fleet:
     made = Fleet(tmp_path)
     monkeypatch.setattr(RunningMember, "has_revision", lambda *_: False)
     monkeypatch.setattr(
-        RunningMember, "read_keys", lambda _, keys, revision: [(key, made.live[key]) for key in keys if key in made.live]
+        RunningMember,
+        "read_keys",
+        lambda _, keys, revision: [(key, made.live[key]) for key in keys if key in made.live],
     )
     return made
 

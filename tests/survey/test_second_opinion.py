@@ -91,4 +91,7 @@ def test_a_silent_address_is_tried_again_after_the_prompt(monkeypatch):
     monkeypatch.setattr(session, "lock_nodes", lambda *_: nullcontext(Mock()))
     with pytest.raises(Refused):
         session.run_flow(flow, Mock())
-    assert [ssh_responds(seen.survey.node("etcd2")) for seen in flow.refuse_changed_plan.call_args.args] == [False, True]
+    assert [ssh_responds(seen.survey.node("etcd2")) for seen in flow.refuse_changed_plan.call_args.args] == [
+        False,
+        True,
+    ]

@@ -13,8 +13,8 @@ from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from fleetrecover.planning.certificates import _choose_private_key_owner
-from fleetrecover.survey._rke_state import _extract_state_json, _describe_certificate_problem
-from fleetrecover.survey.prerequisites import _public_key_digest, _may_be_copied
+from fleetrecover.survey._rke_state import _describe_certificate_problem, _extract_state_json
+from fleetrecover.survey.prerequisites import _may_be_copied, _public_key_digest
 from tests.fakes.surveys import node, survey
 
 CA, HOST = Authority(), node(3)
@@ -89,7 +89,9 @@ def test_a_stored_ca_that_other_hosts_do_not_trust_is_stale() -> None:
         return replace(node(number), certificates=(read,))
 
     assert not _describe_certificate_problem(survey(trusting(1, CA), HOST), trusting(3, CA), "the state")
-    assert "is stale" in _describe_certificate_problem(survey(trusting(1, Authority()), HOST), trusting(3, CA), "the state")
+    assert "is stale" in _describe_certificate_problem(
+        survey(trusting(1, Authority()), HOST), trusting(3, CA), "the state"
+    )
 
 
 @pytest.mark.parametrize(

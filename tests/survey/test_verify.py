@@ -11,11 +11,11 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
-from fleetrecover.diagnosis.verification import run_verification_checks, expect_all_hosts_as_members
+from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run_verification_checks
 from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
 from fleetrecover.survey.reader import ReadCache
-from fleetrecover.survey.verify import prepare_verification_batch, collect_member_hashes
+from fleetrecover.survey.verify import collect_member_hashes, prepare_verification_batch
 from tests.diagnosis.builders import healthy_survey
 
 REVISIONS = {"n1": 41, "n2": 40, "n3": 41}

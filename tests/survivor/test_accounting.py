@@ -65,8 +65,13 @@ def test_members_are_known_by_address_unless_no_advertised_peer_url_matches_the_
     elsewhere = replace(own, config=replace(own.config, advertise_peer_urls=("https://192.168.7.1:2380",)))
     at_home = replace(own, config=replace(own.config, advertise_peer_urls=("https://10.0.0.1:2380",)))
     for containers, known in (((), True), ((elsewhere,), False), ((at_home,), True)):
-        assert accounting._inventory_has_peer_addresses(survey(node(1, containers=containers), unreachable_node(2))) is known
-    assert accounting._inventory_has_peer_addresses(survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,))))
+        assert (
+            accounting._inventory_has_peer_addresses(survey(node(1, containers=containers), unreachable_node(2)))
+            is known
+        )
+    assert accounting._inventory_has_peer_addresses(
+        survey(node(1, containers=(at_home,)), node(2, containers=(elsewhere,)))
+    )
 
 
 def test_voters_of_a_newly_bootstrapped_cluster_need_not_be_accounted_for() -> None:
@@ -84,7 +89,9 @@ def test_a_voter_counts_as_running_only_with_a_running_etcd_and_its_own_wal() ->
 
     anew = node(3, None)
     there = survey(runs(1), runs(2, containers=(container("exited"),)), anew, node(4, log(9, [(2, 20)])))
-    assert accounting.running_voter_hosts(there, members_of_configuration(there, configuration((1, 2, 3, 4)))) == ("etcd1",)
+    assert accounting.running_voter_hosts(there, members_of_configuration(there, configuration((1, 2, 3, 4)))) == (
+        "etcd1",
+    )
 
 
 def test_the_unresponsive_finding_gives_the_error_of_the_first_member() -> None:
@@ -110,7 +117,8 @@ def test_no_fsync_or_a_corrupt_or_newer_database_disqualifies_a_wal_as_evidence(
         node(5, log(5, [(2, 20)])),
     )
     found = {
-        each.host: (each.honest, each.usable) for each in build_survivor_candidates(there, RecoverOptions(frozenset({"etcd5"})))
+        each.host: (each.honest, each.usable)
+        for each in build_survivor_candidates(there, RecoverOptions(frozenset({"etcd5"})))
     }
     assert found == {
         "etcd1": (True, True),
@@ -137,13 +145,23 @@ def test_a_removed_member_whose_disk_was_read_leaves_no_host_unaccounted_for() -
         *(node(n, log(member, [(2, 20)], voters=(1,), removed=(7,))) for n, member in ((1, 1), (2, 7))),
         unreachable_node(3),
     )
-    assert accounting.find_unaccounted_voters(there, RecoverOptions(), members_of_configuration(there, configuration((1,)))) == ()
+    assert (
+        accounting.find_unaccounted_voters(
+            there, RecoverOptions(), members_of_configuration(there, configuration((1,)))
+        )
+        == ()
+    )
 
 
 def test_a_removed_member_with_a_known_host_is_accounted_for_despite_other_inventory_addresses() -> None:
     removing = log(1, [(2, 20)], voters=(1, 2), voters_at_end=(1,), removed=(2,))
     there = survey(node(1, removing, containers=(make_container(8, 3),)), node(2), unreachable_node(3))
-    assert accounting.find_unaccounted_voters(there, RecoverOptions(), members_of_configuration(there, configuration((1,)))) == ()
+    assert (
+        accounting.find_unaccounted_voters(
+            there, RecoverOptions(), members_of_configuration(there, configuration((1,)))
+        )
+        == ()
+    )
 
 
 def test_a_voter_with_an_unlisted_address_is_matched_to_a_host_by_name_or_by_a_misplaced_disk() -> None:

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.etcd.membership import ConfChange, Member, VoterChange
 from fleetrecover.survivor.candidates import Candidate
-from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, count_unacknowledged_entries, choose_survivor
+from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor, count_unacknowledged_entries
 from fleetrecover.survivor.electorates import possible_voter_sets
 from tests.fakes.logs import FIVE, candidate, log
 from tests.fakes.nodes import make_log
@@ -421,7 +421,8 @@ def test_the_wal_of_a_non_voter_does_not_change_the_unacknowledged_count() -> No
         log(9, [(2, 3)], commit=2),
     ]
     assert (
-        count_unacknowledged_entries(candidate(logs[0]), [candidate(each) for each in logs], (frozenset({1, 2, 3}),)) == 10
+        count_unacknowledged_entries(candidate(logs[0]), [candidate(each) for each in logs], (frozenset({1, 2, 3}),))
+        == 10
     )
 
 

@@ -11,7 +11,13 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange, VoterChange
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import _last_shared_committed_index, _lowest_covered_index, voters_before_last_change, combine_commit_knowledge, possible_voter_sets
+from fleetrecover.survivor.electorates import (
+    _last_shared_committed_index,
+    _lowest_covered_index,
+    combine_commit_knowledge,
+    possible_voter_sets,
+    voters_before_last_change,
+)
 from tests.fakes.logs import FIVE, candidate, log
 
 FOUR = (1, 2, 3, 4)
@@ -148,7 +154,9 @@ def test_a_membership_change_and_a_leaders_empty_entry_are_not_extra_writes() ->
     for count, beyond in ((2, False), (3, True)):
         longer = log(3, [(3, 14), (4, count)], commit=13, above=[ConfChange(14 + count, 4, "remove", 9)])
         assert (
-            has_extra_uncommitted_writes(replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other)
+            has_extra_uncommitted_writes(
+                replace(longer, above_commit={"put": count - 1, "empty": 1, "conf-change": 1}), other
+            )
             is beyond
         )
 
@@ -276,7 +284,12 @@ def test_two_wals_agree_up_to_their_last_common_committed_entry() -> None:
     assert _last_shared_committed_index(log(2, [(2, 30)], commit=5), top) == 20
     assert _last_shared_committed_index(log(2, [(2, 12)], commit=5), top) == 12
     assert _last_shared_committed_index(log(2, [(2, 10), (3, 9)], commit=5), top) == 10
-    assert _last_shared_committed_index(log(2, [(2, 11), (3, 2)], commit=5), log(1, [(2, 10)], first=11, snapshot=(1, 9), commit=20)) == 11
+    assert (
+        _last_shared_committed_index(
+            log(2, [(2, 11), (3, 2)], commit=5), log(1, [(2, 10)], first=11, snapshot=(1, 9), commit=20)
+        )
+        == 11
+    )
 
 
 def changed(number: int, runs: tuple[int, int], changes: list[VoterChange], **more: int) -> Log:

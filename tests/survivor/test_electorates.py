@@ -13,7 +13,12 @@ from fleetrecover.etcd.wal import read_log
 from fleetrecover.survivor import electorates as module
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
-from fleetrecover.survivor.electorates import Committed, voters_before_last_change, combine_commit_knowledge, possible_voter_sets
+from fleetrecover.survivor.electorates import (
+    Committed,
+    combine_commit_knowledge,
+    possible_voter_sets,
+    voters_before_last_change,
+)
 from tests.etcd.writers import WalWriter, add, cluster, conf_change, snap
 from tests.fakes.logs import candidate, log
 

@@ -10,7 +10,14 @@ import pytest
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.facts import LastWrite, NodeFacts, RunDir, RunManifest
 from fleetrecover.survivor.choice import Choice, ProofKind
-from fleetrecover.survivor.loss import LossWindow, entries_per_second, last_entry_time, find_last_seen_alive, find_loss_window, possible_loss_sentences
+from fleetrecover.survivor.loss import (
+    LossWindow,
+    entries_per_second,
+    find_last_seen_alive,
+    find_loss_window,
+    last_entry_time,
+    possible_loss_sentences,
+)
 from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey

@@ -72,7 +72,8 @@ def test_a_host_with_another_members_data_is_not_started() -> None:
     swapped = [stopped(1, log(1, [(2, 20)])), stopped(2, log(3, [(2, 20)])), stopped(3, log(2, [(2, 20)]))]
     looked = survey(*swapped)
     known = tuple(
-        replace(seat, host=f"etcd{seat.id}") for seat in members_of_configuration(looked, log(1, [(2, 20)]).configuration_at_end)
+        replace(seat, host=f"etcd{seat.id}")
+        for seat in members_of_configuration(looked, log(1, [(2, 20)]).configuration_at_end)
     )
     assert find_startable_hosts(looked, RecoverOptions(), known) == ("etcd1",)
 
@@ -180,6 +181,8 @@ def test_files_are_awaited_on_a_startable_quorum_or_else_on_the_survivor(
     there = survey(*three())
     known = members_of_configuration(there, configuration((1, 2, 3)))
     assert (
-        block_if_start_is_obstructed(there, RecoverOptions(survivor=survivor), known, frozenset(), COMPLETE_CHOICE, [], None)
+        block_if_start_is_obstructed(
+            there, RecoverOptions(survivor=survivor), known, frozenset(), COMPLETE_CHOICE, [], None
+        )
         == asked
     )

@@ -184,7 +184,10 @@ def test_another_clusters_files_are_moved_aside_and_restored(tmp_path, shell):
     (data / "member").mkdir(parents=True)
     write("from the datastore")
     assert after(keep) == ["from the datastore"] * 3
-    assert after(distributions.restore_bootstrap_files(services.refuse_open_data_files, paths, str(data), str(top))) == ["foreign"] * 3
+    assert (
+        after(distributions.restore_bootstrap_files(services.refuse_open_data_files, paths, str(data), str(top)))
+        == ["foreign"] * 3
+    )
     assert Path(paths.path_of("server-files-withdrawn/token")).read_text() == "from the datastore"
 
 

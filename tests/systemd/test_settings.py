@@ -128,7 +128,11 @@ def test_a_written_environment_file_round_trips(value: str) -> None:
 def test_every_script_is_valid_sh(tmp_path: Path) -> None:
     rt, [one] = Systemd(), found(part(*KUBESPRAY, file=kubespray.render_etcd_env(HOSTS[0], HOSTS, "3.5.30")))
     assert one.spec is not None
-    scripts = [services.list_etcd_services("etcd").command.script, services.read_service_state("etcd").command.script, services.INSIDE]
+    scripts = [
+        services.list_etcd_services("etcd").command.script,
+        services.read_service_state("etcd").command.script,
+        services.INSIDE,
+    ]
     scripts += [services.read_systemd_version().command.script, rt.launch(one.spec, "etcd").command.script]
     scripts += [each.command.script for each in (rt.fence("a", "b", "c"), rt.remove("a", "r"), rt.autostart("a", "no"))]
     for script in scripts:

@@ -6,7 +6,7 @@ from datetime import UTC, datetime
 import pytest
 
 from fleetrecover.errors import UsageError
-from fleetrecover.util.moments import Moment, parse_revision_or_time, format_time_with_zone
+from fleetrecover.util.moments import Moment, format_time_with_zone, parse_revision_or_time
 
 NOW = datetime(2026, 12, 26, 13, 30, tzinfo=UTC)
 

@@ -23,7 +23,7 @@ from fleetrecover.model import Host, Result
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import check_log_size
 from fleetrecover.util import parsing
-from fleetrecover.util.parsing import load_json, parse_or_raise_format_error, gunzip_bounded
+from fleetrecover.util.parsing import gunzip_bounded, load_json, parse_or_raise_format_error
 from tests.etcd import fuzz
 from tests.fakes.transport import FakeTransport
 from tests.odd import answer

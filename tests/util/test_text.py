@@ -9,7 +9,7 @@ from hypothesis import given, settings, strategies as st
 from rich.table import Table
 
 from fleetrecover.report.terminal import SafeConsole
-from fleetrecover.util.text import dump_safe_json, has_control_chars, escape_control_chars
+from fleetrecover.util.text import dump_safe_json, escape_control_chars, has_control_chars
 
 NASTY = "\x1b[2J\x1b]0;title\x07\x9b31m\r\x08\x00\u202egnp.exe\u2066\udc80\ud800\x7f"
 

@@ -266,7 +266,10 @@ _IN_UNDO |= {"stages_document": nothing}
 _IN_UNDO |= {"add_lost_keys_to_refusal": lambda *_: nullcontext()}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.observe: _IN_OBSERVE,
-    fleetrecover.flows.recover: {**_IN_RECOVER, "compute_survivor_choice_losses": lambda *_: None},  # a world has no keys
+    fleetrecover.flows.recover: {
+        **_IN_RECOVER,
+        "compute_survivor_choice_losses": lambda *_: None,
+    },  # a world has no keys
     fleetrecover.flows.recover_run: {
         "take_survey": survey_of,
         "Driver": Hands,
@@ -314,7 +317,10 @@ def exchanged() -> Iterator[None]:
 def stopping_at_failures() -> Iterator[None]:
     """While this lasts a run leaves no host out, and stops as that of a saved plan does."""
     run = fleetrecover.flows.recover_run.RecoveryRun
-    with mock.patch.object(run, "_plan_after_failures", return_value=None), mock.patch.object(run, "_await_unhealthy_members"):
+    with (
+        mock.patch.object(run, "_plan_after_failures", return_value=None),
+        mock.patch.object(run, "_await_unhealthy_members"),
+    ):
         yield
 
 

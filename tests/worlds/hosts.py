@@ -47,7 +47,9 @@ def own_container(
         command=tuple(command + ["--force-new-cluster"] * forced),
         restart=policy,
     )
-    return replace(plain, config=EtcdConfig.from_spec(spec), spec=spec, forced=forced, restart_policy=policy, state="exited")
+    return replace(
+        plain, config=EtcdConfig.from_spec(spec), spec=spec, forced=forced, restart_policy=policy, state="exited"
+    )
 
 
 @cache
@@ -200,7 +202,9 @@ class Host:
                 continue
             busy = any(part in kept.parts for part in ("partial", "work", "booted", "reset"))
             adopted = self.disk is not None and kept.proof is not None and not busy
-            if (kept.pin.is_on_survivor(self.name) and not adopted) or (not kept.pin.is_on_survivor(self.name) and self.disk is None):
+            if (kept.pin.is_on_survivor(self.name) and not adopted) or (
+                not kept.pin.is_on_survivor(self.name) and self.disk is None
+            ):
                 return kept.parts["original"]
         return self.disk
 

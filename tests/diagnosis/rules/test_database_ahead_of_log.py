@@ -38,7 +38,10 @@ def test_a_member_that_committed_more_since_its_wal_was_read_has_no_unlogged_rev
     there = serving(1000)
     assert there.status is not None
     assert Replica.from_node(there).unlogged_revisions > 0
-    assert Replica.from_node(replace(there, status=replace(there.status, commit=CUT.last.index + 1))).unlogged_revisions == 0
+    assert (
+        Replica.from_node(replace(there, status=replace(there.status, commit=CUT.last.index + 1))).unlogged_revisions
+        == 0
+    )
 
 
 def test_unlogged_revisions_are_read_from_the_database_only_if_it_is_stable() -> None:

@@ -48,7 +48,9 @@ def test_a_revision_below_the_last_runs_degrades_the_cluster() -> None:
 def test_an_empty_cluster_is_healthy_and_reported_as_empty() -> None:
     survey = serving().survey()
     assert not [
-        found for found in diagnose_and_verify(survey, RecoverOptions()).diagnosis.findings if found.code == "nothing-written"
+        found
+        for found in diagnose_and_verify(survey, RecoverOptions()).diagnosis.findings
+        if found.code == "nothing-written"
     ]
     empty = diagnose_and_verify(at(survey, 1, writes=0), RecoverOptions())
     assert empty.verdict is Verdict.HEALTHY

@@ -299,6 +299,8 @@ def test_an_unreachable_host_gets_no_host_findings() -> None:
     ],
 )
 def test_a_database_near_its_quota_is_reported(quota, size, says):
-    config = EtcdConfig.from_spec(parse_docker_run_argv(["docker", "run", "etcd:v3.4", "etcd", f"--quota-backend-bytes={quota}"]))
+    config = EtcdConfig.from_spec(
+        parse_docker_run_argv(["docker", "run", "etcd:v3.4", "etcd", f"--quota-backend-bytes={quota}"])
+    )
     seen = node(1, containers=(container(config=config),), db=replace(database(1), size=size))
     only(told(seen), "near-quota" if says else None, says)

@@ -9,7 +9,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
-from fleetrecover.diagnosis.diagnose import remedy_blocking_findings, diagnose
+from fleetrecover.diagnosis.diagnose import diagnose, remedy_blocking_findings
 from fleetrecover.diagnosis.finding import Severity, find_error_forbidding_remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding

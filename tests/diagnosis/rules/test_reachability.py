@@ -240,7 +240,9 @@ def test_the_advice_begins_with_the_host_most_likely_to_have_the_members_data(
     others: list[NodeFacts], away: list[str], dead: list[str], begins: str
 ) -> None:
     there = survey(FIRST, *others)
-    assert unaccounted_voters_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(begins)
+    assert unaccounted_voters_finding(there, away, seats(there, 1, 3, 9), dead=frozenset(dead)).advice.startswith(
+        begins
+    )
 
 
 def test_a_disk_is_not_called_unreadable_while_the_container_runtime_is_down() -> None:
@@ -252,7 +254,9 @@ def test_a_disk_is_not_called_unreadable_while_the_container_runtime_is_down() -
 def test_a_member_with_the_name_of_a_live_member_is_declared_dead_by_its_id() -> None:
     both = with_member_name(log(1, [(2, 20)], voters=(1, 9)), "default", 1, 9)
     there = survey(node(1, both))
-    assert unaccounted_voters_finding(there, ["default"], members_of_configuration(there, both.configuration)).advice.endswith("--dead 9`")
+    assert unaccounted_voters_finding(
+        there, ["default"], members_of_configuration(there, both.configuration)
+    ).advice.endswith("--dead 9`")
 
 
 @pytest.mark.parametrize(

@@ -13,7 +13,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.data_advice import restore_database_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.diagnosis.rules.histories import duplicate_host_findings, diverged_histories_finding
+from fleetrecover.diagnosis.rules.histories import diverged_histories_finding, duplicate_host_findings
 from fleetrecover.diagnosis.rules.replicas import MORE_DATA, ahead_of_run_finding, ahead_of_survivor_finding
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange

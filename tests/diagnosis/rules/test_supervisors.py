@@ -8,9 +8,9 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.cluster.supervisors import first_supervisor_of, units_running_etcd_directly, find_supervised_instances
+from fleetrecover.cluster.supervisors import find_supervised_instances, first_supervisor_of, units_running_etcd_directly
 from fleetrecover.commands.supervisors import MARK, find_supervisors
-from fleetrecover.diagnosis.advice import runtime_down_advice, format_ssh_line
+from fleetrecover.diagnosis.advice import format_ssh_line, runtime_down_advice
 from fleetrecover.diagnosis.finding import Severity
 from fleetrecover.diagnosis.rules.supervisors import stop_supervisor_finding, supervisor_findings
 from fleetrecover.facts import ROLE_LABEL, Problem, Supervisor, SupervisorKind
@@ -149,7 +149,9 @@ def test_a_command_manages_a_container_only_if_it_may_start_or_remove_it(line: s
     unit = Supervisor(SupervisorKind.UNIT, "x.service", line, active=True)
     assert bool(find_commands_for_container(unit, "etcd1")) is handles
     assert not find_commands_for_container(replace(unit, active=False, enabled=False), "etcd1")
-    assert bool(find_commands_for_container(replace(unit, active=False, enabled=False, held_by="r1"), "etcd1")) is handles
+    assert (
+        bool(find_commands_for_container(replace(unit, active=False, enabled=False, held_by="r1"), "etcd1")) is handles
+    )
 
 
 def test_a_fenced_container_is_still_managed_by_its_unit() -> None:
@@ -217,7 +219,9 @@ def test_a_native_etcd_unit_is_an_error_if_active_and_a_warning_if_only_enabled(
         [finding] = supervisor_findings(survey(where))
         assert (finding.code, finding.severity) == ("etcd-unit", severity)
     assert (
-        supervisor_findings(survey(node(1, containers=(container(),), starters=answered(text % ("inactive", "disabled")))))
+        supervisor_findings(
+            survey(node(1, containers=(container(),), starters=answered(text % ("inactive", "disabled"))))
+        )
         == []
     )
     for active, found in (("active", ["etcd-unit"]), ("inactive", ["etcd-unit"])):
@@ -298,7 +302,9 @@ def test_the_finding_says_when_a_unit_starts_etcd_and_whether_a_container_exists
 
 
 def test_neither_the_nodes_own_service_nor_cron_is_a_unit_to_disable() -> None:
-    assert not list(units_running_etcd_directly(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,))))
+    assert not list(
+        units_running_etcd_directly(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,)))
+    )
     assert not list(units_running_etcd_directly(node(1, starters=(replace(PROGRAM, kind=SupervisorKind.CRON),))))
 
 

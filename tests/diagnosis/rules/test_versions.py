@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.versions import image_version, flags_rejected_by_version, images_with_misleading_tags
+from fleetrecover.cluster.versions import flags_rejected_by_version, image_version, images_with_misleading_tags
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor, blocking_version_findings
+from fleetrecover.diagnosis.rules.versions import blocking_version_findings, recheck_images_for_survivor
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import V2Left
@@ -109,7 +109,9 @@ def test_an_unknown_environment_variable_is_not_an_unknown_flag() -> None:
     found = container_with_flags("3.7.1", environment=("ETCD_EXPERIMENTAL_INITIAL_CORRUPT_CHECK=true",))
     assert flags_rejected_by_version(found, (3, 7)) == ()
     assert (
-        flags_rejected_by_version(container_with_flags("3.5.30", environment=("ETCD_FEATURE_GATES=LeaseCheckpoint=true",)), (3, 5))
+        flags_rejected_by_version(
+            container_with_flags("3.5.30", environment=("ETCD_FEATURE_GATES=LeaseCheckpoint=true",)), (3, 5)
+        )
         == ()
     )
 
@@ -322,7 +324,8 @@ def test_data_of_version_3_3_is_checked_against_the_image() -> None:
 def test_a_dead_hosts_image_need_not_read_the_survivors_data() -> None:
     seen = lost({1: "etcd:v3.6.14", 2: "etcd:v3.5.16", 3: "etcd:v3.5.16"}, of_version("3.6.0"))
     assert [
-        each.node for each in recheck_images_for_survivor(seen, "etcd1", {"etcd3"}, blocking_version_findings(seen), joins=True)
+        each.node
+        for each in recheck_images_for_survivor(seen, "etcd1", {"etcd3"}, blocking_version_findings(seen), joins=True)
     ] == ["etcd2"]
 
 

@@ -37,9 +37,9 @@ from fleetrecover.planning.methods.reseed_preflight import (
     WAL_SEGMENT,
     Refusal,
     ReseedSpec,
+    build_reseed_spec,
     choose_new_term,
     max_seed_bytes,
-    build_reseed_spec,
     wal_bytes_used,
 )
 from fleetrecover.planning.plan import Plan
@@ -60,7 +60,7 @@ from fleetrecover.steps import (
     Step,
     build_stage,
 )
-from fleetrecover.steps.labels import step_time_limit, step_display_name
+from fleetrecover.steps.labels import step_display_name, step_time_limit
 from tests.fakes.nodes import FakeFleet, address, make_container, make_log, voters_only
 from tests.fakes.surveys import status
 from tests.planning.builders import (
@@ -213,7 +213,8 @@ def test_the_survivor_needs_room_for_two_copies() -> None:
     enough = 2 * max_seed_bytes(survey.node("n1")) + WAL_SEGMENT
     for free, good in ((enough, True), (enough - 1, False)):
         assert (
-            isinstance(build_reseed_spec(with_data_dir(survey, "n1", free=free), RESEED_OPTIONS, "n1"), ReseedSpec) is good
+            isinstance(build_reseed_spec(with_data_dir(survey, "n1", free=free), RESEED_OPTIONS, "n1"), ReseedSpec)
+            is good
         )
 
 
@@ -436,7 +437,10 @@ def test_the_new_term_is_far_above_every_known_one() -> None:
     assert choose_new_term(alone) == 50_000 + MARGIN
     assert choose_new_term(with_node(survey, "n2", status=status(2, term=60_000))) == 60_000 + MARGIN
     assert choose_new_term(with_database(survey, term=70_000)) == 70_000 + MARGIN
-    assert choose_new_term(replace(survey, nodes=tuple(NodeFacts(n.host, reachable=False) for n in survey.nodes))) == MARGIN
+    assert (
+        choose_new_term(replace(survey, nodes=tuple(NodeFacts(n.host, reachable=False) for n in survey.nodes)))
+        == MARGIN
+    )
 
 
 # --- the plan ---
@@ -489,7 +493,9 @@ def test_every_reseed_step_has_a_description_and_a_timeout_unless_it_copies_or_b
     for step in plan.steps:
         told = step.explain(Containers())
         assert told.title and step_display_name(step)
-        assert isinstance(step, SeedData | BootSeed | BumpSeed) or step_time_limit(step, survey.fleet), step_display_name(step)
+        assert isinstance(step, SeedData | BootSeed | BumpSeed) or step_time_limit(step, survey.fleet), (
+            step_display_name(step)
+        )
         if isinstance(step, SeedData | BootSeed):
             assert "5" in " ".join(told.commands)
         if isinstance(step, BootSeed):
@@ -529,7 +535,10 @@ def test_a_higher_term_from_failed_elections_does_not_change_the_confirmed_plan(
     assert {"SeedData on n1 as 1, without nobody", "BootSeed on n1 as 1, without 2, 3"} <= set(
         build_fingerprint_basis(before, plans[0]).values()
     )
-    assert describe_basis_changes(build_fingerprint_basis(before, plans[0]), build_fingerprint_basis(later, plans[1])) == ()
+    assert (
+        describe_basis_changes(build_fingerprint_basis(before, plans[0]), build_fingerprint_basis(later, plans[1]))
+        == ()
+    )
 
 
 @pytest.mark.parametrize(("network", "told"), [("demo_default", True), ("host", False), ("bridge", False)])
@@ -570,7 +579,9 @@ def test_reordered_or_missing_stages_break_an_invariant() -> None:
     assert early is not None
     with pytest.raises(FleetRecoverError, match="verified before it is staged"):
         check_reseed_invariants(survey.fleet, [early if part.name == "seed" else part for part in plan.stages])
-    unproven = build_stage("seed", "", [[step for step in lane if not isinstance(step, ProveSeed)] for lane in seed.lanes])
+    unproven = build_stage(
+        "seed", "", [[step for step in lane if not isinstance(step, ProveSeed)] for lane in seed.lanes]
+    )
     assert unproven is not None
     with pytest.raises(FleetRecoverError, match="would get data that was not verified"):
         check_reseed_invariants(survey.fleet, [unproven if part.name == "seed" else part for part in plan.stages])

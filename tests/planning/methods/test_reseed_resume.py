@@ -129,7 +129,9 @@ def test_every_reachable_host_gets_the_survivors_wal_under_its_own_member_id(nod
 def test_data_counts_as_seeded_only_if_installed_with_the_new_term_and_the_members_id() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    ctx = PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
+    ctx = PlanContext.from_diagnosis(
+        survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish
+    )
     second, seat = seen.node("n2"), ClusterMember(2, "", (), False, "n2")
     assert second.log is not None and second.data is not None
     made = replace(second, log=replace(second.log, hard_state=replace(second.log.hard_state, term=9)))
@@ -183,7 +185,9 @@ def test_auto_chooses_a_reseed_or_else_a_reset_with_the_reason() -> None:
 
 def test_a_reseed_that_has_moved_no_data_becomes_a_reset_if_it_is_refused() -> None:
     begun = ActiveRun("r1", "n1", "reset", False, ("n1",), "2026-01-01T00:00:00Z", (), method=RESEED)
-    assert choose_reseed_or_reset(RecoverOptions(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
+    assert (
+        choose_reseed_or_reset(RecoverOptions(), begun, (Refusal("n1", "force-flag", "n1 carries it"),)).name == "reset"
+    )
 
 
 def test_once_data_was_moved_the_method_never_changes() -> None:
@@ -210,7 +214,9 @@ def test_once_data_was_moved_the_method_never_changes() -> None:
 def test_joining_an_etcd_of_unknown_version_is_refused() -> None:
     fleet, wish = broken(3, 0, 0, "3.4.23")
     seen = fleet.survey()
-    ctx = PlanContext.from_diagnosis(survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish)
+    ctx = PlanContext.from_diagnosis(
+        survey=seen, run="r1", started="", tool="", diagnosis=diagnose(seen, wish), options=wish
+    )
     chief = replace(seen.nodes[0], log=None, db=None, status=None, containers=())
     with pytest.raises(Refused, match="cannot read the etcd version from its database or image"):
         joins_as_learner(ctx, chief)
@@ -221,14 +227,22 @@ def test_auto_chooses_a_reset_for_a_large_database_or_wal() -> None:
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = build_reseed_spec(fleet.survey(), wish, "n1")
     small, large = TimeEstimates(50_000_000, 3), TimeEstimates(200_000_000, 3, direct=2)
-    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (small, large)] == ["reseed", "reset"]
+    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (small, large)] == [
+        "reseed",
+        "reset",
+    ]
     short, long = (TimeEstimates(50_000_000, 3, log) for log in (10_000_000, 150_000_000))
-    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (short, long)] == ["reseed", "reset"]
+    assert [choose_reseed_or_reset(RecoverOptions(), None, found, ways).name for ways in (short, long)] == [
+        "reseed",
+        "reset",
+    ]
     for asked in (RecoverOptions(method=RESEED), RecoverOptions(writable_first=True)):
         assert choose_reseed_or_reset(asked, None, found, large).name == "reseed"
     # where it cannot be reseeded the survivor alone serves first
     assert (
-        choose_reseed_or_reset(RecoverOptions(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)).name
+        choose_reseed_or_reset(
+            RecoverOptions(writable_first=True), None, (Refusal("n1", "force-flag", "n1 carries it"),)
+        ).name
         == "reset"
     )
     assert choose_reseed_or_reset(RecoverOptions(work_dir="/mnt"), None, found).name == "reset"
@@ -284,7 +298,9 @@ def test_a_host_lost_or_declared_dead_during_a_reseed_is_left_out_with_the_reaso
             third = replace(seen.node("n3"), cli_version=None)
             seen = replace(seen, nodes=(*seen.nodes[:2], third))
         given = replace(wish, dead=frozenset(wish_more))
-        ctx = PlanContext.from_diagnosis(survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), options=given)
+        ctx = PlanContext.from_diagnosis(
+            survey=seen, run=RUN, started="", tool="", diagnosis=diagnose(seen, wish), options=given
+        )
         stages, later = resume_reseed_stages(replace(ctx, survivor="n1"))
         touched = {step.node for part in stages if part is not None for step in part.steps}
         assert (touched - {"n3"}, later, ctx.left_out) == ({"n1", "n2"}, [], {"n3": why})
@@ -339,12 +355,17 @@ def test_k3s_servers_are_only_reseeded_and_never_reset() -> None:
     fleet, wish = broken(3, 2, 0, "3.4.23")
     found = build_reseed_spec(fleet.survey(), wish, "n1")
     assert choose_reseed_or_reset(RecoverOptions(), None, found, TimeEstimates(700_000_000, 3), "k3s").name == "reseed"
-    assert choose_reseed_or_reset(RecoverOptions(method="reseed"), None, found, distribution="k3s").why == "requested with --method"
+    assert (
+        choose_reseed_or_reset(RecoverOptions(method="reseed"), None, found, distribution="k3s").why
+        == "requested with --method"
+    )
     for wish in (RecoverOptions(method="reset"), RecoverOptions(work_dir="/mnt")):
         with pytest.raises(Refused, match=r"a reset cannot add members to k3s.*nothing was changed"):
             choose_reseed_or_reset(wish, None, found, distribution="k3s")
     with pytest.raises(Refused, match=r"cannot reseed.*n1 carries it; nothing was changed"):
-        choose_reseed_or_reset(RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), distribution="k3s")
+        choose_reseed_or_reset(
+            RecoverOptions(), None, (Refusal("n1", "force-flag", "n1 carries it"),), distribution="k3s"
+        )
 
 
 def test_planning_a_reset_of_a_k3s_survivor_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:

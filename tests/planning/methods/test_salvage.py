@@ -159,7 +159,9 @@ def test_members_that_differ_from_the_survivor_vote_until_they_are_removed(other
     plan = plan_of(survey, survivor="n3")
     order = [(type(step), step.node) for step in steps_of(plan, s.Fence | s.RemoveMember | s.DisarmAlarm)]
     assert order == [*[(s.RemoveMember, "n3")] * 2, (s.Fence, "n1"), (s.Fence, "n2"), (s.DisarmAlarm, "n3")]
-    assert "only on n1, n2 is discarded" in describe_data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
+    assert (
+        "only on n1, n2 is discarded" in describe_data_loss(survey, diagnose(survey, RecoverOptions(survivor="n3")))[1]
+    )
 
 
 def test_advice_repeats_the_survivor_that_overrules_a_quorum():

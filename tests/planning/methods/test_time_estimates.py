@@ -30,7 +30,9 @@ def test_data_that_is_sent_to_no_other_host_does_not_count_as_large() -> None:
 
 def test_writable_first_accepts_writes_sooner_and_finishes_at_the_same_time() -> None:
     ways = TimeEstimates(1100 * MB, 5)
-    assert ways.quorum_first_estimate.writable == pytest.approx(ways.reseed_estimate.writable - 20), "two of four copies"
+    assert ways.quorum_first_estimate.writable == pytest.approx(ways.reseed_estimate.writable - 20), (
+        "two of four copies"
+    )
     assert ways.quorum_first_estimate.whole == ways.reseed_estimate.whole
 
 
@@ -41,7 +43,10 @@ def test_the_note_gives_the_link_speed_only_if_it_was_measured() -> None:
 
 
 def test_a_wal_with_many_entries_counts_as_large() -> None:
-    assert [TimeEstimates(10 * MB, 3, 30 * MB, entries=count).is_too_large_to_reseed for count in (5000, 60_000)] == [False, True]
+    assert [TimeEstimates(10 * MB, 3, 30 * MB, entries=count).is_too_large_to_reseed for count in (5000, 60_000)] == [
+        False,
+        True,
+    ]
 
 
 def test_the_transfer_time_of_the_wal_counts_only_for_a_reseed() -> None:
