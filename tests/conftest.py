@@ -16,7 +16,7 @@ from hypothesis import settings
 
 from fleetrecover.lab import gobuild
 from fleetrecover.language import set_language
-from fleetrecover.util import _secrets
+from fleetrecover.util import secrets
 
 pytest_plugins = ["tests.machine", "tests.slices"]
 
@@ -44,7 +44,7 @@ def _english() -> Iterator[None]:
 def _no_known_passwords() -> Iterator[None]:
     """One test's passwords, such as "wrong", are not masked in the files of the next."""
     yield
-    _secrets.clear_secrets()
+    secrets.clear_secrets()
 
 
 @pytest.fixture(autouse=True)

@@ -13,10 +13,6 @@ from collections.abc import Callable, Iterator, Mapping, Sequence, Set
 from typing import Any
 
 from fleetrecover.commands import (
-    _hosts,
-    _leases,
-    _peer_port,
-    _stops,
     activity,
     bump,
     causes,
@@ -29,6 +25,7 @@ from fleetrecover.commands import (
     login_shell,
     node_programs,
     peer_copy,
+    peer_port,
     pods,
     probes,
     programs,
@@ -192,10 +189,10 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         symptoms,
         search,
         rancher,
-        _hosts,
-        _leases,
-        _peer_port,
-        _stops,
+        causes,
+        history,
+        peer_port,
+        symptoms,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
             gives = typing.get_type_hints(function).get("return")

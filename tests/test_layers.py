@@ -20,7 +20,19 @@ PACKAGE = ROOT / "fleetrecover"
 
 LAYERS = (
     *("__main__", "tasks", "_legacy", "cli", "report", "lab", "flows", "snapshots", "apply", "survey", "records"),
-    *("inventory", "remote", "checks", "planning", "diagnosis", "survivor", "cluster", "steps", "runtime", "commands"),
+    *(
+        "inventory",
+        "remote",
+        "checks",
+        "planning",
+        "diagnosis",
+        "survivor",
+        "kubernetes",
+        "cluster",
+        "steps",
+        "runtime",
+        "commands",
+    ),
     *("facts", "systemd", "docker", "etcd", "model", "util", "limits", "bounds", "errors", "language", "__init__"),
     "_compat",
 )
@@ -327,7 +339,7 @@ def test_only_commands_and_the_lab_build_a_remote_command():
 
 def test_the_layers_that_decide_and_apply_spell_no_remote_command():
     """They name a step or ask the runtime, so that what is shown is what is run."""
-    layers = ("flows", "apply", "checks", "planning", "survivor", "cluster")
+    layers = ("flows", "apply", "checks", "planning", "survivor", "kubernetes", "cluster")
     spelled = {module: commands_spelled(tree_of(MODULES[module])) for module in modules_of(*layers)}
     assert {module: texts for module, texts in spelled.items() if texts} == {}
 

@@ -15,16 +15,16 @@ from typing import Any
 
 import pytest
 from fabric.main import make_program
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.flows import single_step
-from fleetrecover.flows._confirmed import was_plan_confirmed_earlier
+from fleetrecover.flows.recovery import single_step
+from fleetrecover.flows.recovery.single_step import was_plan_confirmed_earlier
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
@@ -70,7 +70,7 @@ def fab(monkeypatch):
         return 0
 
     monkeypatch.setattr("getpass.getpass", lambda _: "secret")
-    for name, value in {"by_hand": None, "_consoles": {}, "json": False, "verbose": False}.items():
+    for name, value in {"fab_options": None, "_consoles": {}, "json": False, "verbose": False}.items():
         monkeypatch.setattr(settings, name, value)
     return run
 
@@ -157,7 +157,7 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     monkeypatch.setattr(single_step, "run_task_steps", do_next)
     monkeypatch.setattr(settings, "_consoles", {})
     monkeypatch.setattr(settings, "json", False)
-    monkeypatch.setattr("fleetrecover.flows._confirmed.was_plan_confirmed_earlier", lambda _: was_confirmed)
+    monkeypatch.setattr("fleetrecover.flows.recovery.single_step.was_plan_confirmed_earlier", lambda _: was_confirmed)
     assert root.run_command_line(["step", "fence", "--yes", survey.fleet.cluster]) == 0
     shown = capsys.readouterr()
     assert shown.out == "fence: done on n1, n2, n3; next: `fab keep-data` (back up the data, on n1)\n"

@@ -239,7 +239,7 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "cli_support": {"cli.subcommands.support": "app support"},
-    "cluster.alarms": {"cluster.alarms": "alarms_of=raised_alarm_kinds"},
+    "cluster.alarms": {"cluster.symptoms": "CORRUPT DEFAULT_QUOTA NOSPACE alarms_of=raised_alarm_kinds"},
     "cluster.authentication": {"cluster.authentication": "missing_rights=describe_missing_root_role"},
     "cluster.bumps": {
         "cluster.bumps": (
@@ -255,13 +255,14 @@ MOVED: dict[str, dict[str, str]] = {
         "cluster.declared_dead": "dead_but_responding=find_responding_dead_hosts resolved=resolve_dead_arguments"
     },
     "cluster.deletions": {
-        "cluster.deletions": (
-            "deletion_began=deletion_start_revision deletions=list_deletions deletions_in=list_deletions_in_scope"
+        "kubernetes.deletions": (
+            "Deletion Scope deletion_began=deletion_start_revision deletions=list_deletions "
+            "deletions_in=list_deletions_in_scope"
         )
     },
     "cluster.dependencies": {
-        "cluster.dependencies": (
-            "dependencies=find_object_dependencies last_version=last_non_terminating_version "
+        "kubernetes.dependencies": (
+            "Dependency dependencies=find_object_dependencies last_version=last_non_terminating_version "
             "owner_keys=find_owner_keys surviving_volume=last_volume_version_if_retained"
         )
     },
@@ -272,7 +273,7 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "cluster.helm": {
-        "cluster.helm": (
+        "kubernetes.helm": (
             "is_pending=is_pending_record is_record=is_release_record kept_uninstalls=find_uninstalls_with_history "
             "newest_record=newest_release_record uninstall_began=uninstall_start_revision "
             "was_pruned=was_record_pruned"
@@ -324,7 +325,11 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "cluster.logs": {"cluster.logs": "has_extra_writes=has_extra_uncommitted_writes"},
-    "cluster.losses": {"cluster.losses": "classify=classify_key summarize=summarize_losses"},
+    "cluster.losses": {
+        "kubernetes.losses": (
+            "Effect Losses OTHER ObjectGroup REGISTRY classify=classify_key summarize=summarize_losses"
+        )
+    },
     "cluster.members": {
         "cluster.members": (
             "is_following_learner=is_learner_with_leader live_seats=live_members "
@@ -334,19 +339,25 @@ MOVED: dict[str, dict[str, str]] = {
             "voter_hosts=possible_voter_hosts voting=voting_members"
         )
     },
-    "cluster.object_lookup": {"cluster.object_lookup": "find_object=find_object_key versions_of=list_object_versions"},
+    "cluster.object_lookup": {
+        "kubernetes.object_lookup": "ObjectVersion find_object=find_object_key versions_of=list_object_versions"
+    },
     "cluster.objects": {
-        "cluster.objects": (
-            "claim_key=bound_claim_key claim_templates=claim_template_names claim_uid=bound_claim_uid "
-            "claims_of=mounted_claim_names containers_of=namespace_and_crd_keys definition_of=crd_key_of "
-            "difference=classify_content_change has_finished=has_pod_or_job_finished "
-            "is_automanaged=is_managed_by_api_server is_derived=is_derived_by_controller "
+        "kubernetes.objects": (
+            "CLAIMS COMMON_KINDS CONFIG_MAPS DEFINITIONS DERIVED ENDPOINTS JOBS NAMESPACES NODE_PORTS "
+            "ObjectMetadata ObjectName PODS SECRETS SERVICES VOLUMES WORKLOADS claim_key=bound_claim_key "
+            "claim_templates=claim_template_names claim_uid=bound_claim_uid claims_of=mounted_claim_names "
+            "cluster_ips containers_of=namespace_and_crd_keys content_digest definition_of=crd_key_of "
+            "deletes_claims_when_scaled difference=classify_content_change grants_access "
+            "has_finished=has_pod_or_job_finished has_ttl is_automanaged=is_managed_by_api_server "
+            "is_derived=is_derived_by_controller is_encrypted is_load_balancer "
             "is_made_only_at_start=is_built_in_api_service is_readable=has_readable_spec "
-            "is_replaceable=is_replaced_by_controller kind_of=object_kind_of "
+            "is_replaceable=is_replaced_by_controller is_terminating kind_of=object_kind_of labels_and_annotations "
             "lacking_parts=parts_missing_from_live_object loses_its_data=is_erased_with_claim "
             "metadata=parse_object_metadata metadata_or_empty=parse_metadata_or_empty name_of=object_name_of "
-            "ordinals=pod_ordinals other_names=crd_alternative_names phase=status_phase_of "
-            "references=keys_referenced_by_workload volume_of=bound_volume_name with_retain=with_retain_policy"
+            "namespace_of node_ports ordinals=pod_ordinals other_names=crd_alternative_names phase=status_phase_of "
+            "references=keys_referenced_by_workload role_and_subjects volume_of=bound_volume_name "
+            "with_ports_reserved with_retain=with_retain_policy"
         )
     },
     "cluster.obstacles": {
@@ -364,10 +375,10 @@ MOVED: dict[str, dict[str, str]] = {
             "misplaced=find_misplaced_members temporary_url=temporary_peer_url wanted_urls=advertised_peer_urls"
         )
     },
-    "cluster.recurrence": {"cluster.recurrence": "recurring=find_recurring_removals"},
+    "cluster.recurrence": {"kubernetes.recurrence": "ROUNDS recurring=find_recurring_removals"},
     "cluster.removals": {
-        "cluster.removals": (
-            "first_marked=terminating_since_revision has_expired=was_obsolete_when_deleted "
+        "kubernetes.removals": (
+            "HOLDERS Removal first_marked=terminating_since_revision has_expired=was_obsolete_when_deleted "
             "removals=list_non_routine_removals still_terminating=list_unfinished_removals"
         )
     },
@@ -378,8 +389,8 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "cluster.returned": {
-        "cluster.returned": (
-            "may_start=runs_or_autostarts_etcd old_quorum=hosts_able_to_form_old_quorum "
+        "cluster.removed_members": (
+            "ReturnedMember may_start=runs_or_autostarts_etcd old_quorum=hosts_able_to_form_old_quorum "
             "returned_members=find_returned_members split_brain=find_split_brain_sides"
         )
     },
@@ -390,6 +401,7 @@ MOVED: dict[str, dict[str, str]] = {
             "read_from_backup=was_read_from_backup run_using_data=find_run_using_node_data"
         )
     },
+    "cluster.run_ids": {"cluster.runs": "run_paths"},
     "cluster.runs": {
         "cluster.runs": (
             "closed_runs=closed_run_ids find_run=find_run_id_on_nodes kind_of=run_kind_of "
@@ -420,7 +432,7 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "cluster.wiped": {
-        "cluster.wiped": (
+        "cluster.histories": (
             "is_fuller=is_database_ahead_of_cluster may_be_wiped=may_have_started_empty "
             "was_chosen=is_cluster_result_of_run"
         )
@@ -674,7 +686,7 @@ MOVED: dict[str, dict[str, str]] = {
             "unasked=find_unqueried_quorum"
         ),
     },
-    "decide.agreement": {"planning.agreement": "check_agreement=require_plan_still_holds"},
+    "decide.agreement": {"planning.recovery.agreement": "check_agreement=require_plan_still_holds"},
     "decide.alarms": {"diagnosis.advice": "alarm_advice"},
     "decide.aside": {"planning.units": "aside_targets=build_fence_targets"},
     "decide.away": {
@@ -692,7 +704,9 @@ MOVED: dict[str, dict[str, str]] = {
         "diagnosis.rules.runs": "RunNamed half_undone=interrupted_undo_finding",
     },
     "decide.basis": {
-        "planning.fingerprint": "Basis basis=build_fingerprint_basis differences=describe_basis_changes fingerprint"
+        "planning.recovery.fingerprint": (
+            "Basis basis=build_fingerprint_basis differences=describe_basis_changes fingerprint"
+        )
     },
     "decide.by_hand": {
         "diagnosis.advice": (
@@ -752,7 +766,7 @@ MOVED: dict[str, dict[str, str]] = {
         "survivor.startable": "startable=find_startable_hosts",
     },
     "decide.election": {
-        "planning.election": (
+        "planning.recovery.election": (
             "SHARED=HOST_NETWORKS alone=build_sole_voter_candidate candidate=build_election_candidate "
             "electable=find_most_up_to_date_node"
         )
@@ -789,7 +803,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.joining": {
         "_legacy.planners": "Joining",
-        "planning.join": "LEARNERS=LEARNERS_SINCE chief_image=image_id_of",
+        "planning.recovery.join": "LEARNERS=LEARNERS_SINCE chief_image=image_id_of",
     },
     "decide.kept": {
         "cluster.lineage": (
@@ -797,7 +811,7 @@ MOVED: dict[str, dict[str, str]] = {
             "kept_parts=list_run_backups"
         ),
         "diagnosis.data_advice": "left_by_runs=restore_latest_backup_advice",
-        "planning.clean": "Loss=AcceptedLoss check_kept=refuse_unaccepted_loss",
+        "planning.undo.clean": "Loss=AcceptedLoss check_kept=refuse_unaccepted_loss",
     },
     "decide.last_look": {"survey.verify": "reads_all=needs_full_final_survey"},
     "decide.leaders": {
@@ -838,11 +852,11 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "decide.method": {
-        "planning.methods.estimates": "SMALL",
-        "planning.methods.registry": "METHODS",
-        "planning.methods.reseed_preflight": "told=join_refusal_reasons",
-        "planning.methods.selection": "method_of=choose_reseed_or_reset",
         "planning.plan": "Method",
+        "planning.recovery.methods.estimates": "SMALL",
+        "planning.recovery.methods.registry": "METHODS",
+        "planning.recovery.methods.reseed_preflight": "told=join_refusal_reasons",
+        "planning.recovery.methods.selection": "method_of=choose_reseed_or_reset",
     },
     "decide.moments": {"util.timestamps": "iso=format_utc_timestamp seconds=parse_iso_timestamp"},
     "decide.node_findings": {
@@ -885,9 +899,9 @@ MOVED: dict[str, dict[str, str]] = {
         "_legacy.planners": "Maker check_plan",
         "cluster.instances": "true_policy=original_restart_policy",
         "commands.paths": "DEFAULT_DATA",
-        "planning.fingerprint": "fingerprint",
         "planning.plan": "Plan",
-        "planning.planner": "made_like=derive_definition_from_node make_plan",
+        "planning.recovery.fingerprint": "fingerprint",
+        "planning.recovery.planner": "made_like=derive_definition_from_node make_plan",
         "planning.space": "JOIN_MARGIN SPACE_MARGIN",
     },
     "decide.policies": {
@@ -913,7 +927,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.repairing": {"_legacy.planners": "Repairing"},
     "decide.reseed": {
         "cluster.versions": "version_of=etcd_version_of",
-        "planning.methods.reseed_preflight": (
+        "planning.recovery.methods.reseed_preflight": (
             "FROM_DATABASE GROWTH=DB_GROWTH HIGHEST_TERM Heir=SeedTarget Refusal Reseeding=ReseedSpec "
             "SPARE=WAL_SEGMENT TRIED=TESTED_VERSIONS need=max_seed_bytes new_term=choose_new_term "
             "reseeding=build_reseed_spec size_of=wal_bytes_used"
@@ -921,22 +935,22 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.reseed_plan": {
         "_legacy.planners": "ReseedStages",
-        "planning.methods.reseed": "COMMON=BUILTIN_NETWORKS FIRST FOLLOW REST refuse=cannot_reseed_error",
-        "planning.methods.reseed_invariants": "check_reseed=check_reseed_invariants",
+        "planning.recovery.methods.reseed": "COMMON=BUILTIN_NETWORKS FIRST FOLLOW REST refuse=cannot_reseed_error",
+        "planning.recovery.methods.reseed_invariants": "check_reseed=check_reseed_invariants",
     },
     "decide.resetting": {"_legacy.planners": "Resetting"},
     "decide.restore": {
         "_legacy.planners": "RestoreMaker",
         "cluster.bumps": "BUMP",
         "diagnosis.rules.runs": "restore_under_way=describe_open_restore",
-        "planning.restore": (
+        "planning.restore.inputs": (
+            "Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
+        ),
+        "planning.restore.planner": (
             "check_restore=check_restore_invariants fingerprint=fingerprint_restore_plan make_restore_plan "
             "under_way=has_restore_moved_data"
         ),
-        "planning.restore_inputs": (
-            "Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
-        ),
-        "planning.restore_preflight": (
+        "planning.restore.preflight": (
             "check_accounted=require_old_cluster_down check_matches=require_compatible_snapshot"
         ),
         "steps": "AdoptRestored NoteRestore RestoreData SendSnapshot StartNew TrialBoot",
@@ -949,7 +963,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "decide.resume": {"diagnosis.quorum_lost": "resume=diagnose_run_to_resume"},
     "decide.returned": {
-        "cluster.returned": (
+        "cluster.removed_members": (
             "Returned=ReturnedMember armed=runs_or_autostarts_etcd old_quorum=hosts_able_to_form_old_quorum "
             "returned_members=find_returned_members split=find_split_brain_sides"
         )
@@ -1000,7 +1014,7 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.site": {"_legacy.planners": "Site"},
     "decide.situation": {
         "cluster.bumps": "BUMP",
-        "planning.restore_inputs": (
+        "planning.restore.inputs": (
             "Chosen=ChosenSnapshot KIND RestorePlan Situation=RestoreInputs is_of_another=is_from_other_cluster"
         ),
     },
@@ -1034,10 +1048,10 @@ MOVED: dict[str, dict[str, str]] = {
     "decide.taken_back": {
         "cluster.lineage": "Change=UndoChange change_by=estimate_undo_loss_and_gain",
         "cluster.run_data": "moves=has_data_for_undo_to_move",
-        "planning.undo_start_order": "Starting=StartOrder who_starts=decide_start_order",
+        "planning.undo.start_order": "Starting=StartOrder who_starts=decide_start_order",
     },
     "decide.times": {
-        "planning.methods.estimates": (
+        "planning.recovery.methods.estimates": (
             "DISK JOINED=JOIN_SECONDS NETWORK RESEEDED=RESEED_SECONDS RESET=RESET_SECONDS Times=TimeEstimate "
             "Ways=TimeEstimates"
         )
@@ -1046,8 +1060,8 @@ MOVED: dict[str, dict[str, str]] = {
         "_legacy.replicas": "only_names",
         "cluster.runs": "NODES closed_runs=closed_run_ids find_run=find_run_id_on_nodes kind_of=run_kind_of",
         "commands.paths": "DEFAULT_DATA",
-        "planning.clean": "CleanPlan make_clean=make_clean_plan",
-        "planning.undo": (
+        "planning.undo.clean": "CleanPlan make_clean=make_clean_plan",
+        "planning.undo.planner": (
             "UndoPlan make_undo=make_undo_plan remains=describe_undo_leftovers started=is_started_since_run"
         ),
         "steps": "MarkUndone PutContainerBack PutDataBack RemoveKept RemoveOurs RemoveRun StartStopped",
@@ -1461,9 +1475,10 @@ MOVED: dict[str, dict[str, str]] = {
     "etcd.outline": {"etcd.outline": "read_outline=assemble_segment"},
     "etcd.output": {
         "etcd.output": (
-            "fatal_error=find_fatal_error is_wrappers_error=is_fatal_only_in_wrapper last_records=parse_last_records "
-            "plain_line=extract_log_message read_logs=parse_log_records refuses_newer_data=is_downgrade_error "
-            "rejects_certificates=has_tls_trust_error without_stacks=strip_stack_traces"
+            "fatal_error=find_fatal_error is_wrappers_error=is_fatal_only_in_wrapper "
+            "last_records=parse_last_records plain_line=extract_log_message read_logs=parse_log_records "
+            "refuses_newer_data=is_downgrade_error rejects_certificates=has_tls_trust_error "
+            "without_stacks=strip_stack_traces"
         )
     },
     "etcd.protobuf": {
@@ -1550,12 +1565,12 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "flows.observe": {
-        "flows.observe": (
-            "concluded=check_and_conclude effective=merge_dead_hosts link_for=measure_link_if_data_is_large "
-            "look=survey_and_plan look_after_stop=diagnose_after_stop look_at_work_dir=read_survivor_work_dir "
-            "planned=plan_from_diagnosis refuse=refuse_blocked_diagnosis settled_survey=survey_until_settled "
-            "survey_for=survey_for_recovery with_runs=reconcile_with_earlier_runs "
-            "with_snapshots=collect_snapshot_advice"
+        "flows.recovery.observe": (
+            "Confirm RecoverEnvironment concluded=check_and_conclude effective=merge_dead_hosts "
+            "link_for=measure_link_if_data_is_large look=survey_and_plan look_after_stop=diagnose_after_stop "
+            "look_at_work_dir=read_survivor_work_dir planned=plan_from_diagnosis refuse=refuse_blocked_diagnosis "
+            "settled_survey=survey_until_settled survey_for=survey_for_recovery "
+            "with_runs=reconcile_with_earlier_runs with_snapshots=collect_snapshot_advice"
         )
     },
     "flows.offline": {
@@ -1568,22 +1583,30 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "flows.recover": {
         "_legacy.endings": "go_on_or_back once_more rest_to_do",
-        "flows.recover": (
-            "drop_dead_holds=remove_stale_locks judged=raise_unless_recovered nothing_to_do=build_report_if_healthy "
-            "refuse_behind=refuse_if_cluster_went_back refuse_changed=refuse_if_plan_changed "
-            "refuse_other=require_same_as_saved_plan worth=_describe_recovered_data"
+        "flows.recovery.flow": (
+            "Planned SAVED_WITHOUT_BUMP drop_dead_holds=remove_stale_locks judged=raise_unless_recovered "
+            "nothing_to_do=build_report_if_healthy recover refuse_behind=refuse_if_cluster_went_back "
+            "refuse_changed=refuse_if_plan_changed refuse_other=require_same_as_saved_plan "
+            "worth=_describe_recovered_data"
         ),
-        "flows.recover_run": (
+        "flows.recovery.run": (
             "as_closed=with_run_marked_closed as_diagnosed=predict_final_conclusion "
             "noting=_closing_stage_with_proof proof_of=find_reset_proof since=_exit_code_from_conclusion"
         ),
     },
     "flows.recover_run": {
-        "flows.recover_run": (
-            "as_closed=with_run_marked_closed as_diagnosed=predict_final_conclusion proof_of=find_reset_proof"
+        "flows.recovery.run": (
+            "RecoveryRun as_closed=with_run_marked_closed as_diagnosed=predict_final_conclusion "
+            "proof_of=find_reset_proof"
         )
     },
-    "flows.restore": {"flows.restore": "preview=preview_restore restore=restore_snapshot"},
+    "flows.restore": {
+        "flows.restore.flow": (
+            "RestoreEnvironment RestoreOptions RestoreReport preview=preview_restore restore=restore_snapshot"
+        )
+    },
+    "flows.restore_planner": {"flows.restore.observe": "RestoreEnvironment RestoreOptions RestorePlanner"},
+    "flows.restore_run": {"flows.restore.run": "RestoreReport RestoreRun"},
     "flows.run_config": {"flows.run_config": "read_config=read_run_config"},
     "flows.salvage": {
         "flows.salvage": (
@@ -1599,21 +1622,28 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "flows.single_step": {
-        "flows.single_step": (
-            "as_fab_task=rewrite_advice_for_fab by_hand=describe_command_for_step do_next=run_task_steps "
+        "flows.recovery.single_step": (
+            "TASKS as_fab_task=rewrite_advice_for_fab by_hand=describe_command_for_step do_next=run_task_steps "
             "named=list_step_nodes ready=find_ready_task_steps stopped=build_task_failure_error "
             "unhindered=find_ready_steps what_next=describe_next_command"
         )
     },
-    "flows.trial": {"flows.trial": "candidates=list_trial_candidates try_all=trial_boot_candidates"},
-    "flows.undelete": {"flows.undelete": "undelete=undelete_keys"},
+    "flows.trial": {"flows.recovery.trial": "Trial candidates=list_trial_candidates try_all=trial_boot_candidates"},
+    "flows.undelete": {
+        "flows.undelete.flow": "UndeleteEnvironment UndeleteOptions UndeleteReport undelete=undelete_keys"
+    },
     "flows.undelete_selection": {
-        "flows.undelete_selection": (
-            "has_lost_keys=has_keys_missing_from_cluster select=resolve_selection "
-            "with_keys_left=with_unrestored_key_cautions with_rest_of_rows=note_unselected_deletions"
+        "flows.undelete.selection": (
+            "FROM_A_SNAPSHOT Selection UndeleteOptions has_lost_keys=has_keys_missing_from_cluster "
+            "revision_in_snapshot select=resolve_selection with_keys_left=with_unrestored_key_cautions "
+            "with_rest_of_rows=note_unselected_deletions"
         )
     },
-    "flows.undo": {"flows.undo": "clean=delete_run_backups preview=build_dry_run_report undo=undo_run"},
+    "flows.undo": {
+        "flows.undo.flow": (
+            "SLACK UndoEnvironment UndoReport clean=delete_run_backups preview=build_dry_run_report undo=undo_run"
+        )
+    },
     "frozen": {"_legacy.values": "frozen"},
     "hold": {
         "apply.lease": (
@@ -1885,14 +1915,18 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "planning.agreement": {
-        "planning.agreement": "check_agreement=require_plan_still_holds check_caught_up=require_survivor_caught_up"
+        "planning.recovery.agreement": (
+            "check_agreement=require_plan_still_holds check_caught_up=require_survivor_caught_up"
+        )
     },
-    "planning.alarms": {"planning.alarms": "with_space_freed=with_free_space_stage"},
+    "planning.alarms": {
+        "planning.recovery.alarms": "SPACE stale_clients_warning with_space_freed=with_free_space_stage"
+    },
     "planning.certificates": {"planning.certificates": "with_certificates=with_certificates_stage"},
     "planning.clean": {
-        "planning.clean": (
-            "check_all_kept=refuse_any_unaccepted_loss check_kept=refuse_unaccepted_loss make_clean=make_clean_plan "
-            "to_remove=plan_backup_removal"
+        "planning.undo.clean": (
+            "AcceptedLoss CleanPlan check_all_kept=refuse_any_unaccepted_loss check_kept=refuse_unaccepted_loss "
+            "make_clean=make_clean_plan to_remove=plan_backup_removal"
         )
     },
     "planning.conclusion": {
@@ -1908,8 +1942,8 @@ MOVED: dict[str, dict[str, str]] = {
         "planning.data_layout": "spans_filesystems=why_data_is_unmovable wal_is_mount_point=why_wal_cannot_be_created"
     },
     "planning.election": {
-        "planning.election": (
-            "election_candidate=build_election_candidate most_up_to_date=find_most_up_to_date_node "
+        "planning.recovery.election": (
+            "HOST_NETWORKS election_candidate=build_election_candidate most_up_to_date=find_most_up_to_date_node "
             "peer_endpoint=peer_url_and_tls_files sole_candidate=build_sole_voter_candidate"
         )
     },
@@ -1928,14 +1962,16 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "planning.fingerprint": {
-        "planning.fingerprint": (
-            "basis=build_fingerprint_basis differences=describe_basis_changes "
+        "planning.recovery.fingerprint": (
+            "Basis basis=build_fingerprint_basis differences=describe_basis_changes fingerprint "
             "first_fingerprint=first_format_fingerprint"
         )
     },
     "planning.guards": {"planning.guards": "check_plan=check_plan_invariants"},
     "planning.history_listing": {
-        "planning.history_listing": "list_deletions=build_deletion_listing to_include=list_dependencies_to_include"
+        "planning.undelete.history_listing": (
+            "Listing list_deletions=build_deletion_listing to_include=list_dependencies_to_include"
+        )
     },
     "planning.instances": {
         "planning.instances": (
@@ -1945,75 +1981,106 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "planning.join": {
-        "planning.join": (
-            "cannot_add=why_cannot_be_added cannot_join=why_cannot_join created_paths=paths_created_on_start "
+        "planning.recovery.join": (
+            "FORGETS_PROMOTIONS LEARNERS_SINCE PROMOTION_SINCE cannot_add=why_cannot_be_added "
+            "cannot_join=why_cannot_join created_paths=paths_created_on_start "
             "ensure_requirements=ensure_image_and_files_steps hand_over_learner=plan_learner_container_switch "
-            "hand_over_stage=switch_to_own_instances_stage member_identity=member_name_and_peer_urls "
-            "prepare_joiner=plan_joiner_preparation update_peer_urls=update_peer_urls_step"
+            "hand_over_stage=switch_to_own_instances_stage image_id_of join_stage joiner_definition "
+            "joins_as_learner member_identity=member_name_and_peer_urls prepare_joiner=plan_joiner_preparation "
+            "select_joiners update_peer_urls=update_peer_urls_step"
         )
     },
     "planning.left_out": {
         "planning.left_out": "back_up_left_out=plan_left_out_backups note_second_cluster=note_second_cluster_risk"
     },
-    "planning.methods.estimates": {"planning.methods.estimates": "speed_text=format_link_speed"},
-    "planning.methods.reseed": {
-        "planning.methods.reseed": "reseed_error=cannot_reseed_error resume_stages=resume_reseed_stages"
-    },
-    "planning.methods.reseed_invariants": {
-        "planning.methods.reseed_invariants": "check_reseed=check_reseed_invariants"
-    },
-    "planning.methods.reseed_preflight": {
-        "planning.methods.reseed_preflight": (
-            "derive_definition=derive_reseed_definition join_reasons=join_refusal_reasons new_term=choose_new_term "
-            "reseed_of=reseed_spec_for_usable_hosts seed_size=max_seed_bytes specify_reseed=build_reseed_spec"
+    "planning.methods": {},
+    "planning.methods.estimates": {
+        "planning.recovery.methods.estimates": (
+            "BULK DISK JOIN_SECONDS JOIN_STALL Link NETWORK REPLAY RESEED_SECONDS RESET_SECONDS SMALL TimeEstimate "
+            "TimeEstimates speed_text=format_link_speed"
         )
     },
-    "planning.methods.reset": {"planning.methods.reset": "correct_survivor_url=update_survivor_url_stage"},
+    "planning.methods.registry": {"planning.recovery.methods.registry": "METHODS REGISTRY RecoveryMethod"},
+    "planning.methods.reseed": {
+        "planning.recovery.methods.reseed": (
+            "BUILTIN_NETWORKS CAMPAIGNS FIRST FOLLOW REST check has_seeded_data refusals "
+            "reseed_error=cannot_reseed_error resume_stages=resume_reseed_stages stages"
+        )
+    },
+    "planning.methods.reseed_invariants": {
+        "planning.recovery.methods.reseed_invariants": "STARTS check_reseed=check_reseed_invariants"
+    },
+    "planning.methods.reseed_preflight": {
+        "planning.recovery.methods.reseed_preflight": (
+            "DB_GROWTH FROM_DATABASE HIGHEST_TERM Refusal ReseedSpec SeedTarget TESTED_VERSIONS WAL_SEGMENT "
+            "derive_definition=derive_reseed_definition join_reasons=join_refusal_reasons new_term=choose_new_term "
+            "reseed_of=reseed_spec_for_usable_hosts seed_size=max_seed_bytes specify_reseed=build_reseed_spec "
+            "wal_bytes_used"
+        )
+    },
+    "planning.methods.reset": {
+        "planning.recovery.methods.reset": (
+            "check correct_survivor_url=update_survivor_url_stage holds_voter_data refusals reset_steps stages"
+        )
+    },
     "planning.methods.routes": {
-        "planning.methods.routes": "data_size=database_and_wal_bytes peer_route=find_direct_copy_route"
+        "planning.recovery.methods.routes": "data_size=database_and_wal_bytes peer_route=find_direct_copy_route"
     },
     "planning.methods.salvage": {
-        "planning.methods.salvage": "assemble_stage=rebuild_damaged_data_stage salvage_method=choose_salvage_method"
+        "planning.recovery.methods.salvage": (
+            "assemble_stage=rebuild_damaged_data_stage salvage_method=choose_salvage_method"
+        )
     },
-    "planning.methods.selection": {"planning.methods.selection": "method_of=choose_reseed_or_reset"},
+    "planning.methods.selection": {
+        "planning.recovery.methods.selection": "BASE_TRAFFIC choose_method method_of=choose_reseed_or_reset"
+    },
     "planning.new_hosts": {
-        "planning.new_hosts": (
-            "data_places=data_and_wal_dirs_by_host from_rke_settings=definitions_from_rke_settings "
+        "planning.restore.new_hosts": (
+            "Made OldMember data_places=data_and_wal_dirs_by_host from_rke_settings=definitions_from_rke_settings "
             "from_templates=definitions_from_templates"
         )
     },
     "planning.ownership": {"planning.ownership": "data_owner=choose_data_owner"},
     "planning.planner": {
-        "planning.planner": "check_plan=check_plan_invariants definition_like=derive_definition_from_node"
+        "planning.recovery.planner": (
+            "Plan build_plan check_plan=check_plan_invariants definition_like=derive_definition_from_node "
+            "fingerprint make_plan original_restart_policy"
+        )
     },
     "planning.repair": {
-        "planning.repair": (
+        "planning.recovery.repair": (
             "has_forgotten_entries=has_panicked_on_lost_entries needed_for_quorum=why_needed_for_quorum "
-            "remove_dead=remove_dead_member_step"
+            "promotion_stage remove_dead=remove_dead_member_step repair_stages"
         )
     },
     "planning.restore": {
-        "planning.restore": (
-            "check_restore=check_restore_invariants fingerprint=fingerprint_restore_plan "
+        "planning.restore.planner": (
+            "BUMP ChosenSnapshot KIND RestoreInputs RestorePlan check_restore=check_restore_invariants "
+            "fingerprint=fingerprint_restore_plan is_from_other_cluster make_restore_plan "
             "under_way=has_restore_moved_data"
         )
     },
     "planning.restore_inputs": {
-        "planning.restore_inputs": "are_strangers=are_members_unknown under_way=has_restore_moved_data"
+        "planning.restore.inputs": (
+            "ChosenSnapshot KIND RestoreInputs RestoreJob RestorePlan are_strangers=are_members_unknown "
+            "is_from_other_cluster under_way=has_restore_moved_data"
+        )
     },
     "planning.restore_members": {
-        "planning.restore_members": (
-            "add_notes=add_operator_notes initial_cluster=restored_initial_cluster new_note=build_restore_record "
-            "restored_cluster=build_restored_cluster_record revision_bump=choose_restore_bump "
-            "select_targets=select_restore_targets stopped_only=nodes_stopped_not_restored"
+        "planning.restore.members": (
+            "add_notes=add_operator_notes initial_cluster=restored_initial_cluster member_definition "
+            "new_note=build_restore_record restored_cluster=build_restored_cluster_record "
+            "revision_bump=choose_restore_bump select_targets=select_restore_targets "
+            "stopped_only=nodes_stopped_not_restored"
         )
     },
     "planning.restore_preflight": {
-        "planning.restore_preflight": (
+        "planning.restore.preflight": (
             "check_accounted=require_old_cluster_down check_encryption=check_encryption_keys "
             "check_matches=require_compatible_snapshot"
         )
     },
+    "planning.restore_stages": {"planning.restore.stages": "build_restore_plan"},
     "planning.revision": {
         "planning.revision": (
             "choose_bump=choose_bump_with_notes decide_revision=decide_revision_change "
@@ -2035,47 +2102,48 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "planning.start": {
-        "planning.start": (
+        "planning.recovery.start": (
             "start_stages=start_intact_members_stages with_dependents_restarted=with_dependent_restart_stages"
         )
     },
     "planning.undelete": {
-        "planning.undelete": (
-            "fingerprint=fingerprint_object key_name=format_key_name last_deletion=find_last_deletion_revision"
+        "planning.undelete.planner": (
+            "Conflict Obstacle RunningCluster UndeletePlan Wanted fingerprint=fingerprint_object "
+            "key_name=format_key_name last_deletion=find_last_deletion_revision plan_undelete refuse_terminating"
         )
     },
     "planning.undelete_cautions": {
-        "planning.undelete_cautions": (
+        "planning.undelete.cautions": (
             "replacement_cautions=replacement_warnings service_cautions=service_address_warnings "
             "volume_cautions=lost_volume_data_warnings"
         )
     },
     "planning.undelete_order": {
-        "planning.undelete_order": (
-            "concerns_controllers=may_trigger_controllers ordered=order_writes_safely "
+        "planning.undelete.order": (
+            "concerns_controllers=may_trigger_controllers ordered=order_writes_safely owner_chain "
             "transactions=split_into_transactions"
         )
     },
     "planning.undelete_rules": {
-        "planning.undelete_rules": (
-            "grants=describe_access_grants harmful=find_harmful_writes "
-            "unreadable_resources=find_unreadable_custom_resources"
+        "planning.undelete.rules": (
+            "Obstacle RunningCluster grants=describe_access_grants harmful=find_harmful_writes "
+            "unreadable_resources=find_unreadable_custom_resources volumes_to_retain"
         )
     },
     "planning.undo": {
-        "planning.undo": (
-            "make_undo=make_undo_plan remains=describe_undo_leftovers silent_hosts=unresponsive_hosts "
-            "started=is_started_since_run where=run_paths_and_data_dir"
+        "planning.undo.planner": (
+            "UndoPlan make_undo=make_undo_plan remains=describe_undo_leftovers silent_hosts=unresponsive_hosts "
+            "started=is_started_since_run where=run_paths_and_data_dir why_unreachable"
         )
     },
     "planning.undo_safety": {
-        "planning.undo_safety": (
+        "planning.undo.safety": (
             "left_behind=describe_last_copy_risk refuse_beside=refuse_partial_undo "
             "refuse_fleeting=refuse_auto_remove_container refuse_repair=refuse_undoing_repair "
             "refuse_younger=refuse_if_later_run_exists restored_change=measure_restore_undo"
         )
     },
-    "planning.undo_start_order": {"planning.undo_start_order": "who_starts=decide_start_order"},
+    "planning.undo_start_order": {"planning.undo.start_order": "StartOrder who_starts=decide_start_order"},
     "planning.units": {
         "planning.units": (
             "aside_targets=build_fence_targets unheld=find_unblocked_units units_of_plan=unit_planner_for"
@@ -2113,20 +2181,20 @@ MOVED: dict[str, dict[str, str]] = {
     "records.saved_plan": {"records.saved_plan": "digest=plan_digest plan_text=format_plan_file"},
     "recover": {
         "_legacy.endings": "go_on_or_back once_more rest_to_do",
-        "cluster.run_ids": "run_paths",
-        "flows.observe": (
-            "Confirm Recovery=RecoverEnvironment concluded=check_and_conclude effective=merge_dead_hosts "
-            "look=survey_and_plan look_at_work_dir=read_survivor_work_dir planned=plan_from_diagnosis "
-            "refuse=refuse_blocked_diagnosis settled_survey=survey_until_settled survey_for=survey_for_recovery "
-            "with_runs=reconcile_with_earlier_runs with_snapshots=collect_snapshot_advice"
-        ),
-        "flows.recover": (
+        "cluster.runs": "run_paths",
+        "flows.recovery.flow": (
             "Planned drop_dead_holds=remove_stale_locks judged=raise_unless_recovered "
             "nothing_to_do=build_report_if_healthy recover refuse_behind=refuse_if_cluster_went_back "
             "refuse_changed=refuse_if_plan_changed refuse_other=require_same_as_saved_plan "
             "worth=_describe_recovered_data"
         ),
-        "flows.recover_run": (
+        "flows.recovery.observe": (
+            "Confirm Recovery=RecoverEnvironment concluded=check_and_conclude effective=merge_dead_hosts "
+            "look=survey_and_plan look_at_work_dir=read_survivor_work_dir planned=plan_from_diagnosis "
+            "refuse=refuse_blocked_diagnosis settled_survey=survey_until_settled survey_for=survey_for_recovery "
+            "with_runs=reconcile_with_earlier_runs with_snapshots=collect_snapshot_advice"
+        ),
+        "flows.recovery.run": (
             "as_closed=with_run_marked_closed as_diagnosed=predict_final_conclusion "
             "noting=_closing_stage_with_proof proof_of=find_reset_proof since=_exit_code_from_conclusion"
         ),
@@ -2160,7 +2228,7 @@ MOVED: dict[str, dict[str, str]] = {
         "remote.config.parser": "DEFAULTS SYSTEM alike=is_same_for_all_hosts read=resolve_from_files"
     },
     "remote.conversation": {
-        "flows.undo": "SLACK",
+        "flows.undo.flow": "SLACK",
         "limits": "DEAD_AFTER=NO_SIGN",
         "remote.conversation": (
             "engine_failed=container_root_shell_error no_shell=no_shell_error no_start=shell_start_error "
@@ -2501,7 +2569,7 @@ MOVED: dict[str, dict[str, str]] = {
         ),
     },
     "session": {
-        "cluster.run_ids": "run_paths",
+        "cluster.runs": "run_paths",
         "flows.session": (
             "CHANGED Flow Grip=RunHandle Look=Observation Means=Environment P R Settled=NothingToDo "
             "carry_out=run_flow hold_nodes=lock_nodes new_run=generate_run_id recorded=open_run_journal "
@@ -2509,7 +2577,7 @@ MOVED: dict[str, dict[str, str]] = {
         ),
     },
     "single": {
-        "flows.single_step": (
+        "flows.recovery.single_step": (
             "TASKS by_hand=describe_command_for_step do_next=run_task_steps named=list_step_nodes "
             "ready=find_ready_task_steps stopped=build_task_failure_error unhindered=find_ready_steps "
             "what_next=describe_next_command"
@@ -2577,7 +2645,7 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "snapshots.restore": {
         "_legacy.appliers": "RestoreApplier",
-        "flows.restore": (
+        "flows.restore.flow": (
             "Means=RestoreEnvironment Report=RestoreReport Wanted=RestoreOptions restore=restore_snapshot"
         ),
         "limits": "TRIAL_TIMEOUT=TRIAL",
@@ -2786,10 +2854,10 @@ MOVED: dict[str, dict[str, str]] = {
             "program=run_fleetrecover step=run_step_command"
         )
     },
-    "trial": {"flows.trial": "Trial candidates=list_trial_candidates try_all=trial_boot_candidates"},
+    "trial": {"flows.recovery.trial": "Trial candidates=list_trial_candidates try_all=trial_boot_candidates"},
     "undo": {
         "_legacy.appliers": "Undoer",
-        "flows.undo": "Means=UndoEnvironment SLACK Undone=UndoReport clean=delete_run_backups undo=undo_run",
+        "flows.undo.flow": "Means=UndoEnvironment SLACK Undone=UndoReport clean=delete_run_backups undo=undo_run",
     },
     "util.clock": {"util.clock": "now=utc_now_iso"},
     "util.codec": {"util.codec": "decode=decode_json_value encode=encode_json_value hints_of=field_type_hints"},

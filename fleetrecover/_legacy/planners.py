@@ -17,13 +17,14 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, Definition, NodeFacts, RunDir, RunManifest, Survey, WorkDir
 from fleetrecover.model import Fleet
-from fleetrecover.planning import data_layout, fencing, guards, instances, join, planner, repair, run_record, space
+from fleetrecover.planning import data_layout, fencing, guards, instances, run_record, space
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.methods import reseed, reset
 from fleetrecover.planning.plan import Method, Plan
-from fleetrecover.planning.restore_inputs import RestoreInputs, RestoreJob, RestorePlan
-from fleetrecover.planning.restore_stages import build_restore_plan
-from fleetrecover.planning.start import start_intact_members_stages
+from fleetrecover.planning.recovery import join, planner, repair
+from fleetrecover.planning.recovery.methods import reseed, reset
+from fleetrecover.planning.recovery.start import start_intact_members_stages
+from fleetrecover.planning.restore.inputs import RestoreInputs, RestoreJob, RestorePlan
+from fleetrecover.planning.restore.stages import build_restore_plan
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps import KeepElsewhere, Quarantine, RemoveMember, Stage, Step, UpdateMember
 
@@ -211,7 +212,7 @@ class Room(Recovering):
 
 
 class Joining(Room):
-    """Replaced by `planning.join`."""
+    """Replaced by `planning.recovery.join`."""
 
     def etcd_address(self, node: NodeFacts) -> str:
         return choose_peer_address(self.survey, self.diagnosis.members, node)
@@ -245,7 +246,7 @@ class Joining(Room):
 
 
 class Resetting(Joining):
-    """Replaced by `planning.methods.reset`."""
+    """Replaced by `planning.recovery.methods.reset`."""
 
     def reset(self, survivor: str) -> tuple[_Stages, list[str]]:
         return reset.stages(replace(self._context(), survivor=survivor))
@@ -270,7 +271,7 @@ class Resetting(Joining):
 
 
 class Repairing(Joining):
-    """Replaced by `planning.repair`."""
+    """Replaced by `planning.recovery.repair`."""
 
     def repair(self, survivor: str | None) -> tuple[_Stages, list[str]]:
         ctx = replace(self._context(), survivor=survivor)
@@ -316,7 +317,7 @@ class Repairing(Joining):
 
 
 class Maker(Resetting, Repairing):
-    """Replaced by `planning.planner`."""
+    """Replaced by `planning.recovery.planner`."""
 
     def plan(self) -> Plan:
         ctx = self._context()
@@ -341,7 +342,7 @@ def check_plan(fleet: Fleet, plan: Plan) -> None:
 
 @dataclass
 class ReseedStages:
-    """Replaced by `planning.methods.reseed`."""
+    """Replaced by `planning.recovery.methods.reseed`."""
 
     maker: Maker
     survivor: str
@@ -357,7 +358,7 @@ class RestoredMembers(Site):
 
 
 class RestoreMaker(RestoredMembers):
-    """Replaced by `planning.restore_stages`."""
+    """Replaced by `planning.restore.stages`."""
 
     def plan(self, *, resumed: bool) -> RestorePlan:
         """Return the plan of the restore."""

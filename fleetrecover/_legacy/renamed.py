@@ -35,10 +35,6 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
     "checks.without": {"Without": "provable=is_provably_complete recoverable=is_recoverable sentence=answer_text"},
     "cli.context": {"GlobalOptions": "by_hand=fab_options events=build_progress_reporter view=open_live_view"},
     "cli.interrupt": {"Interruption": "error=build_exit_error"},
-    "cluster.deletions": {
-        "Deletion": "before=revision_before took=has_deleted_version touches=affects_namespace",
-        "Scope": "has=matches_key options=to_undelete_options",
-    },
     "cluster.histories": {
         "History": (
             "cluster=cluster_id commit=commit_index empty=is_empty exact=is_revision_exact index=last_log_index "
@@ -55,8 +51,6 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
         ),
     },
     "cluster.members": {"ClusterMember": "among=is_named_in by_id=id_label called=label_with_noun"},
-    "cluster.objects": {"ObjectName": "is_meant_by=matches_kubectl_name"},
-    "cluster.removals": {"Removal": "root=root_cause"},
     "cluster.replica": {
         "Comparison": "ahead=is_ahead contained=is_same_or_behind diverged=has_diverged",
         "Replica": (
@@ -188,8 +182,8 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
         ),
     },
     "flows.new_hosts": {"DefinitionFinder": "definitions=build_definitions"},
-    "flows.observe": {"RecoverEnvironment": "memory=cache"},
-    "flows.recover_run": {
+    "flows.recovery.observe": {"RecoverEnvironment": "memory=cache"},
+    "flows.recovery.run": {
         "RecoveryRun": (
             "after_fence=replan_after_fence after_hold=block_units_and_replan apply=run_stages "
             "driver_for=build_driver_for_plan fence=fence_all_members finish=verify_close_and_report "
@@ -199,7 +193,7 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
             "without_failed_hosts=stage_without_failed_hosts"
         )
     },
-    "flows.restore_planner": {
+    "flows.restore.observe": {
         "RestorePlanner": (
             "at_moment=rebuild_snapshot_at_moment attachments=read_attachments_once "
             "check_rights=require_etcd_auth_access choose=fetch_and_check_snapshot "
@@ -211,7 +205,7 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
             "with_tools=collect_restore_tools"
         )
     },
-    "flows.restore_run": {
+    "flows.restore.run": {
         "RestoreRun": (
             "after_hold=block_units_and_replan apply=run_stages driver_for=build_driver grip=handle means=env "
             "trial=read_trial_boot_proof verify=verify_with_retries work=execute"
@@ -224,14 +218,20 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
             "work=apply_plan"
         )
     },
-    "flows.undelete": {"UndeleteReport": "created=created_count"},
-    "flows.undelete_selection": {"UndeleteOptions": "command=build_rerun_command deletions=deletion_revisions"},
+    "flows.undelete.flow": {"UndeleteReport": "created=created_count"},
+    "flows.undelete.selection": {"UndeleteOptions": "command=build_rerun_command deletions=deletion_revisions"},
     "inventory.ansible.groups": {
         "Groups": (
             "group=get_or_create_group hosts_below=hosts_in_group loop=find_group_cycle "
             "variables_of=merge_host_variables"
         )
     },
+    "kubernetes.deletions": {
+        "Deletion": "before=revision_before took=has_deleted_version touches=affects_namespace",
+        "Scope": "has=matches_key options=to_undelete_options",
+    },
+    "kubernetes.objects": {"ObjectName": "is_meant_by=matches_kubectl_name"},
+    "kubernetes.removals": {"Removal": "root=root_cause"},
     "lab.api_client": {"ApiClient": "cached=list_from_cache lines=stream_response_lines"},
     "lab.client": {"WriteAudit": "whole=is_intact"},
     "lab.files": {"Accounts": "extend=with_lab_users"},
@@ -248,7 +248,6 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
         "Fleet": "root_engine=root_granting_cli",
         "SshSettings": "stretch=timeout_factor",
     },
-    "planning.clean": {"AcceptedLoss": "argument=cli_argument", "CleanPlan": "bytes=freed_bytes"},
     "planning.context": {
         "PlanContext": (
             "bump=revision_bump handed_over=switched_over is_adopted=has_installed_data "
@@ -256,27 +255,30 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
             "resets=rebuilds_cluster where=step_location"
         )
     },
-    "planning.methods.estimates": {
+    "planning.plan": {"Plan": "empty=is_empty postponed=postponed_hosts stage=find_stage unable=hosts_unable_to_join"},
+    "planning.recovery.methods.estimates": {
         "TimeEstimates": (
             "large=is_too_large_to_reseed quorum_first=quorum_first_estimate relayed=relayed_bytes "
             "reseed=reseed_estimate reset=reset_estimate told=describe_slow_reseed"
         )
     },
-    "planning.methods.reseed_preflight": {"ReseedSpec": "alone=single_member_seed last=last_index seed=seed_for"},
-    "planning.plan": {"Plan": "empty=is_empty postponed=postponed_hosts stage=find_stage unable=hosts_unable_to_join"},
-    "planning.restore_inputs": {
+    "planning.recovery.methods.reseed_preflight": {
+        "ReseedSpec": "alone=single_member_seed last=last_index seed=seed_for"
+    },
+    "planning.restore.inputs": {
         "ChosenSnapshot": "called=display_name",
         "RestoreJob": "state=restore_state_of",
         "RestorePlan": "needs_snapshot=needs_snapshot_upload stage=find_stage",
     },
-    "planning.undelete": {
+    "planning.undelete.planner": {
         "UndeletePlan": (
             "accounted_for=keys_accounted_for leaving_out=with_keys_left_out missing=unrecovered_keys "
             "objects=restored_objects value=value_to_write"
         ),
         "Wanted": "options=cli_option",
     },
-    "planning.undo": {"UndoPlan": "blind=discards_unknown_writes losses=lost_container_warnings"},
+    "planning.undo.clean": {"AcceptedLoss": "argument=cli_argument", "CleanPlan": "bytes=freed_bytes"},
+    "planning.undo.planner": {"UndoPlan": "blind=discards_unknown_writes losses=lost_container_warnings"},
     "planning.units": {
         "Units": (
             "around=add_unit_steps aside=fence_targets_on hold=plan_block keeps_serving=stays_available "
@@ -520,8 +522,6 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "is_learner_with_leader": "seat=member",
         "voting_members": "seats=members",
     },
-    "cluster.object_lookup": {"find_object_key": "typed=requested_name"},
-    "cluster.objects": {"ObjectName.matches_kubectl_name": "typed=requested_name"},
     "cluster.placement": {
         "can_elect_leader": "ready=ready_hosts seats=members",
         "find_displaced_members": "seats=members",
@@ -651,7 +651,20 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "collect_definition_needs": "made=host_definitions",
         "require_files_and_images": "made=host_definitions",
     },
-    "flows.observe": {
+    "flows.offline": {
+        "conclude_saved_survey": "wish=options",
+        "diagnose_saved_survey": "wish=options",
+        "plan_from_saved_survey": "wish=options",
+    },
+    "flows.recovery.flow": {
+        "build_report_if_healthy": "means=env",
+        "recover": "means=env wish=options",
+        "refuse_if_cluster_went_back": "again=later_survey",
+        "refuse_if_plan_changed": "again=fresh_survey fresh=fresh_plan",
+        "remove_stale_locks": "means=env",
+        "require_same_as_saved_plan": "agreed=saved_plan",
+    },
+    "flows.recovery.observe": {
         "RecoverEnvironment": "memory=cache",
         "check_and_conclude": "wish=options",
         "collect_snapshot_advice": "means=env",
@@ -664,20 +677,7 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "survey_for_recovery": "memory=cache wish=options",
         "survey_until_settled": "memory=cache",
     },
-    "flows.offline": {
-        "conclude_saved_survey": "wish=options",
-        "diagnose_saved_survey": "wish=options",
-        "plan_from_saved_survey": "wish=options",
-    },
-    "flows.recover": {
-        "build_report_if_healthy": "means=env",
-        "recover": "means=env wish=options",
-        "refuse_if_cluster_went_back": "again=later_survey",
-        "refuse_if_plan_changed": "again=fresh_survey fresh=fresh_plan",
-        "remove_stale_locks": "means=env",
-        "require_same_as_saved_plan": "agreed=saved_plan",
-    },
-    "flows.recover_run": {
+    "flows.recovery.run": {
         "RecoveryRun.classify_outcome": "judgement=verification",
         "RecoveryRun.describe_remaining_work": "seen=latest_survey told=conclusion",
         "RecoveryRun.verify_members": "away=absent_hosts",
@@ -685,8 +685,17 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "_exit_code_from_conclusion": "told=conclusion",
         "find_reset_proof": "seen=latest_survey",
     },
-    "flows.restore": {"preview_restore": "means=env wanted=options", "restore_snapshot": "means=env wanted=options"},
-    "flows.restore_planner": {
+    "flows.recovery.single_step": {
+        "describe_next_command": "done=finished_steps",
+        "find_ready_steps": "wanted=is_wanted",
+        "list_step_nodes": "done=steps",
+        "run_task_steps": "means=env wish=options",
+    },
+    "flows.restore.flow": {
+        "preview_restore": "means=env wanted=options",
+        "restore_snapshot": "means=env wanted=options",
+    },
+    "flows.restore.observe": {
         "RestorePlanner": "known=tools_by_image_id means=env wanted=options",
         "RestorePlanner.build_definitions_if_no_etcd": "seats=members",
         "RestorePlanner.check_and_make_plan": "situation=inputs",
@@ -697,7 +706,7 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "RestorePlanner.probe_restore_tools_in_images": "asked=image_by_target there=image_ids_by_host",
         "RestorePlanner.require_etcd_auth_access": "situation=inputs",
     },
-    "flows.restore_run": {
+    "flows.restore.run": {
         "RestoreRun": "grip=handle means=env",
         "RestoreRun.block_units_and_replan": "held=hold_stage",
         "RestoreRun.run_stages": "held=hold_stage",
@@ -714,14 +723,8 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "raise_held_if_run_is_active": "means=env",
         "run_flow": "means=env",
     },
-    "flows.single_step": {
-        "describe_next_command": "done=finished_steps",
-        "find_ready_steps": "wanted=is_wanted",
-        "list_step_nodes": "done=steps",
-        "run_task_steps": "means=env wish=options",
-    },
-    "flows.undelete": {"undelete_keys": "means=env"},
-    "flows.undo": {
+    "flows.undelete.flow": {"undelete_keys": "means=env"},
+    "flows.undo.flow": {
         "delete_run_backups": "accepted=accepted_loss means=env wanted=run_name",
         "undo_run": "accepted=accepted_loss means=env wanted=run_name",
     },
@@ -735,6 +738,8 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "ignored_key_note": "meant=candidates",
         "likely_typo_notes": "matters=relevant_keys",
     },
+    "kubernetes.object_lookup": {"find_object_key": "typed=requested_name"},
+    "kubernetes.objects": {"ObjectName.matches_kubectl_name": "typed=requested_name"},
     "lab.drill": {"run_drill": "keep=leave_running"},
     "lab.kubelet": {
         "delete_exited_container": "identity=container_id",
@@ -745,11 +750,6 @@ KEYWORDS: dict[str, dict[str, str]] = {
     "lab.workload": {"verify_kubernetes": "patience=timeout"},
     "language": {"detect_language": "words=argv"},
     "language.layout": {"wrap_wide_text": "first=first_indent then=next_indent"},
-    "planning.agreement": {"require_plan_still_holds": "agreed=confirmed_plan fresh=new_plan judged=new_choice"},
-    "planning.clean": {
-        "refuse_any_unaccepted_loss": "accepted=accepted_loss",
-        "refuse_unaccepted_loss": "accepted=accepted_loss",
-    },
     "planning.conclusion": {
         "check_remedy_by_planning": "wish=options",
         "conclude_from_diagnosis": "wish=options",
@@ -763,46 +763,53 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "missing_hosts_advice": "first=first_survey last=last_survey",
     },
     "planning.guards": {"blocking_finding": "touched=steps"},
-    "planning.history_listing": {"build_deletion_listing": "begun=terminating found=deletions"},
     "planning.instances": {"plan_start_own_instance": "afresh=restart called=candidate"},
-    "planning.join": {
+    "planning.recovery.agreement": {
+        "require_plan_still_holds": "agreed=confirmed_plan fresh=new_plan judged=new_choice"
+    },
+    "planning.recovery.join": {
         "image_id_of": "chief=node",
         "plan_joiner_preparation": "keeps_data=retains_data",
         "switch_to_own_instances_stage": "joined=hosts",
     },
-    "planning.methods.reseed_preflight": {
+    "planning.recovery.methods.reseed_preflight": {
         "ReseedSpec.seed_for": "heir=target",
         "build_reseed_spec": "wish=options without=excluded_hosts",
         "max_seed_bytes": "chief=survivor",
     },
-    "planning.methods.selection": {
+    "planning.recovery.methods.selection": {
         "choose_reseed_or_reset": "reseeding=reseed ways=estimates wish=options within=distribution"
     },
-    "planning.new_hosts": {
-        "data_and_wal_dirs_by_host": "made=definitions",
-        "definitions_from_rke_settings": "seats=members",
-        "definitions_from_templates": "seats=members",
-    },
-    "planning.planner": {"build_plan": "seen=full_survey", "make_plan": "wish=options"},
-    "planning.restore": {"make_restore_plan": "situation=inputs"},
-    "planning.restore_inputs": {
+    "planning.recovery.planner": {"build_plan": "seen=full_survey", "make_plan": "wish=options"},
+    "planning.restore.inputs": {
         "are_members_unknown": "seats=cluster_members",
         "has_restore_moved_data": "situation=inputs",
         "is_from_other_cluster": "situation=inputs",
     },
-    "planning.restore_preflight": {
+    "planning.restore.new_hosts": {
+        "data_and_wal_dirs_by_host": "made=definitions",
+        "definitions_from_rke_settings": "seats=members",
+        "definitions_from_templates": "seats=members",
+    },
+    "planning.restore.planner": {"make_restore_plan": "situation=inputs"},
+    "planning.restore.preflight": {
         "check_encryption_keys": "situation=inputs",
         "require_compatible_snapshot": "situation=inputs",
         "require_old_cluster_down": "situation=inputs",
     },
-    "planning.undelete": {"UndeletePlan.value_to_write": "now=live_value"},
-    "planning.undo": {"is_started_since_run": "keep=run_dir", "make_undo_plan": "later=later_runs"},
-    "planning.undo_safety": {
+    "planning.undelete.history_listing": {"build_deletion_listing": "begun=terminating found=deletions"},
+    "planning.undelete.planner": {"UndeletePlan.value_to_write": "now=live_value"},
+    "planning.undo.clean": {
+        "refuse_any_unaccepted_loss": "accepted=accepted_loss",
+        "refuse_unaccepted_loss": "accepted=accepted_loss",
+    },
+    "planning.undo.planner": {"is_started_since_run": "keep=run_dir", "make_undo_plan": "later=later_runs"},
+    "planning.undo.safety": {
         "measure_restore_undo": "kept=run_dirs",
         "refuse_auto_remove_container": "keep=run_dir",
         "refuse_partial_undo": "todo=nodes_to_undo",
     },
-    "planning.undo_start_order": {"decide_start_order": "todo=nodes_to_undo"},
+    "planning.undo.start_order": {"decide_start_order": "todo=nodes_to_undo"},
     "planning.units": {
         "Units": "keeps_serving=stays_available",
         "build_fence_targets": "keeps_serving=stays_available",

@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.errors import CommandFailed, InputError
 from fleetrecover.inventory.rke_state import extract_etcd_certificates
 from fleetrecover.language import _, format_text, pluralize
-from fleetrecover.survey import _rke_state
+from fleetrecover.survey import rke_state
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.parsing import load_json
 
@@ -67,7 +67,7 @@ def install_certificates(driver: Driver, step: s.InstallCertificates) -> str:
             driver.pipe_between_hosts(step, step.source, read, write, path, retry=True)
         return pluralize(len(step.files), "file")
     host = driver.survey.node(step.node).host
-    bundle = _rke_state.cached_rke_certificates(host, step.source) or read_like_certificates(Path(step.source))
+    bundle = rke_state.cached_rke_certificates(host, step.source) or read_like_certificates(Path(step.source))
     for path in step.files:
         content = bundle.get(posixpath.basename(path))
         if content is None:

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.commands import kubernetes as commands
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.kubernetes import MANAGER, ControllerManager

@@ -21,10 +21,9 @@ from itertools import takewhile
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply._dead_hosts import require_hosts_still_dead
-from fleetrecover.apply._lost_hosts import LostHosts
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.seed_source import SeedSource
+from fleetrecover.apply.unreachable_hosts import LostHosts, require_hosts_still_dead
 from fleetrecover.cluster.instances import container_with_proper_name, own_container_in_fleet, own_instance_name
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import actions, codes, evidence, probes, units
@@ -51,7 +50,7 @@ from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out,
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survey.reader import NodeReader, ReadCache
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util._background import start_in_background
+from fleetrecover.util.background import start_in_background
 
 T = TypeVar("T")
 
@@ -260,7 +259,7 @@ class Driver:
     def _cluster_takes_writes(self, lost_host: str) -> bool | None:
         """Query the other hosts, and note in `lost` which do not respond. Return whether a member commits a request.
 
-        That is unknown if the lost hosts may be a quorum. See `apply._commits`.
+        That is unknown if the lost hosts may be a quorum. See `survey.status`.
         """
 
         def can_commit(host: Host) -> bool:

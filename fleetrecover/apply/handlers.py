@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from fleetrecover import steps as s
 from fleetrecover.apply import bump, distributions, membership, reseed, restore, start, undo
-from fleetrecover.apply._hung import restart_hung_member
 from fleetrecover.apply.actions import ensure_image, install_certificates, require_etcd_files, run_action_step
 from fleetrecover.apply.driver import Handlers
 from fleetrecover.apply.reset import advance_commit_index, reset_in_isolation
-from fleetrecover.steps._hung import RestartHung
+from fleetrecover.apply.start import restart_hung_member
+from fleetrecover.steps.containers import RestartHung
 
 RECOVER: Handlers = {
     s.ActionStep: run_action_step,

@@ -9,9 +9,9 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply._peer_port import require_peer_port_reachable
 from fleetrecover.apply.driver import Driver, find_member_with_peer_url
 from fleetrecover.apply.instances import describe_instance_and_log, launch_instance, query_instance_state
+from fleetrecover.apply.peer_port import require_peer_port_reachable
 from fleetrecover.apply.waiting import build_start_failure_check, poll_with_progress, wait_healthy
 from fleetrecover.cluster.members import map_members_to_hosts, member_id_of
 from fleetrecover.commands import actions, probes, space

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 
 from fleetrecover import limits, steps as s
-from fleetrecover.apply._start_watch import StartWatch
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import (
     describe_instance_and_log,
@@ -16,15 +15,22 @@ from fleetrecover.apply.instances import (
     link_wal_dir,
     remove_run_instance,
 )
-from fleetrecover.apply.waiting import build_first_healthy_poll, poll_with_progress, try_trigger_election, wait_healthy
+from fleetrecover.apply.waiting import (
+    StartWatch,
+    build_first_healthy_poll,
+    poll_with_progress,
+    try_trigger_election,
+    wait_healthy,
+)
 from fleetrecover.cluster.members import quorum
-from fleetrecover.commands import units
+from fleetrecover.commands import activity, units
 from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.remote import WaitTimeout, wait_until
+from fleetrecover.steps.containers import RestartHung
 
 
 def unblock_systemd_unit(driver: Driver, step: s.ReleaseUnit) -> str:
@@ -249,3 +255,25 @@ def unblock_held_units(driver: Driver, hold_stage: s.Stage) -> None:
         if isinstance(step, s.HoldUnit):
             where = (step.node, step.paths, step.data, step.unit)
             driver.run_step(s.ReleaseUnit(*where, "", starts=False, remakes=False, waits=False))
+
+
+# Restart a member that hangs.
+
+
+def restart_hung_member(driver: Driver, step: RestartHung) -> str:
+    """Restart a member that neither answers nor works. A restart would begin the loading of its data again."""
+    if _may_be_loading_data(driver, step):
+        return _("not restarted, because it may be loading data")
+    if driver.try_run_probe(step.node, driver.etcdctl_for(step.node).query_status()) is not None:
+        return _("not restarted, because it answers now")
+    driver.run_action(step, driver.runtime_for(step.node).restart(step.name))
+    return _("{instance}, restarted", instance=step.name)
+
+
+def _may_be_loading_data(driver: Driver, step: RestartHung) -> bool:
+    """Return whether etcd computes, reads its database or receives a snapshot. What could not be observed may be so."""
+    received = activity.read_disk_usage(f"{step.data}/member/snap")
+    before = driver.try_run_probe(step.node, received)
+    is_working = driver.try_run_probe(step.node, activity.probe_etcd_activity())
+    after = driver.try_run_probe(step.node, received)
+    return is_working is not False or before is None or before != after

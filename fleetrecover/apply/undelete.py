@@ -13,18 +13,18 @@ from itertools import groupby
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.cluster import objects
-from fleetrecover.cluster._routine import is_heartbeat_key
-from fleetrecover.cluster.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
-from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.commands import history as commands
 from fleetrecover.commands.base import Probe
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
+from fleetrecover.kubernetes import objects
+from fleetrecover.kubernetes.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
+from fleetrecover.kubernetes.removals import is_heartbeat_key
 from fleetrecover.language import _
-from fleetrecover.planning._conflicts import find_conflict
-from fleetrecover.planning.undelete import Conflict, UndeletePlan, fingerprint_object, format_key_name
-from fleetrecover.planning.undelete_order import split_into_transactions
+from fleetrecover.planning.undelete.conflicts import find_conflict
+from fleetrecover.planning.undelete.order import split_into_transactions
+from fleetrecover.planning.undelete.planner import Conflict, UndeletePlan, fingerprint_object, format_key_name
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import typer
 
-from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_cluster_name
+from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name
 from fleetrecover.errors import Degraded, NotConfirmed, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, pluralize
 from fleetrecover.report.events import LinedEvents, Lines
@@ -27,7 +27,7 @@ if TYPE_CHECKING:
     from fleetrecover.apply.events import Events
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.observe import RecoverEnvironment
+    from fleetrecover.flows.recovery.observe import RecoverEnvironment
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.remote.credentials import Credentials
@@ -254,7 +254,7 @@ def build_recover_environment(
     fleet: Fleet, transport: Transport, yes: str | None, command: str = "recover", cache: ReadCache | None = None
 ) -> RecoverEnvironment:
     """Build the environment of a recovery."""
-    from fleetrecover.flows.observe import RecoverEnvironment
+    from fleetrecover.flows.recovery.observe import RecoverEnvironment
     from fleetrecover.survey.reader import ReadCache
 
     return RecoverEnvironment(

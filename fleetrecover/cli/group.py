@@ -34,11 +34,11 @@ class CommandGroup(TyperGroup):
         if command is not None:
             command.epilog = format_help_examples(f"{ctx.command_path} {cmd_name}") or command.epilog
             options = command.get_params
-            setattr(
+            setattr(  # noqa: B010
                 command,
                 "get_params",
                 lambda within: [_hide_range_in_help(skip_conversion_when_omitted(each)) for each in options(within)],
-            )  # noqa: B010
+            )
         return command
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:

@@ -10,8 +10,8 @@ from functools import partial
 
 import typer
 
-from fleetrecover.cli._questions import describe_wrong_host_list
 from fleetrecover.cli.context import confirm_on_terminal, print_message, settings
+from fleetrecover.cli.questions import describe_wrong_host_list
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
@@ -26,8 +26,8 @@ from fleetrecover.errors import (
     Undetermined,
 )
 from fleetrecover.facts import Survey
-from fleetrecover.flows.observe import Confirm, RecoverEnvironment
-from fleetrecover.flows.recover import recover
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.observe import Confirm, RecoverEnvironment
 from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import expand_line_breaks
 from fleetrecover.model import Fleet

@@ -121,7 +121,7 @@ Yes = Annotated[str | None, typer.Option("--yes", metavar="CLUSTER", help=_("Con
 
 
 def _require_known_method(method: str) -> None:
-    from fleetrecover.planning.methods.registry import METHODS
+    from fleetrecover.planning.recovery.methods.registry import METHODS
 
     if method not in METHODS:
         raise UsageError(

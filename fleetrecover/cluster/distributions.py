@@ -11,8 +11,9 @@ from __future__ import annotations
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.replica import have_diverged
 from fleetrecover.cluster.versions import data_version_of_node, image_version, oldest_running_version
-from fleetrecover.facts import NodeFacts, Server, Survey
+from fleetrecover.facts import NodeFacts, PodSetup, Server, Survey
 from fleetrecover.language import _
+from fleetrecover.runtime import runtime_name_of
 
 
 def k3s_or_rke2_server_of(survey: Survey, node: NodeFacts) -> Server | None:
@@ -64,3 +65,19 @@ def missing_token_advice(survey: Survey, node: NodeFacts, survivor: NodeFacts) -
         program=program,
         directory=own.directory,
     )
+
+
+# Recognizes a stacked control plane of kubeadm, and the hosts that only `kubeadm join` can bring into it.
+
+
+def is_stacked_control_plane(survey: Survey) -> bool:
+    """Return whether etcd runs as a static pod on control plane nodes of kubeadm."""
+    return any(node.is_control_plane for node in survey.nodes)
+
+
+def needs_kubeadm_join(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether a host of such a cluster was reinstalled or reset: it has no etcd, no data, and is not a node."""
+    if not is_stacked_control_plane(survey) or runtime_name_of(survey.fleet, node.host) != "static-pod":
+        return False
+    is_empty = node.data is not None and node.data.absent is None and not node.has_member_data
+    return node.pod_setup is PodSetup.NOT_A_NODE and is_empty and not node.containers

@@ -17,8 +17,9 @@ from fleetrecover.cluster.lineage import (
     did_reset_retain_all_writes,
     find_reset_that_lost_writes,
     find_run_before_rebootstrap,
+    list_restore_records,
 )
-from fleetrecover.cluster.members import addresses_of, host_of_url, member_id_of
+from fleetrecover.cluster.members import addresses_of, host_of_url, member_id_of, peer_endpoint
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import (
     By,
@@ -27,8 +28,8 @@ from fleetrecover.cluster.replica import (
     have_diverged,
 )
 from fleetrecover.cluster.run_data import was_read_from_backup
-from fleetrecover.cluster.runs import ActiveRun, find_open_run, run_by_id
-from fleetrecover.etcd.membership import hex_id
+from fleetrecover.cluster.runs import ActiveRun, find_open_run, last_recovery_run_dir, run_by_id
+from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.util.timestamps import format_utc_timestamp
@@ -482,3 +483,41 @@ def hide_data_of_hosts(survey: Survey, hosts: Collection[str]) -> Survey:
         nodes=tuple(hide_node_data(node) if node.name in hosts else node for node in survey.nodes),
         decided={name: at for name, at in survey.decided.items() if name not in hosts},
     )
+
+
+# Decide whether an available cluster has started again from nothing, and which data is from before that. Such a
+# cluster is rarely at revision 1, because Kubernetes fills it with its defaults at once.
+
+
+def may_have_started_empty(node: NodeFacts) -> bool:
+    """Return whether a healthy member may have started on an empty directory, and not from a restore or a bump.
+
+    Each revision takes a log entry, so more revisions than entries were inherited. A restore also starts the log with a
+    snapshot, at the index of its last member.
+    """
+    if node.status_if_healthy is None or node.status_if_healthy.revision > node.status_if_healthy.commit:
+        return False
+    return node.log is None or not 0 < node.log.snapshot.index <= len(node.log.configuration.voters)
+
+
+def is_database_ahead_of_cluster(node: NodeFacts, revision: int, members: Iterable[Member]) -> bool:
+    """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
+    live = node.members or ()
+    ids = {each.id for each in live}
+    endpoints = {peer_endpoint(url) for each in live for url in each.peer_urls}
+    # A directory that etcdutl restored without flags lists only its default URL, and was still meant for this host.
+    endpoints.add(peer_endpoint("http://localhost:2380"))
+    ours = any(each.id in ids or endpoints.intersection(map(peer_endpoint, each.peer_urls)) for each in members)
+    return ours and node.status_if_healthy is not None and revision > node.status_if_healthy.revision
+
+
+def is_cluster_result_of_run(survey: Survey) -> bool:
+    """Return whether the available cluster is the result of one of our runs, which has shown what it gave up."""
+    clusters = {status.cluster_id for status in survey.healthy_statuses}
+    if any(each.cluster in clusters for each in list_restore_records(survey)):
+        return True
+    last, revision = (
+        last_recovery_run_dir(survey),
+        max((status.revision for status in survey.healthy_statuses), default=0),
+    )
+    return last is not None and last.proof is not None and revision >= last.proof.served_revision

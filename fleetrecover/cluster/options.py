@@ -43,7 +43,9 @@ class RecoverOptions:
     accept_damage: bool = False  # use a pair even though data is known to be missing from it
     like: str | None = field(default=None, kw_only=True)  # a file with etcd's definition, if no host has an instance
     image: str = field(default="", kw_only=True)  # the image for that instance
-    always_learners: bool = False  # as in plans that earlier releases saved; see `planning.join.joins_as_learner`
+    always_learners: bool = (
+        False  # as in plans that earlier releases saved; see `planning.recovery.join.joins_as_learner`
+    )
     failed: frozenset[str] = field(default=frozenset(), kw_only=True)  # those of `dead` that have failed during the run
     is_lossless: bool = field(default=False, kw_only=True)  # the run has shown that its next survivor lacks no write
     forgetful: frozenset[str] = field(default=frozenset(), kw_only=True)  # the run saw them panic for lack of entries

@@ -10,6 +10,7 @@ from typing import cast
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_fixed_survivor
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.language import _, join_text
@@ -272,3 +273,11 @@ class ActiveRun:
     def has_moved_data(self) -> bool:
         """Whether the run has moved data on any node, which fixes its survivor."""
         return self.pinned
+
+
+# Locates a run's files on a node.
+
+
+def run_paths(node: NodeFacts, run: str) -> RunPaths:
+    """Return the paths of a run's files on the node."""
+    return RunPaths.from_data_dir(node.data, run)

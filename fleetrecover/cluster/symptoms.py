@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster._unknown_log import has_unreadable_etcd_log
+from collections.abc import Iterable
+
 from fleetrecover.facts import NodeFacts
 
 STALLED = 5.0
@@ -43,3 +44,31 @@ def has_fault_outlasting_recovery(node: NodeFacts) -> bool:
     if node.damage or node.log is None:
         return False
     return is_impaired_by_slow_disk(node) or was_stopped_repeatedly(node) or bool(node.foreign_files)
+
+
+# A member whose log could not be read, so that its symptoms are unknown.
+
+LOG_UNKNOWN = "recent-log"
+"""The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
+
+
+def has_unreadable_etcd_log(node: NodeFacts) -> bool:
+    """Return whether the node's recent log could not be read."""
+    return any(problem.kind == LOG_UNKNOWN for problem in node.unknown)
+
+
+# The alarms that a cluster has raised.
+
+NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
+DEFAULT_QUOTA = 2 * 1024**3
+
+
+def raised_alarm_kinds(nodes: Iterable[NodeFacts]) -> frozenset[str]:
+    """Return the kinds of alarm that these members report. For one that could not be queried, its database counts."""
+    kinds: set[str] = set()
+    for node in nodes:
+        if node.alarms is not None:
+            kinds |= {alarm.partition(" ")[0] for alarm in node.alarms}
+        elif node.db is not None:
+            kinds |= {alarm.kind for alarm in node.db.alarms}
+    return frozenset(kinds)

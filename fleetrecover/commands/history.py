@@ -11,7 +11,9 @@ from typing import Any
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import quote
+from fleetrecover.commands.shell import join, load_node_script, quote
+from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE
+from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.documents import parse_json
@@ -155,3 +157,24 @@ echo "@0:$metas"
         return {parse_bounded_int(offset): b64decode(data) for offset, data in parts}
 
     return Probe(Command("root-pages", script, timeout=limits.PEEK, most=bounds.MIB), parse)
+
+
+# List a database's leased keys on its host, so that the file need not be copied during an outage.
+
+
+def list_leased_keys(path: str, page_size: int, size: int) -> Probe[LeasedKeys | None]:
+    """Read the leased keys of a database of `size` bytes. None if the host has no 64-bit perl, or a page is damaged."""
+    numbers = map(str, (page_size, MAX_DEPTH, MAX_NODE))
+    script = f"LC_ALL=C {join(['perl', '-e', load_node_script('leased-keys.pl'), '--', path, *numbers])} 2>/dev/null || true\n"
+
+    def parse(result: Result) -> LeasedKeys | None:
+        *rows, last = result.text.splitlines() or [""]
+        if last != "end":
+            return None
+        ttls = {bytes.fromhex(key): int(ttl) for key, ttl in (row.split(" ") for row in rows)}
+        return LeasedKeys(frozenset(ttls), max(ttls.values(), default=0))
+
+    timeout = limits.disk_io_timeout(2 * size, limits.PAGES)
+    return Probe(
+        Command("leased-keys", script, timeout=timeout, shown=f"list the leased keys of {path} with perl"), parse
+    )

@@ -22,7 +22,10 @@ from typing import Any
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands import wal_dir
-from fleetrecover.commands._pod_scripts import (
+from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.pod_scripts import (
     CRICTL,
     CRIO as CRIO,
     DETECT,
@@ -35,9 +38,6 @@ from fleetrecover.commands._pod_scripts import (
     QUERIES,
     THEIRS,
 )
-from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import flush_path, join, load_node_script, printf, quote
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL

@@ -31,7 +31,7 @@ from fleetrecover.diagnosis.quorum_held import diagnose_with_quorum, turn_repair
 from fleetrecover.diagnosis.quorum_lost import diagnose_without_quorum
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
 from fleetrecover.diagnosis.rules import damage, distributions, hosts, instances, runs, symptoms, unknown, versions
-from fleetrecover.diagnosis.rules._mounts import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.histories import duplicate_host_findings, several_clusters_finding
 from fleetrecover.diagnosis.rules.instances import (
     ambiguous_instance_findings,

@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 from shlex import quote
 
-from fleetrecover.cluster.alarms import CORRUPT, NOSPACE, raised_alarm_kinds
 from fleetrecover.cluster.histories import (
     find_nodes_ahead_of_cluster,
     hide_data_of_hosts,
@@ -16,16 +15,17 @@ from fleetrecover.cluster.histories import (
 from fleetrecover.cluster.instances import find_current_instance, find_renamed_instance
 from fleetrecover.cluster.members import ClusterMember, live_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.returned import find_split_brain_sides
+from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.runs import ActiveRun, can_undo
+from fleetrecover.cluster.symptoms import CORRUPT, NOSPACE, raised_alarm_kinds
 from fleetrecover.diagnosis.data_advice import conflict_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diagnosis
-from fleetrecover.diagnosis.rules._names import duplicate_member_name_findings
 from fleetrecover.diagnosis.rules.damage import undecided_content_finding
 from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding, wiped_cluster_finding, with_conflict_sides
 from fleetrecover.diagnosis.rules.members import (
     SPLIT_BRAIN,
+    duplicate_member_name_findings,
     membership_findings,
     returned_member_findings,
     second_quorum_finding,

@@ -9,12 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster import objects
-from fleetrecover.cluster.losses import REGISTRY
-from fleetrecover.cluster.objects import CLAIMS, NAMESPACES, PODS, VOLUMES, ObjectName, object_name_of
-from fleetrecover.cluster.removals import HOLDERS, list_unfinished_removals, terminating_since_revision
 from fleetrecover.commands.shell import join
 from fleetrecover.etcd.history import KeyHistory
+from fleetrecover.kubernetes import objects
+from fleetrecover.kubernetes.losses import REGISTRY
+from fleetrecover.kubernetes.objects import CLAIMS, NAMESPACES, PODS, VOLUMES, ObjectName, object_name_of
+from fleetrecover.kubernetes.removals import HOLDERS, list_unfinished_removals, terminating_since_revision
 from fleetrecover.language import _
 
 _BUILT_IN = ("kubernetes.io/pvc-protection", "kubernetes.io/pv-protection", "foregroundDeletion", "orphan")

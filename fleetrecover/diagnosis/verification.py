@@ -23,7 +23,7 @@ from fleetrecover.cluster.instances import (
 from fleetrecover.cluster.members import live_members, quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import find_misplaced_members
-from fleetrecover.cluster.returned import find_split_brain_sides, runs_or_autostarts_etcd
+from fleetrecover.cluster.removed_members import find_split_brain_sides, runs_or_autostarts_etcd
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.node_programs import filter_required_programs

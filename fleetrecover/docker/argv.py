@@ -22,7 +22,6 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, fields, is_dataclass, replace
 from typing import Any, Literal
 
-from fleetrecover.docker._passwords import mask_and_collect_secrets
 from fleetrecover.docker.options import TABLE, Option
 from fleetrecover.docker.parts import (
     Device,
@@ -36,6 +35,7 @@ from fleetrecover.docker.parts import (
     parse_exposed_ports,
     parse_key_value,
 )
+from fleetrecover.docker.passwords import mask_and_collect_secrets
 from fleetrecover.docker.spec import FOREGROUND, ContainerSpec
 from fleetrecover.docker.values import format_go_duration, parse_duration_ns
 from fleetrecover.errors import Unsupported, UsageError

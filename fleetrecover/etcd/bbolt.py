@@ -27,7 +27,14 @@ from typing import Any
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd._pages import (
+from fleetrecover.etcd.membership import (
+    ConfState,
+    Member,
+    member_from_json,
+    parse_bounded_json,
+    parse_member_id,
+)
+from fleetrecover.etcd.pages import (
     BRANCH as BRANCH,
     LEAF as LEAF,
     MAGIC as MAGIC,
@@ -51,13 +58,6 @@ from fleetrecover.etcd._pages import (
     plan_key_rows_read,
     read_meta as read_meta,
     run_read_plan as run_read_plan,
-)
-from fleetrecover.etcd.membership import (
-    ConfState,
-    Member,
-    member_from_json,
-    parse_bounded_json,
-    parse_member_id,
 )
 from fleetrecover.etcd.protobuf import VARINT
 from fleetrecover.language import _

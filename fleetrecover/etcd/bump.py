@@ -14,7 +14,8 @@ from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd._pages import (
+from fleetrecover.etcd.bbolt import MetaPage, Plan
+from fleetrecover.etcd.pages import (
     BUCKET_HEADER,
     LEAF_ELEMENT,
     META_FIELDS,
@@ -24,7 +25,6 @@ from fleetrecover.etcd._pages import (
     encode_leaf_page,
     plan_current_meta_read,
 )
-from fleetrecover.etcd.bbolt import MetaPage, Plan
 from fleetrecover.language import _
 
 COMPACTION_KEYS = (b"finishedCompactRev", b"scheduledCompactRev")

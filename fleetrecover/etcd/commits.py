@@ -14,10 +14,10 @@ from typing import NamedTuple
 
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt, integrity
-from fleetrecover.etcd._pages import Bucket, Page, PageTree, read_valid_meta_pages
-from fleetrecover.etcd._versions import parse_key_version
 from fleetrecover.etcd.bbolt import DbFacts, Plan, Ranges, ReadPages
 from fleetrecover.etcd.integrity import KeyVersion
+from fleetrecover.etcd.pages import Bucket, Page, PageTree, read_valid_meta_pages
+from fleetrecover.etcd.stored_keys import parse_key_version
 
 _MOST_PAGES = 2048
 """How many pages of one level are compared, the last ones. A compaction rewrites about 500 in one transaction."""

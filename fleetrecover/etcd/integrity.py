@@ -20,9 +20,9 @@ from itertools import pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
-from fleetrecover.etcd._pages import Bucket, PageTree, encode_leaf_page, read_valid_meta_pages
-from fleetrecover.etcd._versions import Element, KeyVersion as KeyVersion, parse_key_version
 from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
+from fleetrecover.etcd.pages import Bucket, PageTree, encode_leaf_page, read_valid_meta_pages
+from fleetrecover.etcd.stored_keys import Element, KeyVersion as KeyVersion, parse_key_version
 from fleetrecover.language import _
 
 _HEADER = struct.Struct("<QHHI")

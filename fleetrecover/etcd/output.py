@@ -11,8 +11,6 @@ from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import IntEnum
 
-from fleetrecover.etcd._log_text import truncate_middle
-
 NEXT_LOG = "--- next log ---"
 STACK_LINES = 1000
 """The number of extra lines fetched, so that the line before a stack trace is included."""
@@ -151,3 +149,22 @@ def _find_fatal_records(output: str, *, restarted: bool) -> list[LogRecord]:
 def _rank_fatal_record(record: LogRecord) -> tuple[bool, bool]:
     """Rank the fatal records of one exit. A panic is logged twice, and Rancher only adds that its child has exited."""
     return _JSON_FIELD.search(record.text) is not None, "[FATAL]" not in record.text
+
+
+# Lines of etcd's log: one that decides a repair, and how any is shortened for a message.
+
+
+def truncate_middle(text: str, max_length: int) -> str:
+    """Cut the middle out of a long text. Go wraps errors, so the cause comes last.
+
+    >>> truncate_middle("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
+    'error validating peerURLs … member count is unequal'
+    """
+    if len(text) <= max_length:
+        return text
+    half = (max_length - 3) // 2
+    return f"{text[:half].rstrip()} … {text[-half:].lstrip(' :')}"
+
+
+FORGOTTEN = "is out of range [lastIndex("
+"""Part of etcd's panic when the leader remembers more of its log than it has."""

@@ -8,8 +8,14 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 
-from fleetrecover.etcd._log_text import FORGOTTEN, truncate_middle
-from fleetrecover.etcd.output import LogLevel, LogRecord, extract_log_message, parse_log_records
+from fleetrecover.etcd.output import (
+    FORGOTTEN,
+    LogLevel,
+    LogRecord,
+    extract_log_message,
+    parse_log_records,
+    truncate_middle,
+)
 
 WINDOW = 300.0
 """The seconds that count as recent."""

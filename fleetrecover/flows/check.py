@@ -19,7 +19,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
-from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
+from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Fleet, Host, Transport

@@ -21,7 +21,6 @@ from typing import IO
 from fleetrecover import limits
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.deletions import Deletion, list_deletions
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import FormatError, InputError, Refused
@@ -39,9 +38,10 @@ from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.replay import replay_wal, require_wal_covers_index
 from fleetrecover.etcd.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.kubernetes.deletions import Deletion, list_deletions
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Transport
-from fleetrecover.planning._lost_writes import LostWrites
+from fleetrecover.planning.undelete.lost_writes import LostWrites
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import AHEAD, SnapshotRow

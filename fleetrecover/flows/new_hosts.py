@@ -27,12 +27,12 @@ from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import Container, Definition, NodeFacts, Survey
-from fleetrecover.flows._rke_sources import Attached, download_latest_attachments, read_rke_sources
+from fleetrecover.flows.rke_sources import Attached, download_latest_attachments, read_rke_sources
 from fleetrecover.inventory.rke_state import extract_etcd_settings
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.instances import survivor_without_instance, with_survivor_instance
-from fleetrecover.planning.new_hosts import (
+from fleetrecover.planning.restore.new_hosts import (
     Made,
     OldMember,
     data_and_wal_dirs_by_host,
@@ -49,14 +49,14 @@ from fleetrecover.runtime import (
     with_flags,
     with_image,
 )
-from fleetrecover.runtime._definitions import passwords_of_definition
+from fleetrecover.runtime.registry import passwords_of_definition
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.survey._rke_state import try_stored_certificates
 from fleetrecover.survey.prerequisites import Bundle, find_certificate_donors, probe_instance_prerequisites
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.util._secrets import register_secrets
+from fleetrecover.survey.rke_state import try_stored_certificates
 from fleetrecover.util.parsing import load_json
+from fleetrecover.util.secrets import register_secrets
 
 Source = tuple[OldMember, ...] | RkeEtcd
 """What the new definitions are made from."""

@@ -22,7 +22,7 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import FleetRecoverError, InputError, Refused
 from fleetrecover.facts import RESET, Container, Hashes, NodeFacts, Survey
-from fleetrecover.flows.observe import (
+from fleetrecover.flows.recovery.observe import (
     merge_dead_hosts,
     plan_from_diagnosis,
     reconcile_with_earlier_runs,
@@ -40,10 +40,10 @@ from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.steps import AddMember, StartNew
 from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.verify import collect_member_hashes
-from fleetrecover.util._secrets import redact_secrets
 from fleetrecover.util.codec import decode_json_value, encode_json_value
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_bytes
+from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 KIND = "fleetrecover-survey"

@@ -15,7 +15,7 @@ from fleetrecover.errors import InputError, RemoteError
 from fleetrecover.facts import KEPT_INFIX, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.planner import derive_definition_from_node
+from fleetrecover.planning.recovery.planner import derive_definition_from_node
 from fleetrecover.runtime import Defined, configured_instance_name, manual_commands_of, runtime_of
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader

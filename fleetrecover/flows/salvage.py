@@ -22,7 +22,6 @@ from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, mask_secrets_in_output
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import is_leader_on_restarted_wal
-from fleetrecover.cluster.losses import Effect
 from fleetrecover.cluster.options import AUTO, RecoverOptions
 from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot_index
 from fleetrecover.cluster.run_data import is_reset_copy_installed
@@ -46,9 +45,10 @@ from fleetrecover.etcd.salvage import (
     have_same_content,
 )
 from fleetrecover.facts import RESEED, UNREAD, DataCheck, NodeFacts, Problem, Survey
+from fleetrecover.kubernetes.losses import Effect
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, build_reseed_spec
+from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec, build_reseed_spec
 from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.bucket import resolve_s3_url
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState

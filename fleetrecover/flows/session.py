@@ -21,12 +21,10 @@ from datetime import UTC, datetime, timedelta
 from typing import Any, Generic, Protocol, TypeVar
 
 from fleetrecover import limits
-from fleetrecover.apply._commits import probe_which_members_commit
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.lease import NodeLease, build_lock_holder
-from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.obstacles import cannot_write_run_files
-from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.errors import (
     CheckFailed,
     FleetRecoverError,
@@ -36,6 +34,7 @@ from fleetrecover.errors import (
     report_as_stopped_part_way,
 )
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.ending import FinalState, describe_stopped_run
@@ -43,6 +42,7 @@ from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.status import probe_which_members_commit
 from fleetrecover.util.run_names import parse_run_start_time
 
 P = TypeVar("P")

@@ -1,1 +1,5 @@
-"""What to do: the steps of a recovery, repair, restore, undo or clean-up, made from a survey. Pure."""
+"""What to do: the steps of a plan, made from a survey. Pure.
+
+Recovery, restore, undo and undelete each have a package, which begins at its `planner`. The modules beside them are what
+several of the four share.
+"""

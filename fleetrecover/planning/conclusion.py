@@ -9,15 +9,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.cluster._kubeadm import is_stacked_control_plane
+from fleetrecover.cluster.distributions import is_stacked_control_plane
 from fleetrecover.cluster.members import live_members, quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.diagnosis._installers import REINSTALLED
 from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
+from fleetrecover.diagnosis.installers import REINSTALLED
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules._absent_disks import DISK_GIVEN_UP
+from fleetrecover.diagnosis.rules.disks import DISK_GIVEN_UP
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
@@ -33,9 +33,9 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
-from fleetrecover.planning._way_back import return_hosts_advice
+from fleetrecover.planning.left_out import return_hosts_advice
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.recovery.planner import make_plan
 
 CONTENT = _("same content")
 

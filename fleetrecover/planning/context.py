@@ -14,8 +14,8 @@ from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.facts import NodeFacts, RunDir, Survey, WorkDir
 from fleetrecover.language import _
-from fleetrecover.planning.methods.estimates import Link
 from fleetrecover.planning.plan import LeftOutReason, Method, RevisionChange
+from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.survivor.loss import LossWindow
 

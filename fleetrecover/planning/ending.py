@@ -10,24 +10,24 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from fleetrecover.cluster._kubeadm import is_stacked_control_plane, needs_kubeadm_join
-from fleetrecover.cluster.alarms import raised_alarm_kinds
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import ssh_responds
+from fleetrecover.cluster.distributions import is_stacked_control_plane, needs_kubeadm_join
 from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
-from fleetrecover.diagnosis._installers import (
+from fleetrecover.cluster.symptoms import raised_alarm_kinds
+from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
+from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.installers import (
     REINSTALLED,
     etcd_only_advice,
     kubeadm_join_advice,
     rke_rebuild_advice,
     unfinished_restore_advice,
 )
-from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
-from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.rules._absent_disks import given_up_disk_findings
+from fleetrecover.diagnosis.rules.disks import given_up_disk_findings
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding, reset_host_findings
 from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.reachability import Again
@@ -48,9 +48,9 @@ from fleetrecover.errors import (
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
 from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs
-from fleetrecover.planning._failed_hosts import writable_members
-from fleetrecover.planning._way_back import return_hosts_advice
-from fleetrecover.planning.clean import AcceptedLoss
+from fleetrecover.planning.failed_hosts import writable_members
+from fleetrecover.planning.left_out import return_hosts_advice
+from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.text import join_host_messages
 

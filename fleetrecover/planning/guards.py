@@ -11,7 +11,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import find_supervised_instances
 from fleetrecover.diagnosis.advice import format_stop_etcd_line, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules._mounts import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
@@ -25,8 +25,8 @@ from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings, s
 from fleetrecover.facts import RESET, NodeFacts, Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet
-from fleetrecover.planning.methods.registry import REGISTRY
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.methods.registry import REGISTRY
 from fleetrecover.planning.units import TOUCHING, find_unblocked_units
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import (

@@ -6,9 +6,9 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum, StrEnum, auto
 
-from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.etcd._leases import LeasedKeys
+from fleetrecover.etcd.leases import LeasedKeys
+from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.steps import Stage, Step
 
 

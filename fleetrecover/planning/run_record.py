@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
-from fleetrecover.cluster._removed import has_logged_removal
 from fleetrecover.cluster.host_names import inventory_fingerprint
 from fleetrecover.cluster.instances import container_with_proper_name, find_leftover_containers, original_restart_policy
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.removed_members import has_logged_removal
 from fleetrecover.cluster.runs import list_runs
 from fleetrecover.facts import RESET, NodeFacts, Proof, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext

@@ -19,8 +19,8 @@ from fleetrecover.cluster.supervisors import describe_why_unit_unblockable, unit
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import _
-from fleetrecover.planning._stop_order import build_fence_target
 from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.stop_order import build_fence_target
 from fleetrecover.runtime import recreates_container
 from fleetrecover.steps import FenceTarget
 

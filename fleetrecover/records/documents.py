@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from typing import Any
 
 from fleetrecover.cluster.instances import container_with_proper_name, own_container
-from fleetrecover.cluster.losses import Effect, Losses
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.supervisors import first_supervisor_of
 from fleetrecover.diagnosis.finding import Finding
@@ -15,10 +14,11 @@ from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Certificate, Container, DataDir, NodeFacts, Survey
+from fleetrecover.kubernetes.losses import Effect, Losses
 from fleetrecover.planning.conclusion import Excluded, explain_excluded_hosts
-from fleetrecover.planning.fingerprint import fingerprint
-from fleetrecover.planning.methods.reseed import FOLLOW
 from fleetrecover.planning.plan import Plan, RevisionChange
+from fleetrecover.planning.recovery.fingerprint import fingerprint
+from fleetrecover.planning.recovery.methods.reseed import FOLLOW
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps.base import Stage

@@ -18,12 +18,11 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.language.stored import extract_templates, restore_messages
-from fleetrecover.records._member_count import count_actual_and_expected
-from fleetrecover.util._secrets import redact_secrets
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.documents import OverLimit, parse_json
 from fleetrecover.util.files import read_bytes
 from fleetrecover.util.run_names import match_run_id
+from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 TEMPLATES = "templates"
@@ -222,3 +221,41 @@ def summarize_journal(path: Path) -> PastRun:
         path=path,
         members=count_actual_and_expected(ended.get("report")),
     )
+
+
+# Runs that one command has started after its first, to rebuild the cluster without a host that had failed.
+
+
+def list_continuation_runs(cluster: str, run: str) -> list[str]:
+    """Return the runs that a run's command has started after it, latest first."""
+    journals = sorted((state_directory() / cluster).glob("*.jsonl"), reverse=True)
+    return [path.stem for path in journals if path.stem != run and read_first_run_id(path) == run]
+
+
+def find_original_run(cluster: str, run: str) -> str:
+    """Return the run that this one continues, or else this one."""
+    return read_first_run_id(state_directory() / cluster / f"{run}.jsonl")
+
+
+# How many members a journaled run has ended with.
+
+
+def count_actual_and_expected(report: Any) -> tuple[int, int] | None:
+    """Return (voters that were not left out, expected members), or None if the report has no member list.
+
+    A host that was left out can still be a voter:
+
+    >>> count_actual_and_expected({"members": ["a", "b", "c"], "missing": [], "left_out": {"c": "its key is empty"}})
+    (2, 3)
+    >>> count_actual_and_expected({"members": ["a", "b"], "missing": ["c"], "left_out": {"c": "declared dead"}})
+    (2, 3)
+    """
+    if not isinstance(report, dict) or not isinstance(report.get("members"), list):
+        return None
+    voters = _to_name_set(report["members"])
+    absent = _to_name_set(report.get("missing")) | _to_name_set(report.get("left_out"))
+    return len(voters - absent), len(voters | absent)
+
+
+def _to_name_set(listed: Any) -> set[str]:
+    return set(map(str, listed)) if isinstance(listed, list | dict) else set()

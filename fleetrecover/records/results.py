@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.verification import Verification
 from fleetrecover.errors import AGAIN, FleetRecoverError
+from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.planning.conclusion import Excluded
 from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import RevisionChange

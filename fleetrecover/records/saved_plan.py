@@ -12,9 +12,9 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.language import _
-from fleetrecover.util._secrets import redact_secrets
 from fleetrecover.util.documents import parse_json
 from fleetrecover.util.files import read_text
+from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 

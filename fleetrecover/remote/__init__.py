@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from typing import TYPE_CHECKING, Any
 
-from fleetrecover.util._secrets import exempt_from_masking
+from fleetrecover.util.secrets import exempt_from_masking
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -82,8 +82,8 @@ def _open_ssh_transport(
         from fleetrecover.remote.openssh import OpenSshTransport  # noqa: PLC0415 - one of the two is loaded
 
         return OpenSshTransport(fleet, report=report, credentials=credentials)
-    from fleetrecover.remote._handover import start_early_connections  # noqa: PLC0415 - the same
     from fleetrecover.remote.config.settings import TargetResolver  # noqa: PLC0415 - the same
+    from fleetrecover.remote.handover import start_early_connections  # noqa: PLC0415 - the same
 
     hosts, settings = tuple(asked), TargetResolver(fleet)
     with start_early_connections(

@@ -28,11 +28,10 @@ from fleetrecover.commands.login_shell import SUDO_WITH_PASSWORD, LoginShell
 from fleetrecover.errors import HostKeyProblem, LoginFailed, RemoteError, SudoFailed
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
-from fleetrecover.remote import _connecting, _handover, failures, sockets
-from fleetrecover.remote._greeting import sshd_penalty_error
+from fleetrecover.remote import carrier, failures, handover, sockets
 from fleetrecover.remote.askpass import Askpass, serve_askpass
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, build_ssh_argv
-from fleetrecover.remote.carrier import WIRE_LOG, Carrier
+from fleetrecover.remote.carrier import WIRE_LOG, Carrier, sshd_penalty_error
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, Wire, shell_start_error
@@ -85,7 +84,7 @@ class SshTransport(Carrier):
         self._keys = Keys()
         self._host_keys = HostKeys(self._settings, self._credentials, self._scan_host_key)
         self._greetings: dict[str, _Greeting] = {}
-        self._handover: _handover.Handover[_Link] = _handover.current_handover()
+        self._handover: handover.Handover[_Link] = handover.current_handover()
         self._handover.resolve = self._settings.resolve_target
 
     def connect_in_background(self, hosts: Iterable[Host]) -> None:
@@ -594,7 +593,7 @@ class _Link:
         target = self.target
         if target.proxy_command is None:
             early, self._early = self._early, None
-            return _connecting.connect_to(target) if early is None else early.result()
+            return carrier.connect_to(target) if early is None else early.result()
         with serve_askpass(target, dialogue) as askpass:
             sock = sockets.ProxySocket(target.proxy_command, askpass.environment if askpass else None)
             if askpass is not None:

@@ -23,8 +23,8 @@ from pathlib import Path
 from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.language import _, format_text
-from fleetrecover.util._secrets import register_secrets
 from fleetrecover.util.files import read_text
+from fleetrecover.util.secrets import register_secrets
 from fleetrecover.util.text import escape_control_chars
 
 Prompt = Callable[[str, bool], str]

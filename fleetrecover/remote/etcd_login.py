@@ -19,8 +19,8 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 from fleetrecover.model import Command, EtcdSettings, Host, Result, Transport
-from fleetrecover.util._secrets import register_secrets
 from fleetrecover.util.files import read_text
+from fleetrecover.util.secrets import register_secrets
 
 _SOURCES = _("set ETCDCTL_USER=NAME:PASSWORD, or ETCDCTL_PASSWORD, or password_file under [etcd] in the inventory")
 

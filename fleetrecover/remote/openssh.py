@@ -32,10 +32,9 @@ from fleetrecover.errors import HostKeyProblem, InputError, LoginFailed, RemoteE
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, openssh_errors
-from fleetrecover.remote._greeting import parse_pre_version_banner, sshd_penalty_error
 from fleetrecover.remote.askpass import Askpass, serve_askpass
 from fleetrecover.remote.bulk import CONNECTION_LOST, BulkUnavailable, ProcessWire, format_keepalive_option
-from fleetrecover.remote.carrier import WIRE_LOG, Carrier
+from fleetrecover.remote.carrier import WIRE_LOG, Carrier, parse_pre_version_banner, sshd_penalty_error
 from fleetrecover.remote.config.resolve import find_ssh_client
 from fleetrecover.remote.config.settings import Target, TargetResolver
 from fleetrecover.remote.conversation import Conversation, ShellGone, root_shell_timeout_error, shell_start_error

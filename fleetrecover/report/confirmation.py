@@ -6,18 +6,17 @@ from collections.abc import Sequence
 
 from rich.console import Console
 
-from fleetrecover.cluster._revisions import count_revisions_since
+from fleetrecover.cluster.bumps import count_revisions_since
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestorePlan
-from fleetrecover.planning.undo import UndoPlan
-from fleetrecover.report._locks import leased_key_warning_rows
+from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestorePlan
+from fleetrecover.planning.undo.planner import UndoPlan
 from fleetrecover.report.data_loss import describe_data_loss
-from fleetrecover.report.losses import loss_rows_for_prompt
+from fleetrecover.report.losses import leased_key_warning_rows, loss_rows_for_prompt
 from fleetrecover.report.overview import COLOURS, print_labelled
 from fleetrecover.report.revision import summarize_revision_change
 from fleetrecover.report.tables import print_wrapped

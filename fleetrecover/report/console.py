@@ -32,12 +32,11 @@ from fleetrecover.planning.conclusion import (
 from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport, StepResult
-from fleetrecover.report._locks import print_leased_keys
 from fleetrecover.report.advice import advice_without_recover, failed_check_advice
 from fleetrecover.report.confirmation import list_left_out_hosts, print_risks
 from fleetrecover.report.data_loss import describe_loss_after_recovery
 from fleetrecover.report.fit import Cut, print_to_fit_screen
-from fleetrecover.report.losses import print_lost_objects, print_plan_losses
+from fleetrecover.report.losses import print_leased_keys, print_lost_objects, print_plan_losses
 from fleetrecover.report.outcomes import MARKS, format_check_status, format_member_shortfall, format_outcome
 from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, print_labelled, reason_for_verdict
 from fleetrecover.report.progress import StageProgress

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from fleetrecover.cluster.histories import hosts_discarded_for_survivor
-from fleetrecover.cluster.losses import Losses
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.advice import is_content_chosen_by_operator
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, join_text, ngettext
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, find_loss_window

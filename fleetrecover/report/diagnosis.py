@@ -9,8 +9,8 @@ from itertools import zip_longest
 
 from rich.console import Console
 
-from fleetrecover.cluster._kubeadm import is_stacked_control_plane
 from fleetrecover.cluster.declared_dead import ssh_responds
+from fleetrecover.cluster.distributions import is_stacked_control_plane
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import SIDE_GIVEN_UP

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from fleetrecover import limits
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
-from fleetrecover.util._secrets import redact_secrets
+from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 if TYPE_CHECKING:

@@ -10,22 +10,22 @@ from typing import TYPE_CHECKING, Any
 from rich.cells import cell_len
 from rich.console import Console
 
-from fleetrecover.cluster._changes import Overwrite
-from fleetrecover.cluster._content import OPAQUE
-from fleetrecover.cluster._erased import find_erased_volume_key
-from fleetrecover.cluster.deletions import Deletion, Scope
-from fleetrecover.cluster.losses import Losses
-from fleetrecover.cluster.object_lookup import ObjectVersion
-from fleetrecover.cluster.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.diagnosis.terminating import Terminating
+from fleetrecover.kubernetes.content import OPAQUE
+from fleetrecover.kubernetes.deletions import Deletion, Scope
+from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.kubernetes.object_lookup import ObjectVersion
+from fleetrecover.kubernetes.objects import DERIVED, NAMESPACES, WORKLOADS, object_kind_of
+from fleetrecover.kubernetes.overwrites import Overwrite
+from fleetrecover.kubernetes.removals import find_erased_volume_key
 from fleetrecover.language import _, format_text, join_text, pluralize
-from fleetrecover.planning._cautions import MAYBE_TOKEN, erased_volume_warning
-from fleetrecover.planning.history_listing import Listing, build_deletion_listing
-from fleetrecover.planning.undelete import Conflict, UndeletePlan, format_key_name
+from fleetrecover.planning.undelete.cautions import MAYBE_TOKEN, erased_volume_warning
+from fleetrecover.planning.undelete.history_listing import Listing, build_deletion_listing
+from fleetrecover.planning.undelete.planner import Conflict, UndeletePlan, format_key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
-from fleetrecover.report._deletion_rows import format_short_object_name, list_deletion_row_texts
+from fleetrecover.report.deletion_rows import format_short_object_name, list_deletion_row_texts
 from fleetrecover.report.losses import lost_object_rows
 from fleetrecover.report.overview import LABEL, print_labelled
 from fleetrecover.report.tables import INDENT, print_wrapped, wrap_for_terminal
@@ -33,7 +33,7 @@ from fleetrecover.util.moments import format_time_with_zone
 
 if TYPE_CHECKING:
     from fleetrecover.flows.history import OpenHistory
-    from fleetrecover.flows.undelete import UndeleteReport
+    from fleetrecover.flows.undelete.flow import UndeleteReport
 
 _SERIES, _GROUPS, _NAMES = 5, 12, 3
 """How many series of recurring deletions, kinds and names are shown without `-v`."""

@@ -10,7 +10,6 @@ from rich.console import Console
 
 from fleetrecover.language import _, code_to_message, join_text, pluralize
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
-from fleetrecover.report._locks import print_leased_keys
 from fleetrecover.report.confirmation import build_restore_summary
 from fleetrecover.report.console import (
     print_follow_up,
@@ -20,7 +19,7 @@ from fleetrecover.report.console import (
     print_verification,
 )
 from fleetrecover.report.fit import Cut, print_to_fit_screen
-from fleetrecover.report.losses import print_plan_losses
+from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
@@ -28,8 +27,8 @@ from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.restore import RestoreReport
-    from fleetrecover.planning.restore_inputs import RestorePlan
+    from fleetrecover.flows.restore.flow import RestoreReport
+    from fleetrecover.planning.restore.inputs import RestorePlan
     from fleetrecover.snapshots.prune import Pruning
     from fleetrecover.snapshots.save import SavedSnapshot
     from fleetrecover.snapshots.schedule import ScheduleRow

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 from typing import Any
 
 from fleetrecover.language import _, format_text
-from fleetrecover.records._member_count import count_actual_and_expected
+from fleetrecover.records.journal import count_actual_and_expected
 from fleetrecover.report.outcomes import format_member_shortfall
 from fleetrecover.util.timestamps import format_utc_timestamp
 

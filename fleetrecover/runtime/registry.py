@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from fleetrecover.commands import pods
-from fleetrecover.facts import NodeFacts
+from fleetrecover.docker.passwords import find_container_passwords, find_script_passwords as find_script_passwords
+from fleetrecover.docker.spec import ContainerSpec
+from fleetrecover.facts import Container, Definition, NodeFacts
 from fleetrecover.language import N_, _
 from fleetrecover.model import Fleet, Host
-from fleetrecover.runtime.base import ManualCommands, Runtime
+from fleetrecover.runtime.base import ManualCommands, Read, Runtime
+from fleetrecover.runtime.container_facts import read_etcd_containers
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.runtime.static_pod import PodManualCommands, StaticPods
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.systemd.rewrite import unit_to_container_spec
+from fleetrecover.systemd.unit import UnitSpec
 
 
 def _build_container_runtime(fleet: Fleet, host: Host | None) -> Runtime:
@@ -76,3 +82,36 @@ def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
     if isinstance(rt, StaticPods):
         return PodManualCommands(on_docker=(node.cli_version or "").startswith(pods.DOCKER))
     return rt.hand
+
+
+# The internal part of the runtime interface: a definition's user and passwords, and a host's etcds of any cluster.
+
+
+def passwords_of_definition(definition: Definition) -> set[str]:
+    """Return the passwords that a definition is known to have."""
+    return find_container_passwords(
+        unit_to_container_spec(definition) if isinstance(definition, UnitSpec) else definition
+    )
+
+
+def runs_as_non_root(definition: Definition) -> bool:
+    """Return whether a definition, or its image, runs etcd as another user than root."""
+    user = definition.user
+    if not user and isinstance(definition, ContainerSpec) and definition.from_image is not None:
+        user = definition.from_image.user
+    return user.partition(":")[0] not in ("", "0", "root")
+
+
+def list_all_etcd_containers(runtime: Runtime, read: Read) -> tuple[Container, ...]:
+    """Return an engine's etcd containers, also those that a survey leaves out. Other runtimes have none."""
+    if not isinstance(runtime, Containers):
+        return ()
+    return read_etcd_containers(runtime.cli, read(runtime.listing("etcd")).rows, read)
+
+
+# Choose how long a runtime waits for an instance that it fences or removes.
+
+
+def with_grace(rt: Runtime, grace: int) -> Runtime:
+    """Return the runtime that sends SIGKILL `grace` seconds after SIGTERM. One that a program has added stays as it is."""
+    return replace(rt, grace=grace) if isinstance(rt, Containers | Systemd | StaticPods) else rt

@@ -6,6 +6,7 @@ import posixpath
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
 from fleetrecover.commands import programs, services
 from fleetrecover.commands.base import Action, Probe
@@ -180,14 +181,12 @@ class Systemd(ServiceDefinitions):
 
     def _parse_etcd_rows(self, listed: Listed) -> list[systemd_facts.ServiceRow]:
         rows = [
-            parse_or_raise_format_error("services", lambda text=row["text"]: systemd_facts.parse_service_row(text))
+            parse_or_raise_format_error("services", partial(systemd_facts.parse_service_row, row["text"]))
             for row in listed.rows
-        ]  # type: ignore[misc]
+        ]
         return [
-            row
-            for row in rows
-            if parse_or_raise_format_error("services", lambda row=row: systemd_facts.is_etcd_service(row))
-        ]  # type: ignore[misc]
+            row for row in rows if parse_or_raise_format_error("services", partial(systemd_facts.is_etcd_service, row))
+        ]
 
     def instances(self, listed: Listed, read: Read) -> tuple[Container, ...]:
         """Return the etcd services, except those of another cluster on the host, such as Kubespray's etcd-events."""

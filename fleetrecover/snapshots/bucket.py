@@ -27,12 +27,12 @@ from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
-from fleetrecover.planning.restore_inputs import are_members_unknown
+from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.snapshots.archive import MAX_SIZE
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.store import StoreError, fetch_and_inspect, fetch_and_unpack_copy, is_snapshot_name
 from fleetrecover.snapshots.transfer import Content, Obtained, Progress, ignore_progress
-from fleetrecover.util._secrets import register_secrets
+from fleetrecover.util.secrets import register_secrets
 
 DOWNLOADS = 3
 """A listing downloads and verifies this many of the latest objects. The others are verified when they are restored."""

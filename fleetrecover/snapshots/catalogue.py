@@ -10,7 +10,7 @@ from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
-from fleetrecover.cluster._revisions import count_revisions_since
+from fleetrecover.cluster.bumps import count_revisions_since
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused

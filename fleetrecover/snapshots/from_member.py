@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.cluster.run_ids import run_paths
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import format_stop_etcd_line

@@ -5,8 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from fleetrecover import bounds
+from fleetrecover.cluster.histories import (
+    is_cluster_result_of_run,
+    is_database_ahead_of_cluster,
+    may_have_started_empty,
+)
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.cluster.wiped import is_cluster_result_of_run, is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.commands.snapshots import list_snapshot_dir
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KeptData, NodeFacts, Survey

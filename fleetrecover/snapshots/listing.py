@@ -20,7 +20,7 @@ from fleetrecover.errors import FleetRecoverError, FormatError, InputError, Remo
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.restore_inputs import are_members_unknown
+from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore

@@ -15,6 +15,8 @@ from pathlib import Path
 
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
+from fleetrecover.checks.snapshots import V2_KEYS_UNSAVED
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
@@ -27,17 +29,18 @@ from fleetrecover.errors import (
     RemoteError,
     StoppedPartWay,
 )
+from fleetrecover.etcd.config import parse_bool_flag
 from fleetrecover.facts import EtcdStatus, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.restore_inputs import are_members_unknown
+from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import archive, definitions
-from fleetrecover.snapshots._v2_keys import warn_of_unsaved_v2_keys
 from fleetrecover.snapshots.bucket import BucketStore, build_upload_metadata
 from fleetrecover.snapshots.catalogue import SnapshotState
 from fleetrecover.snapshots.permissions import require_snapshot_dir_access
+from fleetrecover.snapshots.reach import query_member_files
 from fleetrecover.snapshots.store import HostStore, LocalStore, StoreError
 from fleetrecover.snapshots.transfer import (
     Content,
@@ -50,7 +53,9 @@ from fleetrecover.snapshots.transfer import (
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
+from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.signals import scratch_directory
+from fleetrecover.util.text import parse_version_numbers
 
 
 @dataclass(frozen=True)
@@ -324,3 +329,35 @@ __all__ = [
     "take_and_download_snapshot",
     "upload_to_nodes",
 ]
+
+
+# Say that a snapshot lacks the keys of etcd's v2 store, if clients have any.
+
+
+def warn_of_unsaved_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:
+    """Read a running member's WAL, and report its clients' v2 keys. A failure stops no snapshot."""
+    if node.status is None or parse_version_numbers(node.status.version, 2) >= (3, 6):  # it does not start with any
+        return
+    try:
+        if node.data is None or not node.has_member_data:
+            raise FormatError(_("its data directory cannot be read"))
+        log = read_remote_log(NodeReader(node.host, transport), query_member_files(node, transport))
+    except (FormatError, RemoteError) as error:
+        if _is_v2_api_enabled(survey, node):
+            unknown = _(
+                "{node} serves the v2 API, whose keys are in no snapshot. Whether it has any is unknown: {reason}",
+                node=node.name,
+                reason=error.reason,
+            )
+            events.note(unknown)
+        return
+    if log.has_v2_keys:
+        events.note(V2_KEYS_UNSAVED.build_finding(None).message)
+
+
+def _is_v2_api_enabled(survey: Survey, node: NodeFacts) -> bool:
+    """The API is on by default up to 3.3."""
+    own = own_container(survey, node)
+    if own is not None and own.config is not None and "enable-v2" in own.config.given:
+        return parse_bool_flag(own.config.given["enable-v2"])
+    return node.status is not None and parse_version_numbers(node.status.version, 2) < (3, 4)

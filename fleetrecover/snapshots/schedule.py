@@ -27,9 +27,8 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.ending import failed_results_advice
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots._v2_keys import warn_of_unsaved_v2_keys
 from fleetrecover.snapshots.permissions import require_snapshot_dir_access
-from fleetrecover.snapshots.save import serialize_member_definitions
+from fleetrecover.snapshots.save import serialize_member_definitions, warn_of_unsaved_v2_keys
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader

@@ -15,8 +15,8 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, integrity, snapshot
-from fleetrecover.etcd._writes import count_existing_keys
 from fleetrecover.etcd.membership import Member
+from fleetrecover.etcd.stored_keys import count_existing_keys
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY

@@ -13,7 +13,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
 from fleetrecover.runtime import Runtime
-from fleetrecover.runtime._grace import with_grace
+from fleetrecover.runtime.registry import with_grace
 from fleetrecover.steps.base import (
     ActionStep,
     Explained,
@@ -489,3 +489,21 @@ class RemoveKept(ActionStep):
 
     def describe_result(self) -> str:
         return ", ".join(name for _, name in self.containers)
+
+
+# The step for a member that runs and does not answer.
+
+
+@dataclass(frozen=True)
+class RestartHung(Step):
+    """Restart the instance `name`, unless it answers by now or is loading data. A start would leave it as it is."""
+
+    words: ClassVar[str] = _("restart etcd if it hangs")
+    tasks: ClassVar[tuple[str, ...]] = ("start",)
+    patience: ClassVar[float] = limits.PEEK
+
+    name: str
+
+    def explain(self, rt: Runtime) -> Explained:
+        title = _("restart {name}, which runs but does not answer", name=self.name)
+        return build_explanation(title, [rt.restart(self.name)], _("it is not loading data"), _("etcd is running"))

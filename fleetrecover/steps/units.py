@@ -10,7 +10,7 @@ from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
-from fleetrecover.runtime._grace import with_grace
+from fleetrecover.runtime.registry import with_grace
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 from fleetrecover.steps.containers import FenceTarget
 

@@ -9,12 +9,12 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any, TypeVar
 
+from fleetrecover.cluster.histories import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import host_of_url, port_of_url
-from fleetrecover.cluster.wiped import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.commands import causes, evidence, probes
-from fleetrecover.commands._hosts import probe_address_unreachable
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.causes import probe_address_unreachable
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.etcd.output import (
     STACK_LINES,

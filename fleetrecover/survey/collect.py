@@ -32,7 +32,6 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.fanout import Lookout
-from fleetrecover.survey._second_opinion import probe_unseen_members, start_reprobing_silent, with_peer_sightings
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
 from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_failure_causes
@@ -56,6 +55,7 @@ from fleetrecover.survey.reader import (
     ReadCache,
     read_remote_db,
 )
+from fleetrecover.survey.second_opinion import probe_unseen_members, start_reprobing_silent, with_peer_sightings
 from fleetrecover.survey.status import (
     collect_etcd_status,
     find_running_etcd,
@@ -64,7 +64,7 @@ from fleetrecover.survey.status import (
 )
 from fleetrecover.survey.symptoms import collect_symptoms, notable_log_lines_probe
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util._background import start_in_background
+from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.timestamps import parse_iso_timestamp
 

@@ -8,9 +8,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster._disks import can_ignore_absent_mount
 from fleetrecover.cluster.instances import own_container_in_fleet
-from fleetrecover.cluster.obstacles import has_run_without_mount
+from fleetrecover.cluster.obstacles import can_ignore_absent_mount, has_run_without_mount
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.commands import evidence, node_programs, probes
@@ -30,9 +29,9 @@ from fleetrecover.facts import (
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, runtime_of
-from fleetrecover.runtime._definitions import passwords_of_definition
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of
+from fleetrecover.runtime.registry import passwords_of_definition
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_wal_and_database
 from fleetrecover.survey.prerequisites import (
     instance_certificate_files,
@@ -51,7 +50,7 @@ from fleetrecover.survey.status import (
     status_probe,
 )
 from fleetrecover.survey.wal import read_remote_log
-from fleetrecover.util._secrets import register_secrets
+from fleetrecover.util.secrets import register_secrets
 
 
 def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: bool) -> NodeFacts:

@@ -9,13 +9,13 @@ from dataclasses import replace
 from datetime import UTC, datetime
 from typing import Any
 
-from fleetrecover.cluster._certificate_checks import is_certificate_for_host, is_certificate_usable
+from fleetrecover.cluster.certificates import is_certificate_for_host, is_certificate_usable
 from fleetrecover.cluster.instances import certificate_paths_on_host
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.cluster.obstacles import ROOT, exclude_supplied_paths, has_misnamed_peer_certificate
 from fleetrecover.commands import evidence, probes
-from fleetrecover.commands._hosts import find_missing_user
 from fleetrecover.commands.base import Probe
+from fleetrecover.commands.causes import find_missing_user
 from fleetrecover.errors import Unsupported
 from fleetrecover.etcd.config import etcdctl_tls_files
 from fleetrecover.facts import Certificate, Container, NodeFacts, Survey
@@ -279,7 +279,7 @@ def _may_be_copied(
 
     The host that lacks a file chooses its path, so it could name any key of the donor. test_only_the_hosts_own_key_is_copied
     """
-    from fleetrecover.cluster._x509 import is_ca_certificate  # noqa: PLC0415 - imported while the nodes answer
+    from fleetrecover.cluster.x509 import is_ca_certificate  # noqa: PLC0415 - imported while the nodes answer
 
     files = found.files
     for path, content in ((files.cert, found.cert), (files.ca, found.ca)):

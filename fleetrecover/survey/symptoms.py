@@ -7,15 +7,13 @@ import time
 from dataclasses import replace
 from typing import Any
 
-from fleetrecover.cluster._unknown_log import LOG_UNKNOWN, has_unreadable_etcd_log
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
-from fleetrecover.cluster.symptoms import was_stopped_repeatedly
+from fleetrecover.cluster.symptoms import LOG_UNKNOWN, has_unreadable_etcd_log, was_stopped_repeatedly
 from fleetrecover.commands import rancher, symptoms
-from fleetrecover.commands._stops import read_last_unit_exit, read_pod_stop_causes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
-from fleetrecover.etcd._log_text import FORGOTTEN
-from fleetrecover.etcd.output import find_fatal_error
+from fleetrecover.commands.symptoms import read_last_unit_exit, read_pod_stop_causes
+from fleetrecover.etcd.output import FORGOTTEN, find_fatal_error
 from fleetrecover.etcd.symptoms import (
     WINDOW,
     FlushTimes,

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from fleetrecover.cluster._disks import find_unread_absent_disk
-from fleetrecover.cluster._removed import describe_missed_removal
 from fleetrecover.cluster.authentication import has_etcd_denied_access
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.instances import own_container
@@ -18,7 +16,9 @@ from fleetrecover.cluster.members import (
     quorum,
     voting_members,
 )
+from fleetrecover.cluster.obstacles import find_unread_absent_disk
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.removed_members import describe_missed_removal
 from fleetrecover.cluster.replica import Replica, describe_database_fault
 from fleetrecover.cluster.runs import find_open_run, list_runs
 from fleetrecover.facts import NodeFacts, RunManifest, Survey

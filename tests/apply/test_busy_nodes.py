@@ -48,7 +48,7 @@ def keep_data(tmp_path: Path, *answers: Any, cut: bool = False) -> tuple[int, li
 
     applier = recovery_driver(survey, transport, "t", journal, said, sleep, lambda: now[0])  # type: ignore[arg-type]
     try:
-        assert applier.do(KEEP) == "/d.fleetrecover/r1/original"
+        assert applier.call_step_handler(KEEP) == "/d.fleetrecover/r1/original"
     finally:
         journal.close()
     return len(transport.asked), said.notes, now[0]

@@ -7,7 +7,7 @@ import pytest
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply import driver as module
-from fleetrecover.apply._dead_hosts import DeadMemberResponds, require_hosts_still_dead
+from fleetrecover.apply.unreachable_hosts import DeadMemberResponds, require_hosts_still_dead
 from fleetrecover.errors import Unreachable
 from fleetrecover.facts import Sighting
 from tests.apply.test_membership import URL, Bench, Cluster, Engine, Listed
@@ -42,7 +42,7 @@ def test_a_host_that_responds_to_the_last_look_stops_the_start(tmp_path, monkeyp
         driver.start_dead_host_probe()
         driver.clock = lambda: age
     with pytest.raises(DeadMemberResponds):
-        driver.do(Mock(spec=s.StartOriginal))
+        driver.call_step_handler(Mock(spec=s.StartOriginal))
     assert not looks
 
 

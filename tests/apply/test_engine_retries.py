@@ -31,7 +31,7 @@ def fence(tmp_path: Path, *answers: object) -> tuple[list[float], int]:
     survey = surveys.survey(surveys.node(1))
     applier = recovery_driver(survey, transport, "t", journal, Silent(), waits.append)  # type: ignore[arg-type]
     try:
-        assert applier.do(FENCE) == "etcd.kept"
+        assert applier.call_step_handler(FENCE) == "etcd.kept"
     finally:
         journal.close()
         tried = len(transport.asked)
@@ -79,7 +79,7 @@ def test_a_separate_wal_is_reunited_with_its_data_before_a_start_or_the_end_of_a
         step = LOOKS_FIRST[name] if walled else replace(LOOKS_FIRST[name], paths=RunPaths("/d.fleetrecover", "r1"))
         try:
             with pytest.raises(FleetRecoverError) as caught:
-                worker.do(step)
+                worker.call_step_handler(step)
         finally:
             journal.close()
         assert (transport.names()[0] == "reunite") is walled
@@ -91,6 +91,6 @@ def test_restoring_a_container_that_stays_stopped_skips_the_wal_check(tmp_path: 
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))
     worker = undo_driver(survey, transport, "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
-    worker.do(s.PutContainerBack(*BASE, "c" * 64, "etcd", "no", start=False))
+    worker.call_step_handler(s.PutContainerBack(*BASE, "c" * 64, "etcd", "no", start=False))
     journal.close()
     assert transport.names() == ["put-container-back"]

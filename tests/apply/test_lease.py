@@ -94,21 +94,21 @@ def test_nothing_is_prefetched_from_the_only_reachable_node(monkeypatch) -> None
     nodes = [surveys.node(1), NodeFacts(surveys.node(2).host, reachable=False)]
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
         assert [each.name for each in transport.asked] == ["take-hold", "still-held"]
-        assert not memory.reader(nodes[0].host, transport).ahead
+        assert not memory.make_reader(nodes[0].host, transport).ahead
 
 
 @pytest.mark.parametrize(("answer", "reused"), [("x", ["programs"]), (failed(1), [])])
 def test_only_the_test_of_the_programs_outlasts_the_prompt(monkeypatch, answer, reused) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, programs=answer)
     memory.mark_outdated(surveys.survey(node := surveys.node(1)))
-    assert [each.name for each in memory.reader(node.host, transport).ahead] == reused
+    assert [each.name for each in memory.make_reader(node.host, transport).ahead] == reused
 
 
 def test_a_probe_that_the_prefetch_skipped_is_not_answered_with_an_old_result(monkeypatch) -> None:
     transport, memory = surveyed_long_ago(monkeypatch, programs=["x", NOT_RUN])
     nodes = [surveys.node(1), surveys.node(2)]
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
-        assert list(memory.reader(nodes[0].host, transport).ahead) == [probes.read_machine_identity().command]
+        assert list(memory.make_reader(nodes[0].host, transport).ahead) == [probes.read_machine_identity().command]
 
 
 @pytest.mark.parametrize(
@@ -123,7 +123,7 @@ def test_the_first_node_is_read_again_without_a_usable_prefetch(monkeypatch, ans
     transport, memory = surveyed_long_ago(monkeypatch, **answers)
     nodes = [surveys.node(1), surveys.node(2)]
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), sleep=lambda _: None, cache=memory):
-        assert not memory.reader(nodes[0].host, transport).ahead
+        assert not memory.make_reader(nodes[0].host, transport).ahead
 
 
 @pytest.mark.parametrize(

@@ -31,13 +31,13 @@ def away_until(bench, moment):
 
 def test_a_read_outlasts_a_reboot_of_almost_five_minutes(bench):
     away_until(bench, 285)
-    assert bench.applier.read("etcd1", activity.read_disk_usage("/d")) == 0
+    assert bench.applier.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
 
 
 def test_a_read_gives_up_a_host_that_stays_away(bench):
     away_until(bench, 310)
     with pytest.raises(Unreachable):
-        bench.applier.read("etcd1", activity.read_disk_usage("/d"))
+        bench.applier.run_probe("etcd1", activity.read_disk_usage("/d"))
 
 
 def test_a_shorter_wait_for_etcd_outlasts_a_reboot(bench):
@@ -52,7 +52,7 @@ def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_name
     with pytest.raises(WaitTimeout, match="after 270 s") as caught:
         poll_with_progress(bench.applier, lambda: None, what="etcd", timeout=90, host="etcd1")
     assert "connect_timeout" in caught.value.hint
-    assert "--command-timeout=15.0s" in bench.applier.ctl("etcd1").members().command.script
+    assert "--command-timeout=15.0s" in bench.applier.etcdctl_for("etcd1").list_members().command.script
 
 
 def lost(host, _):
@@ -68,7 +68,7 @@ def waiting_for_etcd1(bench, *, expendable, serving):
     notes = []
     bench.applier.events = SimpleNamespace(note=notes.append)
     with pytest.raises(Unreachable):
-        bench.applier.read("etcd1", activity.read_disk_usage("/d"))
+        bench.applier.run_probe("etcd1", activity.read_disk_usage("/d"))
     return bench.now, notes
 
 
@@ -98,7 +98,7 @@ def test_hosts_that_are_lost_together_are_judged_as_a_set(bench):
     bench.applier.is_expendable = lambda host: len({host, *bench.applier.lost}) == 1
     notes = []
     bench.applier.events = SimpleNamespace(note=notes.append)
-    assert bench.applier.read("etcd1", activity.read_disk_usage("/d")) == 0
+    assert bench.applier.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
     assert notes and not any("--dead" in said or "takes no writes" in said for said in notes)
 
 
@@ -123,6 +123,6 @@ def test_no_etcd_is_started_if_a_dead_host_responds_again(bench, responds):
     bench.transport.script("etcd2", "local-addresses", answer)
     bench.applier.dead, started = ("etcd2",), []
     bench.applier.handlers = {s.StartOriginal: lambda _, step: started.append(step.node)}
-    outcome = bench.applier.step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
+    outcome = bench.applier.run_step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
     assert started == ([] if responds else ["etcd1"])
     assert ("etcd2: it was declared dead, but responds" in str(outcome.error)) is responds

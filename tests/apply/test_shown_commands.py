@@ -85,7 +85,7 @@ def test_a_step_sends_exactly_the_commands_that_it_shows(applier: Any, step: s.A
     node = Yes()
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))
-    done = applier(survey, node, "t", journal, Silent(), lambda _: None).do(step)
+    done = applier(survey, node, "t", journal, Silent(), lambda _: None).call_step_handler(step)
     journal.close()
     assert node.sent and node.sent == list(step.explain(runtime_of(survey.fleet)).commands)
     assert done == step.describe_result()

@@ -93,7 +93,7 @@ class Bench:
     def stage(self, *lanes: Sequence[s.Step], essential: Sequence[str] = ()) -> dict[str, FleetRecoverError]:
         made = s.build_stage("keep", "Keep the data", lanes, essential)
         assert made is not None
-        return self.applier.stage(made)
+        return self.applier.run_stage(made)
 
     def written(self, event: str) -> list[dict[str, Any]]:
         rows = [json.loads(line) for line in self.journal.path.read_text().splitlines()]
@@ -178,7 +178,7 @@ def test_a_steps_result_and_duration_are_journaled(bench: Bench) -> None:
         return ""
 
     bench.transport.script("etcd1", "keep-data", takes_long)
-    outcome = bench.applier.step(keep(1))
+    outcome = bench.applier.run_step(keep(1))
     assert (outcome.step, outcome.node, outcome.seconds, outcome.error) == ("KeepData", "etcd1", 2.346, None)
     assert outcome.detail == "/d.fleetrecover/r1/original"
     assert bench.applier.outcomes == [outcome]
@@ -187,7 +187,7 @@ def test_a_steps_result_and_duration_are_journaled(bench: Bench) -> None:
 
 
 def test_a_step_without_a_handler_fails_and_is_named(bench: Bench) -> None:
-    outcome = bench.applier.step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
+    outcome = bench.applier.run_step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
     assert "this step has no handler: start the stopped dependents" in str(outcome.error)
 
 
@@ -260,7 +260,7 @@ def test_a_batched_command_without_confirmed_success_is_repeated_alone(
     """And nothing is run after what failed."""
     for name, answer in answers.items():
         bench.transport.script("etcd1", name, answer)
-    assert bench.applier.do(WALLED) == "r1"
+    assert bench.applier.call_step_handler(WALLED) == "r1"
     assert bench.transport.held == held
     asked = bench.transport.names()
     assert asked.index("mark-finished") > max(n for n, name in enumerate(asked) if name == "reunite")
@@ -268,7 +268,7 @@ def test_a_batched_command_without_confirmed_success_is_repeated_alone(
 
 def test_a_connection_lost_during_a_batch_is_journaled_and_reported(bench: Bench) -> None:
     bench.transport.cut("etcd1", "mark-finished")
-    bench.applier.do(WALLED)
+    bench.applier.call_step_handler(WALLED)
     assert [(row["node"], row["name"]) for row in bench.written("unknown")] == [("etcd1", "reunite")]
     assert ["re-checking the node" in note for note in bench.seen.of("note")] == [True]
 
@@ -292,7 +292,7 @@ def test_a_probe_sent_with_the_actions_is_not_sent_again(bench: Bench) -> None:
 @pytest.mark.parametrize(("done", "tried"), [(True, 1), (False, 2)])
 def test_an_action_with_an_unknown_outcome_is_checked_before_a_retry(bench: Bench, done: bool, tried: int) -> None:
     bench.transport.cut("etcd1", "act")
-    result = bench.applier.act(keep(1), Action(Command("act", "true")), look=lambda: done)
+    result = bench.applier.run_action(keep(1), Action(Command("act", "true")), took_effect=lambda: done)
     assert result.ok
     assert bench.transport.names() == ["act"] * tried
 
@@ -301,7 +301,7 @@ def test_a_busy_node_is_reported_periodically_until_the_timeout(bench: Bench) ->
     """For as long as it may take, and no longer."""
     assert (limits.TELL_AGAIN, limits.BUSY) == (30, 3)
     bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 90 s more"))
-    assert isinstance(bench.applier.step(keep(1)).error, OutcomeUnknown)
+    assert isinstance(bench.applier.run_step(keep(1)).error, OutcomeUnknown)
     waited = [note.partition("to exit (")[2].partition(" elapsed")[0] for note in bench.seen.of("note")]
     assert waited[:3] == ["0 s", "30 s", "60 s"]
     assert bench.written("unknown")[0]["error"].endswith("(copy) is still running there after 90 s")
@@ -326,21 +326,21 @@ def test_a_busy_node_is_reported_periodically_until_the_timeout(bench: Bench) ->
 def test_a_failed_action_gives_its_reason_in_bounded_length(bench: Bench, answer: object, said: str) -> None:
     bench.transport.script("etcd1", "act", answer)
     with pytest.raises(CommandFailed) as refused:
-        bench.applier.act(keep(1), Action(Command("act", "true")))
+        bench.applier.run_action(keep(1), Action(Command("act", "true")))
     assert refused.value.reason.startswith(said)
     assert len(refused.value.reason) <= len("act: ") + 400 or "no space" in said
 
 
 def test_each_retry_of_an_upload_sends_the_entire_file(bench: Bench) -> None:
     bench.transport.script("etcd1", "put", [TIMED_OUT, failed(BUSY), Unreachable("etcd1", "refused"), b""])
-    bench.applier.push(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
+    bench.applier.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
     assert [(each.how, each.sent) for each in bench.transport.asked if each.host == "etcd1"] == [
         ("upload", b"content")
     ] * 4
     assert [row["name"] for row in bench.written("command")] == ["put"]
     bench.transport.script("etcd1", "put", [failed(69), b""])
     with pytest.raises(CommandFailed, match="not enough free space"):
-        bench.applier.push(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
+        bench.applier.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
 
 
 @pytest.mark.parametrize("again", [True, False])
@@ -349,7 +349,7 @@ def test_a_relay_between_nodes_is_retried_only_if_it_can_restart(bench: Bench, a
 
     def bring() -> int:
         read, write = Command("read", "cat"), Action(Command("write", "cat >it"))
-        return bench.applier.relay(keep(1), "etcd2", read, write, "an image", again=again)
+        return bench.applier.pipe_between_hosts(keep(1), "etcd2", read, write, "an image", retry=again)
 
     bench.transport.script("etcd2", "read", b"12345")
     assert bring() == 5

@@ -7,7 +7,8 @@ import pytest
 from fleetrecover.apply.undelete import KeyWriter, await_claims_and_list_unbound, find_vanished_and_changed_keys
 from fleetrecover.commands import history as commands
 from fleetrecover.etcd.protobuf import encode_bytes_field
-from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
+from fleetrecover.planning.undelete import Wanted, plan_undelete
+from fleetrecover.planning.undelete.planner import format_key_name
 from tests.fakes.history import Story, key_of
 
 BOUND = encode_bytes_field(1, b"Bound")
@@ -112,12 +113,12 @@ def test_a_replaced_object_that_goes_gets_its_live_version_unless_its_namespace_
         if len(waits) == 3:
             story.delete(*deleted)
 
-    writer.watch(5, sleep)
+    writer.watch_and_revert_deletions(5, sleep)
     assert story.history.value_at(key_of(TOKEN)).rpartition(b":")[2] == left
     assert bool(writer.put_back) == (left == b"live") and (sum(waits) > 5) == bool(deleted)
 
 
 def test_a_live_version_is_put_back_only_once(replaced):
     story, writer = replaced
-    writer.watch(5, lambda __: story.delete(*[TOKEN] * len(story.existing([key_of(TOKEN)]))))
+    writer.watch_and_revert_deletions(5, lambda __: story.delete(*[TOKEN] * len(story.existing([key_of(TOKEN)]))))
     assert writer.put_back and not story.existing(writer.put_back)

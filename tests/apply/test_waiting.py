@@ -129,13 +129,13 @@ def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
 @pytest.mark.parametrize("ill", ["data-dir", "remove-container", "run etcd-join"])
 def test_a_container_is_created_in_one_batch_and_retried_after_a_failure(bench: Bench, ill: str) -> None:
     names = ("data-dir", "remove-container", "run etcd-join")
-    bench.applier.do(JOIN)
+    bench.applier.call_step_handler(JOIN)
     assert names in bench.transport.held
     bench.transport.asked.clear()
     bench.cluster.engines["etcd2"].containers.clear()
     good = bench.cluster.answers("etcd2", **{"run etcd-join": bench.joins})[ill]
     bench.transport.script("etcd2", ill, [failed(1, "it is busy"), good])
-    bench.applier.do(JOIN)
+    bench.applier.call_step_handler(JOIN)
     tried = names[: names.index(ill) + 1]
     assert bench.names("etcd2") == [*tried, *names]
 
@@ -147,7 +147,7 @@ def test_a_container_created_before_a_lost_connection_is_not_created_twice(bench
 
     bench.transport.script("etcd1", "run etcd", runs)
     bench.transport.cut("etcd1", "run etcd")
-    bench.applier.do(s.StartRebuilt(*BASE, SPEC, "etcd", "always", "why"))
+    bench.applier.call_step_handler(s.StartRebuilt(*BASE, SPEC, "etcd", "always", "why"))
     assert bench.names().count("run etcd") == 1
 
 
@@ -156,7 +156,7 @@ def test_an_unsupported_container_definition_fails_with_the_nodes_name(bench: Be
     with pytest.raises(
         Unsupported, match="etcd1: etcd has environment variables with several lines or invalid names: NOTE"
     ):
-        bench.applier.do(s.StartRebuilt(*BASE, spec, "etcd", "always", "why"))
+        bench.applier.call_step_handler(s.StartRebuilt(*BASE, spec, "etcd", "always", "why"))
 
 
 # --- the member list ---
@@ -168,7 +168,7 @@ def test_members_are_read_from_the_leaders_wal_if_a_new_voter_cost_the_quorum(be
     data = replace(surveys.node(1).data, real="/d")  # type: ignore[type-var]
     bench.applier.survey = surveys.survey(surveys.node(1, data=data, containers=(OWN[1],)), surveys.node(2))
     bench.transport.script("etcd1", "member-list", failed(1, "context deadline exceeded"))
-    bench.applier.do(replace(JOIN, peer_urls=("http://7:2380",)))
+    bench.applier.call_step_handler(replace(JOIN, peer_urls=("http://7:2380",)))
     run = next(asked.command.script for asked in bench.transport.asked if asked.name == "run etcd-join")
     assert "--initial-cluster=etcd-n2=http://7:2380,n=http://1:2380" in run
     bench.applier.survey = surveys.survey(surveys.node(1, data=None, containers=(OWN[1],)), surveys.node(2))
@@ -178,7 +178,7 @@ def test_members_are_read_from_the_leaders_wal_if_a_new_voter_cost_the_quorum(be
 
 def test_a_membership_change_checks_the_lock_of_the_node_that_runs_it(bench: Bench) -> None:
     """Its data directory may be another one than that of the node that the change is for."""
-    bench.applier.do(REMOVE)
+    bench.applier.call_step_handler(REMOVE)
     [remove] = [asked.command.script for asked in bench.transport.asked if asked.name == "member-remove"]
     assert "/var/lib/etcd.fleetrecover/hold/token" in remove
     assert PATHS.lock_dir not in remove
@@ -203,7 +203,7 @@ def test_a_membership_change_with_an_unknown_outcome_is_checked_before_a_retry(
 ) -> None:
     good = bench.cluster.answers("etcd1")["member-remove"]
     bench.transport.script("etcd1", "member-remove", [*answers, good])
-    assert bench.applier.do(REMOVE) == "n2 (7)"
+    assert bench.applier.call_step_handler(REMOVE) == "n2 (7)"
     assert bench.names().count("member-remove") == len(answers) + 1
     assert bench.names().count("member-list") == 1 + looks
 
@@ -214,7 +214,7 @@ def test_a_membership_change_that_was_applied_despite_an_error_is_not_retried(be
         return HEARD
 
     bench.transport.script("etcd1", "member-remove", made)
-    assert bench.applier.do(REMOVE) == "n2 (7)"
+    assert bench.applier.call_step_handler(REMOVE) == "n2 (7)"
     assert bench.names().count("member-remove") == 1
 
 
@@ -225,7 +225,7 @@ def test_a_repeatedly_refused_membership_change_reports_its_retries(bench: Bench
 
     bench.transport.script("etcd1", "member-remove", refuses)
     with pytest.raises(CommandFailed, match="unhealthy cluster"):
-        bench.applier.do(REMOVE)
+        bench.applier.call_step_handler(REMOVE)
     told = "retrying (32 s elapsed, timeout 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
     assert notes(bench)[0] == told
     assert [note.split()[1] for note in notes(bench)] == ["(32", "(64"]
@@ -237,13 +237,13 @@ def test_a_repeatedly_refused_membership_change_reports_its_retries(bench: Bench
 def test_querying_a_node_without_etcd_is_an_error(bench: Bench) -> None:
     bench.applier.survey = surveys.survey(surveys.node(1, containers=()))
     with pytest.raises(FleetRecoverError, match="etcd1: cannot work out how to query its etcd"):
-        bench.applier.do(START)
+        bench.applier.call_step_handler(START)
 
 
 def test_the_instance_that_an_interrupted_run_created_can_be_asked(bench: Bench) -> None:
     created = surveys.container(labels={RUN_LABEL: "r1", ROLE_LABEL: Role.MEMBER}, endpoint="https://10.0.0.1:2379")
     bench.applier.survey = surveys.survey(surveys.node(1, containers=(created,)))
-    assert "https://10.0.0.1:2379" in bench.applier.ctl("etcd1").status().command.script
+    assert "https://10.0.0.1:2379" in bench.applier.etcdctl_for("etcd1").query_status().command.script
 
 
 FATAL, PANIC = '{"level":"fatal","msg":"no data"}', "panic: runtime error"
@@ -320,14 +320,14 @@ def down(bench: Bench, status: str, *, crashing: bool) -> None:
 def test_a_crash_loop_ends_the_wait(bench: Bench, step: s.Step) -> None:
     down(bench, "restarting", crashing=True)
     with pytest.raises(WaitTimeout, match=f"(keeps exiting|stay up for a quorum).*(\n.*)?is restarting.*{PANIC}"):
-        bench.applier.do(step)
+        bench.applier.call_step_handler(step)
     assert bench.now < limits.CRASHED
 
 
 def test_an_old_panic_does_not_end_the_wait_for_a_pod_that_is_about_to_start(bench: Bench) -> None:
     down(bench, "restarting", crashing=False)
     with pytest.raises(WaitTimeout, match="timed out after 90 s"):
-        bench.applier.do(START)
+        bench.applier.call_step_handler(START)
 
 
 def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
@@ -335,7 +335,7 @@ def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
     bench.cluster.engines["etcd2"].containers["etcd"] = ("exited", "r1", "j")
     bench.cluster.told["etcd2"] = PANIC
     with pytest.raises(WaitTimeout, match=f"etcd2: etcd keeps exiting: .*{PANIC}"):
-        bench.applier.do(PROMOTE)
+        bench.applier.call_step_handler(PROMOTE)
     assert bench.now < limits.CRASHED + 1
 
 
@@ -353,10 +353,10 @@ def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: st
     step = REMOVE if verb == "remove" else replace(ADD, peer_urls=(third,))
     if second != "voter":
         with pytest.raises(CommandFailed, match="unhealthy cluster"):
-            bench.applier.do(step)
+            bench.applier.call_step_handler(step)
         assert f"member-{verb}" not in bench.names("etcd2")
         return
-    bench.applier.do(step)
+    bench.applier.call_step_handler(step)
     assert [member.id for member in bench.cluster.members] == ([1, 2] if verb == "remove" else [1, 2, 7])
     assert limits.NEXT_VOTER <= bench.now < limits.NEXT_VOTER + 1
     assert 'etcd1 keeps answering "unhealthy cluster"; asking etcd2 instead' in notes(bench)
@@ -367,7 +367,7 @@ def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: st
 
 def test_an_election_is_triggered_on_a_survivor_that_starts_alone(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", election.CALLED.encode())
-    bench.applier.do(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
+    bench.applier.call_step_handler(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
     assert bench.names().index("start") < bench.names().index("call-election") < bench.names().index("endpoint-health")
 
 
@@ -378,7 +378,10 @@ def test_health_queries_run_directly_in_the_sessions_shell(bench: Bench) -> None
 
 def test_a_triggered_election_is_mentioned_in_the_result(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
-    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected (election triggered)"
+    assert (
+        bench.applier.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER))
+        == "leader elected (election triggered)"
+    )
     assert notes(bench) == []
 
 
@@ -392,5 +395,5 @@ def test_a_triggered_election_is_mentioned_in_the_result(bench: Bench) -> None:
 )
 def test_a_failed_election_trigger_falls_back_to_the_election_timeout(bench: Bench, answer: Any, why: str) -> None:
     bench.transport.script("etcd1", "call-election", answer)
-    assert bench.applier.do(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
+    assert bench.applier.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
     assert notes(bench) == [f"etcd1: could not trigger an election ({why}); waiting for the election timeout"]

@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-import fleetrecover.flows.observe
-import fleetrecover.flows.undelete
+import fleetrecover.flows.recovery.observe
+import fleetrecover.flows.undelete.flow
 from fleetrecover.errors import Refused
 from fleetrecover.model import Command
 from tests.cli.builders import CONFIRM, LOGIN, flat, type_on_terminal
@@ -40,7 +40,7 @@ def type_with_authentication(survey, line, password, directory, *, certificate="
     def take_survey(fleet, *_, **__):
         return replace(survey, fleet=fleet) if fleet.etcd.user or certificate else denying(survey)
 
-    patches = [(fleetrecover.flows.observe, "take_survey", take_survey)]
+    patches = [(fleetrecover.flows.recovery.observe, "take_survey", take_survey)]
     return type_on_terminal(Situation(survey), line, {PASSWORD: password}, directory, patches=patches, **options)
 
 
@@ -80,7 +80,7 @@ def test_any_command_that_is_refused_after_a_denial_starts_over_as_root(error, a
         "undelete --namespace shop",
         {PASSWORD: "s3cret-word\n"},
         tmp_path,
-        patches=[(fleetrecover.flows.undelete, "undelete_keys", undelete)],
+        patches=[(fleetrecover.flows.undelete.flow, "undelete_keys", undelete)],
         hosts={"n1": {"read": failed(1, error)}},
     )
     assert (done.code, done.asked, "refused as root" in flat(done)) == (20, asked, bool(asked))

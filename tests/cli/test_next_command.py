@@ -5,16 +5,16 @@ from dataclasses import replace
 import pytest
 
 import fleetrecover.cli.next_command
-import fleetrecover.flows._lost_writes
 import fleetrecover.flows.losses
-import fleetrecover.flows.undelete
+import fleetrecover.flows.lost_writes
+import fleetrecover.flows.undelete.flow
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Problem
 from fleetrecover.language.message import join_paragraphs
-from fleetrecover.planning._lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.planning.undelete import UndeletePlan
+from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from tests.cli.builders import CONFIRM, DEAD, LOGIN, flat, type_on_terminal
@@ -69,7 +69,7 @@ def returned():
 
 
 def listing(lost_writes):
-    modules = (fleetrecover.flows._lost_writes, fleetrecover.flows.losses)
+    modules = (fleetrecover.flows.lost_writes, fleetrecover.flows.losses)
     return [(module, "read_lost_writes_on_hosts", lambda *_: lost_writes) for module in modules]
 
 
@@ -189,7 +189,7 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
 
     def undelete(env, options):
         assert options.snapshot == "n3:/k/original"
-        report = fleetrecover.flows.undelete.UndeleteReport(UndeletePlan(7, (), 0), "revision 7", "n3", "nothing")
+        report = fleetrecover.flows.undelete.flow.UndeleteReport(UndeletePlan(7, (), 0), "revision 7", "n3", "nothing")
         env.confirm(report)
         if refuses:
             raise Refused("the backup is gone")
@@ -197,7 +197,7 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
 
     patches = [
         (fleetrecover.cli.next_command, "recover", lambda *_: repair),
-        (fleetrecover.flows.undelete, "undelete_keys", undelete),
+        (fleetrecover.flows.undelete.flow, "undelete_keys", undelete),
     ]
     done = type_on_terminal(returned(), "recover", {CONFIRM: answer}, tmp_path, patches=patches)
     end = done.text.partition("to continue:")[2]

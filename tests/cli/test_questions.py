@@ -7,7 +7,7 @@ from functools import partial
 
 import pytest
 
-from fleetrecover.cli._questions import ask_until_valid_answer, describe_wrong_cluster_name, describe_wrong_host_list
+from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name, describe_wrong_host_list
 from fleetrecover.model import Host
 
 SILENT = [Host("node2", "10.0.0.12"), Host("node3", "10.0.0.13", etcd_address="192.168.0.13")]

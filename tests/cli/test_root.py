@@ -256,7 +256,7 @@ def test_clean_finished_shows_the_loss_of_each_run_that_one_accept_loss_covers(m
             return BackupLead()
         return BackupLead(40, where="discarded on n2") if run == "r9" else BackupLead(10**12, where="withdrawn on n1")
 
-    monkeypatch.setattr("fleetrecover.planning.clean.compare_backups_with_cluster", lead)
+    monkeypatch.setattr("fleetrecover.planning.undo.clean.compare_backups_with_cluster", lead)
     for options, code in (((), 20), (("--accept-loss", str(10**12)), 0)):
         said = say(Situation(replace(survey, nodes=tuple(nodes))), ["clean", "--finished", "--dry-run", *options])
         screen = " ".join(said.text.split())

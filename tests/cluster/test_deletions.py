@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.cluster.deletions import list_deletions
+from fleetrecover.kubernetes.deletions import list_deletions
 from tests.fakes.history import COMPLETE, TTL, WIDGETS, Story, key_of
 
 
@@ -71,7 +71,7 @@ def test_a_time_maps_to_the_last_revision_before_it_even_with_a_fast_clock():
     story.put("/a", b"")
     story.tick(130)  # a node whose clock is ahead
     story.tick(104)
-    assert [story.clock.before(moment) for moment in (100, 101, 110)] == [None, first, first]
+    assert [story.clock.last_revision_before(moment) for moment in (100, 101, 110)] == [None, first, first]
     assert story.clock.time_of_revision(first + 1) == 100
 
 
@@ -97,7 +97,7 @@ def test_a_prune_is_one_row_across_namespaces_and_a_slow_tick_of_the_clock():
         story.delete(name)
     assert rows(story) == [keys("configmaps/ci/lock"), keys(*pruned)]
     assert listed(story, "mail") == [(f"--deletion {before}", 3)]
-    assert story.clock.before(story.clock.whole_second_for_revision(before)) == before
+    assert story.clock.last_revision_before(story.clock.whole_second_for_revision(before)) == before
 
 
 def test_a_deleted_crd_groups_its_resources_and_their_dependents_however_late():

@@ -542,7 +542,7 @@ def test_a_longer_log_does_not_put_a_side_ahead_of_one_with_v2_keys():
 
     wiped, old = side(2, 151, 2000.0, V2Left(written=151)), side(1, 61, 1000.0, V2Left(kept=True))
     assert best_history([wiped, old]) is None
-    assert "v2 keys (not compared)" in old.told()
+    assert "v2 keys (not compared)" in old.describe()
     advice = conflict_advice(survey(*old.nodes, *wiped.nodes), [wiped, old])
     assert advice.index("from etcd1") < advice.index("from etcd2") and "(ahead)" not in advice
     health_checks = side(1, 61, 1000.0, V2Left(asked=61))

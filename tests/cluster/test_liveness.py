@@ -2,7 +2,7 @@
 
 import pytest
 
-from fleetrecover.cluster._liveness import Contact, is_member_alive
+from fleetrecover.cluster.declared_dead import Contact, is_member_alive
 from fleetrecover.facts import Sighting
 
 

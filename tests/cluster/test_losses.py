@@ -1,9 +1,10 @@
 """Keys as Kubernetes objects, and their summary."""
 
 import pytest
+from fleetrecover.cluster.losses import OTHER, Effect, Losses
 
 from fleetrecover import bounds
-from fleetrecover.cluster.losses import OTHER, Effect, Losses, classify_key, summarize_losses
+from fleetrecover.kubernetes.losses import classify_key, summarize_losses
 from fleetrecover.report.losses import loss_rows_for_prompt
 
 

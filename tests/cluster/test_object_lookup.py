@@ -3,10 +3,10 @@
 import json
 
 import pytest
-
-from fleetrecover.cluster.object_lookup import find_object_key, list_object_versions
 from fleetrecover.cluster.objects import ObjectName
+
 from fleetrecover.errors import Refused, UsageError
+from fleetrecover.kubernetes.object_lookup import find_object_key, list_object_versions
 from tests.fakes.history import WIDGETS, Story, key_of
 
 

@@ -37,8 +37,8 @@ def test_exhausted_retries_return_the_last_error_and_exit_code(tmp_path: Path) -
 
 def test_only_transient_errors_are_retried(tmp_path: Path) -> None:
     script = f'[ "$n" = 2 ] || {{ echo "Error: {REFUSED[0]}" >&2; exit 1; }}; echo "Error: no such member" >&2; exit 1'
-    assert run(tmp_path, script, passing=REFUSED) == (1, "", "Error: no such member\n", 2)
+    assert run(tmp_path, script, transient_errors=REFUSED) == (1, "", "Error: no such member\n", 2)
 
 
 def test_an_alarm_is_not_retried(tmp_path: Path) -> None:
-    assert run(tmp_path, f"echo 'unhealthy: {ALARMED}: NOSPACE' >&2; exit 1", unless=ALARMED)[3] == 1
+    assert run(tmp_path, f"echo 'unhealthy: {ALARMED}: NOSPACE' >&2; exit 1", final_error=ALARMED)[3] == 1

@@ -59,10 +59,10 @@ def test_a_site_names_the_instances_and_paths_of_reachable_nodes():
 
 def test_a_new_run_is_recorded_with_its_survivor(lost):
     n1 = lost.survey.node("n1")
-    assert lost.rebuilds_cluster and lost.open_run is None and not lost.adopted(n1) and not lost.dead(n1)
+    assert lost.resets and lost.open_run is None and not lost.adopted(n1) and not lost.dead(n1)
     [step] = lost.open(n1, "n1")
     assert step.pin == lost.pin("n1") and (step.pin.survivor, step.pin.kind) == ("n1", "reset")
-    opening = s.build_stage("open", "", [[step]])
+    opening = s.stage("open", "", [[step]])
     assert lost.to_close(n1, [opening]) and not lost.to_close(n1, [])
     assert names(lost.around_units([opening])) == ["open"]
     assert lost.close_stale(n1) == []
@@ -74,7 +74,7 @@ def test_fencing_stops_etcd_and_the_rolling_snapshots(lost):
     assert [node.name for node in lost.to_fence()] == ["n1", "n2", "n3"]
     assert kinds(lost.fence(n1)) == [s.Fence]
     assert kinds(lost.rolling(n1) + lost.rolling_again(n1)) == [s.StopNeighbours, s.StartNeighbours]
-    assert lost.quarantines(n1) == (PATHS.isolated_container_name("etcd"),) and lost.leftover(n1) == ()
+    assert lost.quarantines(n1) == (PATHS.quarantine_name("etcd"),) and lost.leftover(n1) == ()
 
 
 def test_a_runs_joiner_is_a_leftover_to_the_next_run():
@@ -135,9 +135,7 @@ def test_hosts_that_cannot_join_are_left_out_with_the_reason():
 
 def test_a_joiner_is_prepared_added_as_a_learner_and_handed_over(lost):
     n1, n2, n3 = lost.survey.nodes
-    assert s.KeepData in kinds(lost.prepare_warning_and_binaries(n1, n1)) and s.KeepData not in kinds(
-        lost.prepare_warning_and_binaries(n1, n1, seated=True)
-    )
+    assert s.KeepData in kinds(lost.prepare(n1, n1)) and s.KeepData not in kinds(lost.prepare(n1, n1, seated=True))
     spec, replaced = lost.join_spec(n2, n1)
     assert replaced == () and lost.member_of(n2, spec)[1] == (f"https://{address(2)}:2380",)
     assert lost.etcd_address(n2) == address(2) and DATA in lost.made_anew(n2)
@@ -169,7 +167,7 @@ def test_members_that_have_their_data_are_started():
 
 
 def test_a_repair_replaces_the_member_without_data(serving):
-    stages, joins = serving.replan_and_repair(None)
+    stages, joins = serving.repair(None)
     assert names(stages) == ["open", "prepare", f"remove-{seat_of(serving, 'n3').label}", "join-n3"]
     assert joins == ["n3"] and not serving.names_only
 
@@ -179,7 +177,7 @@ def test_a_repair_of_a_name_alone_sets_names_only():
     fleet.node("n2").container = replace(fleet.node("n2").container, name="etcd-old")
     maker = maker_of(fleet.survey())
     assert kinds(maker.name_back(maker.survey.node("n2"))) == [s.GiveNameBack]
-    maker.replan_and_repair(None)
+    maker.repair(None)
     assert maker.names_only
 
 

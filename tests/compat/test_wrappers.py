@@ -142,10 +142,10 @@ def answer(bench, answers):
 
 @pytest.mark.parametrize("name", [("apply", "Applier"), ("snapshots.restore", "RestoreApplier")])
 def test_the_type_of_an_appliers_tenth_argument_tells_the_releases_apart(bench, name):
-    outcomes, clients, lock, heritage = [], {}, threading.Lock(), bench.applier.seed_source
+    outcomes, clients, lock, heritage = [], {}, threading.Lock(), bench.applier.heritage
     old = released(*name)(*arguments(bench), outcomes, {}, clients, lock)
     assert old.outcomes is outcomes and old.clients is clients and old._lock is lock
-    assert released(*name)(*arguments(bench), [], {}, heritage).seed_source is heritage
+    assert released(*name)(*arguments(bench), [], {}, heritage).heritage is heritage
 
 
 def test_an_applier_describes_containers(bench, applier):
@@ -180,7 +180,7 @@ def test_an_applier_reunites_a_separate_wal_directory(bench, applier):
     answer(bench, {"*": b""})
     step = replace(START, paths=replace(PATHS, wal="/wal"))
     applier.together(step)
-    assert bench.names() == [action.command.name for action in s.reunite_wal_actions(step, applier.rt("etcd1"))] != []
+    assert bench.names() == [action.command.name for action in s.together(step, applier.rt("etcd1"))] != []
 
 
 def test_an_applier_waits_for_health_for_the_given_timeout(bench, applier):
@@ -194,7 +194,7 @@ def test_an_applier_waits_for_health_for_the_given_timeout(bench, applier):
 
 
 def test_an_applier_calls_an_election(bench, applier):
-    answer(bench, {election.trigger_election(MEMBER).command.name: [election.CALLED, "no peers"]})
+    answer(bench, {election.call(MEMBER).command.name: [election.CALLED, "no peers"]})
     assert [applier.call_election(START, MEMBER) for _ in range(2)] == [True, False]
 
 

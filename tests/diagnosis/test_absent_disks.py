@@ -5,13 +5,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster._disks import can_ignore_absent_mount
+from fleetrecover.cluster.obstacles import can_ignore_absent_mount
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.facts import AbsentDisk, RunDir, RunManifest
-from fleetrecover.flows.observe import reconcile_with_earlier_runs
+from fleetrecover.flows.recovery.observe import reconcile_with_earlier_runs
 from fleetrecover.planning.conclusion import diagnose_and_verify
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.survivor.choice import ProofKind

@@ -7,6 +7,7 @@ from dataclasses import asdict, replace
 from typing import Any, cast
 
 import pytest
+from fleetrecover.flows.observe import RecoverEnvironment
 
 from fleetrecover.cluster.declared_dead import dead_argument_for, resolve_dead_arguments
 from fleetrecover.cluster.members import ClusterMember, live_members
@@ -19,8 +20,8 @@ from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_res
 from fleetrecover.diagnosis.verification import expect_hosts_as_members
 from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, recover as flow, salvage
-from fleetrecover.flows.observe import RecoverEnvironment
+from fleetrecover.flows import salvage
+from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.planning.conclusion import conclude_from_diagnosis, diagnose_and_verify
 from fleetrecover.planning.ending import declare_dead_advice
 from fleetrecover.steps import RemoveMember

@@ -10,7 +10,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import NodeFacts
-from fleetrecover.planning.agreement import require_survivor_caught_up
+from fleetrecover.planning.recovery.agreement import require_survivor_caught_up
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survivor.choice import ProofKind
 from tests.diagnosis.builders import unreachable_node

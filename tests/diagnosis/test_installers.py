@@ -6,17 +6,17 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.instances import derive_member_definition
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis._installers import etcd_only_advice, rke_rebuild_findings
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.installers import etcd_only_advice, rke_rebuild_findings
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Certificate, FileFault, Launcher, PodSetup
 from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -48,7 +48,7 @@ def of_kubeadm(*nodes):
 
 
 def last_screen(seen, unable=()):
-    missing = [each.name for each in seen.nodes if not each.healthy]
+    missing = [each.name for each in seen.nodes if not each.is_healthy]
     return missing_hosts_advice(seen, seen, missing=missing, unable=dict.fromkeys(unable, "why"), second_cluster=())
 
 

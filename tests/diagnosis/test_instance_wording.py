@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_res
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.model import EtcdSettings
-from fleetrecover.planning.undo import describe_undo_leftovers
+from fleetrecover.planning.undo.planner import describe_undo_leftovers
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 

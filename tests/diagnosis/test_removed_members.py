@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.symptoms import Symptoms
 from fleetrecover.facts import LastWrite, RunDir
-from fleetrecover.flows._journaled import read_removals_from_journals
+from fleetrecover.flows.recovery.observe import read_removals_from_journals
 from fleetrecover.planning.plan import RevisionAction
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.data_loss import describe_data_loss

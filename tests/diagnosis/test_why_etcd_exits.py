@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.histories import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.cluster.options import RecoverOptions, Remedy
-from fleetrecover.cluster.wiped import is_database_ahead_of_cluster, may_have_started_empty
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.etcd.membership import Member

@@ -11,7 +11,7 @@ from fleetrecover.cli import root
 from fleetrecover.commands.probes import parse_proof
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.remote import _connecting, open_transport
+from fleetrecover.remote import carrier, open_transport
 from fleetrecover.survey.verify import expect_all_hosts_as_members, verify_cluster
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -54,13 +54,13 @@ def test_recover_from_connects_to_the_peers_before_it_reads_the_wal_and_reads_th
     lab, _ = fleet(3, "3.4.23")
     lab.client().fill("/bulk/", 4000, 10_000)
     _, survivor = lose_most(lab)
-    events, connect, finish = [], _connecting.connect_to, Bookmark._fetch_and_read_log
+    events, connect, finish = [], carrier.connect_to, Bookmark._fetch_and_read_log
 
     def read(bookmark, reader, needed, fetch):
         events.append("rest of the WAL" if reader.names else "whole WAL")
         return finish(bookmark, reader, needed, fetch)
 
-    monkeypatch.setattr(_connecting, "connect_to", lambda target: events.append("connect") or connect(target))
+    monkeypatch.setattr(carrier, "connect_to", lambda target: events.append("connect") or connect(target))
     monkeypatch.setattr(Bookmark, "_fetch_and_read_log", read)
     monkeypatch.setattr(limits, "FRESH", 600)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))

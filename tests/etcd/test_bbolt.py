@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 import pytest
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import _pages, bbolt, snapshot
-from fleetrecover.etcd._writes import count_existing_keys
+from fleetrecover.etcd import bbolt, pages as _pages, snapshot
+from fleetrecover.etcd.stored_keys import count_existing_keys
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision, varint_field
 
 

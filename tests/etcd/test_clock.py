@@ -35,14 +35,14 @@ def clock(found):
 def test_one_wrong_clock_is_outvoted_and_named(holders, seconds):
     found = renewals(holders.split(), "a", seconds)
     for moment in (START + 20, START + 700, START + 1199):
-        assert moment - 6 <= clock(found).before(moment) < moment
+        assert moment - 6 <= clock(found).last_revision_before(moment) < moment
         assert moment - 6 <= clock(found).time_of_revision(moment) <= moment
     assert find_worst_clock_skew(found)[seconds < 0].writer == "a"
 
 
 @pytest.mark.parametrize("seconds", [600, -600])
 def test_between_two_clocks_a_time_never_means_a_later_revision(seconds):
-    assert clock(renewals(["a", "b"], "a", seconds)).before(START + 700) < START + 700
+    assert clock(renewals(["a", "b"], "a", seconds)).last_revision_before(START + 700) < START + 700
 
 
 def test_clocks_that_agree_all_count():

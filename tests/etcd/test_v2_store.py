@@ -3,8 +3,8 @@
 import json
 
 from fleetrecover.etcd import protobuf
-from fleetrecover.etcd._v2_store import apply_v2_writes, parse_v2_keys_in_snap
 from fleetrecover.etcd.crc import crc32c
+from fleetrecover.etcd.v2_store import apply_v2_writes, parse_v2_keys_in_snap
 from tests.etcd.writers import WalWriter, bytes_field, put, snap, varint_field
 
 

@@ -256,7 +256,7 @@ def test_v2_data_that_stops_a_newer_etcd_is_detected(
 ) -> None:
     """3.6 on what is a client's, or lies in the snapshot itself; 3.7 on every request."""
     log = read_log(WalWriter().open().snapshot(2, 5).entries(2, 6, 6).state(2, 1, 5).done(), [snap(2, 5)])
-    assert replace(log, v2=V2Left(last, asked, kept)).stops(version) is stops
+    assert replace(log, v2=V2Left(last, asked, kept)).v2_data_blocks_start(version) is stops
 
 
 def test_membership_is_given_at_the_commit_index_and_at_the_last_entry() -> None:
@@ -309,7 +309,7 @@ def test_update_changes_the_peer_url(more: dict[str, bool]) -> None:
     """And nothing else: only who is added can be promoted by it."""
     change = conf_change(2, 3, {"peerURLs": ["http://new:2380"], **more})
     log = read_log(cluster().change(2, 4, change).state(2, 1, 4).done())
-    member = log.configuration.member(3)
+    member = log.configuration.member_by_id(3)
     assert member is not None
     assert member.peer_urls == ("http://new:2380",)
     assert member.name == "n3"

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.facts import Role
-from fleetrecover.planning import undo as u
+from fleetrecover.planning.undo import planner as u
 from tests.fakes.nodes import Effect, FakeFleet, Node
 from tests.fakes.recovery import RUN, finish
 

@@ -11,14 +11,15 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fleetrecover.flows.observe import RecoverEnvironment
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
-from fleetrecover.flows import _leave_out, observe, recover_run, session, single_step
-from fleetrecover.flows.observe import RecoverEnvironment
+from fleetrecover.flows import leave_out, session
+from fleetrecover.flows.recovery import observe, run as recover_run, single_step
 from fleetrecover.model import Command, Fleet, Host, Result, SshSettings
 from fleetrecover.records.results import StepResult
 from tests.etcd.writers import WalWriter, conf_change, etcd_db, put
@@ -142,7 +143,7 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
         made = Scenario(list(surveys))
         monkeypatch.setattr(recover_run, "take_survey", made.take)
         monkeypatch.setattr(observe, "take_survey", made.take)
-        monkeypatch.setattr(_leave_out, "take_survey", made.take)
+        monkeypatch.setattr(leave_out, "take_survey", made.take)
         monkeypatch.setattr(observe, "collect_snapshot_advice", lambda _, __, diagnosis: diagnosis)
         hold = SimpleNamespace(token="t", is_uncontended=True)
         monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(hold))

@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 import pytest
+from fleetrecover.flows.recover import recover
+from fleetrecover.flows.recover_run import RecoveryRun
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.errors import Refused, StoppedPartWay
-from fleetrecover.flows.recover import recover
-from fleetrecover.flows.recover_run import RecoveryRun
-from fleetrecover.flows.single_step import run_task_steps
+from fleetrecover.flows.recovery.single_step import run_task_steps
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.saved_plan import format_plan_file, read_plan

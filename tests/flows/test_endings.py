@@ -6,15 +6,17 @@ from functools import cache
 from types import SimpleNamespace
 
 import pytest
+from fleetrecover.flows.recover import recover
+from fleetrecover.flows.recover_run import RecoveryRun
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.units import MADE_ANEW
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
-from fleetrecover.flows import recover as recover_flow, restore, restore_run, session
-from fleetrecover.flows.recover import recover
-from fleetrecover.flows.recover_run import RecoveryRun
-from fleetrecover.flows.undo import delete_run_backups, undo_run
+from fleetrecover.flows import session
+from fleetrecover.flows.recovery import flow as recover_flow
+from fleetrecover.flows.restore import flow as restore, run as restore_run
+from fleetrecover.flows.undo.flow import delete_run_backups, undo_run
 from fleetrecover.steps.labels import list_step_classes
 from tests.planning.builders import plan_restore, with_node
 from tests.worlds.builders import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture
@@ -122,7 +124,7 @@ def test_a_step_that_fails_ends_with_the_writable_members_and_a_step_to_take_fir
     fail_once(monkeypatch, kind, lambda step: blown(step, hint))
     error = ending_of(world, command)
 
-    writable = len(world.survey().healthy)
+    writable = len(world.survey().healthy_nodes)
     counted = re.search(r"is available: (\d) member", error.message)
     assert error.code == 21
     assert "the fuse has blown" in error.message
@@ -186,7 +188,7 @@ def test_a_container_that_a_unit_has_just_made_is_fenced_by_the_same_run(lost, m
     world, command = recovery(wiped, *lost)
     fail_once(monkeypatch, s.Fence, lambda step: blown(step, exit_code=MADE_ANEW))
     assert command(world).exit_code == 0
-    assert len(world.survey().healthy) == 3
+    assert len(world.survey().healthy_nodes) == 3
 
 
 PANIC = "tocommit(9) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?"
@@ -215,7 +217,7 @@ def test_a_member_that_crashes_at_its_start_is_replaced_after_a_prompt_only_if_i
     world = with_stopped_member()
     fail_once(monkeypatch, s.StartOriginal, crash)
     assert [plan.joins for plan in say(world, "recover").plans] == joins
-    assert world.survey().node("n3").healthy is (error == PANIC)
+    assert world.survey().node("n3").is_healthy is (error == PANIC)
 
 
 def test_a_host_that_serves_in_the_open_runs_container_is_not_said_to_have_none(monkeypatch):

@@ -4,17 +4,17 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
+from fleetrecover.flows.recover import recover
+from fleetrecover.planning.fingerprint import fingerprint
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
 from fleetrecover.facts import Sighting
-from fleetrecover.flows import undo
-from fleetrecover.flows.observe import survey_and_plan
-from fleetrecover.flows.recover import recover
-from fleetrecover.planning._failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
+from fleetrecover.flows.recovery.observe import survey_and_plan
+from fleetrecover.flows.undo import flow as undo
 from fleetrecover.planning.ending import FinalState, describe_stopped_run
-from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import build_consequence_rows
@@ -141,7 +141,7 @@ def test_the_rebuild_is_undone_alone_once_the_first_run_has_been_cleaned(rebuilt
 def test_a_refusal_of_the_first_run_comes_before_its_rebuild_is_undone(rebuilt, monkeypatch):
     world, __, first, second = rebuilt
     monkeypatch.setattr(
-        "fleetrecover.planning.undo.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {}
+        "fleetrecover.planning.undo.planner.describe_last_copy_risk", lambda _survey, run: HIDES if run == first else {}
     )
     assert say(world, "undo", run=LAST).code == 20
     assert available(world) == {1, 3} and not world.host("n1").kept[second].undone
@@ -151,10 +151,10 @@ def test_undo_last_finishes_an_undo_that_stopped_between_the_two_runs(rebuilt, m
     world, original, first, second = rebuilt
 
     def left_behind(survey, run):
-        return HIDES if run == first and not survey.healthy and world.host("n1").kept[second].undone else {}
+        return HIDES if run == first and not survey.healthy_nodes and world.host("n1").kept[second].undone else {}
 
     with monkeypatch.context() as patch:
-        patch.setattr("fleetrecover.planning.undo.describe_last_copy_risk", left_behind)
+        patch.setattr("fleetrecover.planning.undo.planner.describe_last_copy_risk", left_behind)
         assert say(world, "undo", run=LAST).code == 21
     assert say(world, "undo", run=LAST).code == 0
     assert world.host("n1").disk.writes == original and len(world.host("n1").disk.roster().voters) == 3

@@ -12,7 +12,7 @@ from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup, RunDir
 from fleetrecover.flows import last_checks
-from fleetrecover.flows._rke_sources import find_state_with_trusted_ca, write_state_zip
+from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.lab import pki
 from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
 from fleetrecover.snapshots.archive import Attachments

@@ -9,11 +9,11 @@ import pytest
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.etcd import bbolt, snapshot, wal
-from fleetrecover.etcd._leases import LeasedKeys
-from fleetrecover.flows import _locks
-from fleetrecover.flows._locks import collect_survivor_leased_keys, read_leased_keys_from_file
+from fleetrecover.etcd.leases import LeasedKeys
+from fleetrecover.flows import leased_keys
+from fleetrecover.flows.leased_keys import collect_survivor_leased_keys, read_leased_keys_from_file
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
-from fleetrecover.report._locks import leased_key_warning_rows
+from fleetrecover.report.losses import leased_key_warning_rows
 from tests.etcd.writers import DbWriter, bytes_field, cluster, revision, varint_field
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, status, survey
@@ -119,7 +119,7 @@ def test_keys_that_could_not_be_read_are_reported_and_block_nothing(tmp_path, wi
     (tmp_path / "snap/db").write_bytes(b"x" * seen.nodes[0].db.size)
     [(__, damaged)] = leased_key_warning_rows(collect_survivor_leased_keys(LOSSY, seen, LocalTransport()).leased)
     assert "could be listed" in damaged and "not a meta page" in damaged
-    monkeypatch.setattr(_locks, "_COPIED", 4096)
+    monkeypatch.setattr(leased_keys, "_COPIED", 4096)
     assert "no perl" in collect_survivor_leased_keys(LOSSY, seen, without_perl).leased.problem
 
 

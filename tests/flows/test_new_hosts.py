@@ -12,7 +12,7 @@ from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RunDir
 from fleetrecover.flows.new_hosts import DefinitionFinder, require_files_and_images
-from fleetrecover.planning.new_hosts import data_and_wal_dirs_by_host
+from fleetrecover.planning.restore.new_hosts import data_and_wal_dirs_by_host
 from fleetrecover.snapshots.archive import Attachments
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import node, survey

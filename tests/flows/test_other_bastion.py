@@ -6,7 +6,7 @@ from collections.abc import Mapping
 
 import pytest
 
-from fleetrecover.flows import observe
+from fleetrecover.flows.recovery import observe
 from fleetrecover.model import Fleet, Host as Address
 from fleetrecover.util.run_names import LAST
 from tests.fakes.nodes import address

@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
@@ -20,8 +21,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Host
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.undo import planner as u
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import Adopt, CopyData, Quarantine
 from fleetrecover.survey.kept_data import probe_run_backups

@@ -10,6 +10,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.fingerprint import fingerprint
 
 from fleetrecover import limits
 from fleetrecover.cluster.histories import SeenRevision, highest_stopped_revision
@@ -18,10 +19,10 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.verification import Expectation, Hashes, highest_retained_revision, run_verification_checks
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
 from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
-from fleetrecover.flows import observe, recover as flow, recover_run, salvage, single_step
-from fleetrecover.flows.observe import merge_dead_hosts, survey_and_plan
+from fleetrecover.flows import salvage
+from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
+from fleetrecover.flows.recovery.observe import merge_dead_hosts, survey_and_plan
 from fleetrecover.planning.conclusion import diagnose_and_verify
-from fleetrecover.planning.fingerprint import fingerprint
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.saved_plan import format_plan_file, read_plan
@@ -166,8 +167,9 @@ def test_a_saved_plan_is_refused_if_a_container_has_changed(scenario: Callable[.
 
 
 def plan_of(seen: Survey) -> Plan:
-    from fleetrecover.diagnosis.diagnose import diagnose
     from fleetrecover.planning.planner import make_plan
+
+    from fleetrecover.diagnosis.diagnose import diagnose
 
     return make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r", started="2026-01-01T00:00:00Z")
 
@@ -324,8 +326,9 @@ class TestDeadHostThatResponds:
 @pytest.mark.parametrize("word", ["n3", "etcd-n3", "3"])
 def test_dead_by_host_name_member_name_or_id_gives_the_same_plan(word: str) -> None:
     """This holds with and without quorum."""
-    from fleetrecover.diagnosis.diagnose import diagnose
     from fleetrecover.planning.planner import make_plan
+
+    from fleetrecover.diagnosis.diagnose import diagnose
 
     def steps(seen: Survey, dead: str) -> tuple[object, ...]:
         wish = RecoverOptions(frozenset({dead}))

@@ -10,18 +10,19 @@ from pathlib import Path
 from typing import Any, cast
 
 import pytest
+from fleetrecover.flows.observe import RecoverEnvironment
+from fleetrecover.flows.recover import recover
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import InputError, Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, recover as flow, salvage, session
-from fleetrecover.flows.observe import RecoverEnvironment
-from fleetrecover.flows.recover import recover
-from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.flows import salvage, session
+from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.journal import Journal, summarize_journal
 from fleetrecover.records.saved_plan import SavedPlan, format_plan_file, read_plan

@@ -17,7 +17,7 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import CommandFailed, FleetRecoverError, StoppedPartWay
 from fleetrecover.facts import Survey
-from fleetrecover.flows import observe, recover as flow, recover_run, single_step
+from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.records.journal import Journal
 from tests.fakes import surveys
 from tests.fakes.drivers import recovery_driver, undo_driver

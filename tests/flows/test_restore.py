@@ -5,11 +5,11 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from fleetrecover.flows.restore_run import RestoreRun
+from fleetrecover.planning.restore_inputs import RestorePlan
 
 from fleetrecover import steps as s
 from fleetrecover.errors import StoppedPartWay
-from fleetrecover.flows.restore_run import RestoreRun
-from fleetrecover.planning.restore_inputs import RestorePlan
 from fleetrecover.planning.units import HOLD
 from tests.planning.builders import RECREATING_UNIT, restore_fleet_with_units
 
@@ -84,9 +84,9 @@ def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: 
     _, held, then = held_and_then()
     applier: Any = Recorder(fails)
     with pytest.raises(StoppedPartWay):
-        working(then).apply(applier, then, held)
+        working(then).run_stages(applier, then, held)
     assert applier.let_go == (["n1", "n2", "n3"] if let_go else [])
     again: Any = Recorder(fails)
     with pytest.raises(StoppedPartWay):
-        working(then).apply(again, then, None)
+        working(then).run_stages(again, then, None)
     assert again.let_go == [], "of an earlier command's hold nothing is known here"

@@ -8,6 +8,7 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands.restore import RestoreState
@@ -16,7 +17,6 @@ from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
 from fleetrecover.facts import EtcdStatus, Problem
-from fleetrecover.flows.restore_planner import RestoreEnvironment, RestoreOptions, RestorePlanner
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
 from tests.fakes.restore import NEIGHBOURS, broken

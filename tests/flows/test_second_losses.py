@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -15,7 +16,6 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Configuration, Member, VoterChange
 from fleetrecover.facts import EtcdStatus, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.model import Host
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import OpenRun
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.logs import log

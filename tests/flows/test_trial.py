@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import CommandFailed, Held, Refused
 from fleetrecover.facts import Survey
-from fleetrecover.flows import trial
+from fleetrecover.flows.recovery import trial
 from fleetrecover.records.journal import read_events, read_past_runs
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey

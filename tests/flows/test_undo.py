@@ -10,13 +10,14 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.clean import AcceptedLoss
 
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
-from fleetrecover.flows import session, undo
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import AcceptedLoss
+from fleetrecover.flows import session
+from fleetrecover.flows.undo import flow as undo
+from fleetrecover.planning.undo import planner as u
 from fleetrecover.steps import BeginUndo
 from tests.fakes.recovery import RUN
 from tests.fakes.undo import UndoFleet, picture, recovered

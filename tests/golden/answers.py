@@ -184,7 +184,7 @@ def _evidence() -> Iterator[Asked]:
 
 def _probes() -> Iterator[Asked]:
     p = probes
-    machine = p.machine()
+    machine = p.read_machine_identity()
     yield "machine", machine, "hostname=h\nmachine=m\nclock=17.25\nuid=0\nboot=b\n"
     yield "machine no nanoseconds", machine, "clock=17.N\nuid=1000\nodd\n"
     yield "machine other", machine, "clock=17.%N\n"
@@ -209,25 +209,25 @@ def _probes() -> Iterator[Asked]:
     yield "has_image", containers.read_image_id("docker", "x"), "sha256:1\n"
     yield "has_image not", containers.read_image_id("docker", "x"), "\n", 1
     yield "container_logs", containers.read_container_logs("docker", "etcd"), "a\nb\n"
-    yield "missing_files", p.missing_files(["/a"]), "/a\n/b c\n"
-    yield "data_listing", p.data_listing("/d"), LISTING
-    yield "data_listing wal apart", p.data_listing("/d", "/fast/wal"), APART
-    yield "data_listing held", p.data_listing("/d"), f"real=/d\nhold={json.dumps(HOLDER)}\nbeat=3\n"
+    yield "missing_files", p.find_missing_files(["/a"]), "/a\n/b c\n"
+    yield "data_listing", p.list_data_dir("/d"), LISTING
+    yield "data_listing wal apart", p.list_data_dir("/d", "/fast/wal"), APART
+    yield "data_listing held", p.list_data_dir("/d"), f"real=/d\nhold={json.dumps(HOLDER)}\nbeat=3\n"
     for label, said in (("nothing", ""), ("relative", "real=d\n"), ("odd number", "real=/d\nsize=x\n")):
-        yield f"data_listing {label}", p.data_listing("/d"), said
-    yield "data_listing unwritable", p.data_listing("/d"), "real=/d\nunwritable=/d\nwalunwritable=/w\n"
-    yield "work_dir", p.work_dir("/w"), "real=/srv/w\nfree=10\n"
-    yield "work_dir bad", p.work_dir("/w"), "problem=is no directory\n"
-    yield "wal_file", p.wal_file("/f"), b"abc", 0, "8 3 plain\n"
-    yield "wal_file packed", p.wal_file("/f"), PACKED, 0, "16 15 gzip\n"
-    yield "wal_file empty", p.wal_file("/f"), b"", 0, "4096 0 plain\n"
+        yield f"data_listing {label}", p.list_data_dir("/d"), said
+    yield "data_listing unwritable", p.list_data_dir("/d"), "real=/d\nunwritable=/d\nwalunwritable=/w\n"
+    yield "work_dir", p.probe_work_dir("/w"), "real=/srv/w\nfree=10\n"
+    yield "work_dir bad", p.probe_work_dir("/w"), "problem=is no directory\n"
+    yield "wal_file", p.read_wal_file("/f"), b"abc", 0, "8 3 plain\n"
+    yield "wal_file packed", p.read_wal_file("/f"), PACKED, 0, "16 15 gzip\n"
+    yield "wal_file empty", p.read_wal_file("/f"), b"", 0, "4096 0 plain\n"
     for header in ("8 4 plain", "3 8 plain", "x 3 plain", "8 3", "-1 -1 plain", ""):
-        yield f"wal_file {header!r}", p.wal_file("/f"), b"abc", 0, header
-    ranges = p.iter_child_key_ranges("/f", [(0, 15), (15, 15)])
+        yield f"wal_file {header!r}", p.read_wal_file("/f"), b"abc", 0, header
+    ranges = p.read_byte_ranges("/f", [(0, 15), (15, 15)])
     yield "ranges", ranges, f"{PACKED.hex()}\n{gzip.compress(b'', mtime=0).hex()}\n"
     yield "ranges too few", ranges, f"{PACKED.hex()}\n"
-    yield "member_files", p.member_files("/m"), "64 wal/0.wal\n7 snap/a b\n"
-    yield "file_bytes", p.file_bytes("/f"), b"\0\xff"
+    yield "member_files", p.list_member_files("/m"), "64 wal/0.wal\n7 snap/a b\n"
+    yield "file_bytes", p.read_file_head("/f"), b"\0\xff"
 
 
 def _etcdctl() -> Iterator[Asked]:
@@ -252,21 +252,21 @@ def _etcdctl() -> Iterator[Asked]:
 
 def _snapshots() -> Iterator[Asked]:
     s = snapshots
-    listing = s.listing("/s")
+    listing = s.list_snapshot_dir("/s")
     name = b"a\xff b".hex()
     plain = f"real=/srv/s\nexists=1\nfree=5\nfile={name} 10 17.5 1 {b'head'.hex()}\nfile={b'x'.hex()} 3 4 0\n"
     yield "listing", listing, plain + "symlink=1\nwho=ops\nforbidden=/srv\nunwritable=/srv/s\n"
     yield "listing of nothing", listing, "real=/s\n"
     for label, said in (("no path", ""), ("relative", "real=s\n"), ("odd file", "real=/s\nfile=61 x\n")):
         yield f"listing {label}", listing, said
-    digest = s.digest("/f", 1)
+    digest = s.hash_snapshot_file("/f", 1)
     yield "digest", digest, "a" * 64 + "\n" + "a" * 64 + "\n"
     yield "digest no checksum", digest, "a" * 64 + "\n"
     yield "digest none", digest, "a\n", 0, "sha256sum: no such file"
     yield "digest sound", digest, "a" * 64 + "\n" + "b" * 64
     for said in ("17\n", ""):
-        yield f"file_size {said.strip() or 'nothing'}", s.file_size("/f"), said
-        yield f"last_written {said.strip() or 'nothing'}", s.last_written("/m"), said
+        yield f"file_size {said.strip() or 'nothing'}", s.read_file_size("/f"), said
+        yield f"last_written {said.strip() or 'nothing'}", s.read_last_write_time("/m"), said
     tool = restore.detect_restore_tool("docker", "etcd:v3")
     yield "restore_tool", tool, "tool=etcdutl\nbumps=1\nversion= 3.5.16 \n"
     yield "restore_tool old", tool, "tool=etcdctl\n"

@@ -13,10 +13,6 @@ from pathlib import Path
 from typing import Any
 
 from fleetrecover.commands import (
-    _hosts,
-    _leases,
-    _peer_port,
-    _stops,
     actions,
     activity,
     bump,
@@ -33,6 +29,7 @@ from fleetrecover.commands import (
     login_shell,
     node_programs,
     peer_copy,
+    peer_port,
     pods,
     probes,
     programs,
@@ -87,80 +84,91 @@ Made = tuple[str, Any]
 def _actions() -> Iterator[Made]:
     a = actions
     for odd, paths in PLACES:
-        yield f"adopt{odd}", a.adopt(paths, "/d")
-        yield f"copy_original{odd}", a.copy_original(paths, "/d", need=5000)
-        yield f"keep_elsewhere{odd}", a.keep_elsewhere(Containers("docker").quiet, paths, "/d", work="/w", need=5000)
-        yield f"move_aside{odd}", a.move_aside(Containers("docker").quiet, paths, "/d")
-        yield f"put_data_back{odd}", a.put_data_back(Containers("docker").quiet, paths, "/d")
-        yield f"reunite{odd}", a.reunite(Containers("docker").quiet, paths, "/d")
+        yield f"adopt{odd}", a.install_verified_copy(paths, "/d")
+        yield f"copy_original{odd}", a.make_working_copy(paths, "/d", need=5000)
+        yield (
+            f"keep_elsewhere{odd}",
+            a.back_up_to_work_dir(Containers("docker").quiet, paths, "/d", work_dir="/w", need=5000),
+        )
+        yield f"move_aside{odd}", a.move_data_to_backup(Containers("docker").quiet, paths, "/d")
+        yield f"put_data_back{odd}", a.restore_original_data(Containers("docker").quiet, paths, "/d")
+        yield f"reunite{odd}", a.restore_separated_wal(Containers("docker").quiet, paths, "/d")
         yield f"remove_run{odd}", a.remove_run(paths)
         yield f"ensure_data_dir{odd}", a.ensure_data_dir("/d", "1000:1000", "0700", "system_u:object_r:x", paths)
         yield f"append_to_wal{odd}", a.append_to_wal(paths, APPEND)
-    yield "adopt another part", a.adopt(PLAIN, SHELL_ODD, "restored")
-    yield "move_aside another part", a.move_aside(Containers("podman").quiet, APART, "/d", "withdrawn")
-    yield "as_data", a.as_data("/d", "/x")
-    yield "beat", a.beat(PLAIN, "token", 3)
-    yield "break_hold", a.break_hold(PLAIN, "dead")
-    yield "copy_original reflink", a.copy_original(PLAIN, "/d", need=5000, reflink=True)
-    yield "enough", a.enough("/d.keep", 5000)
-    yield "install_received", a.install_received(SHELL_ODD, 87)
+    yield "adopt another part", a.install_verified_copy(PLAIN, SHELL_ODD, "restored")
+    yield "move_aside another part", a.move_data_to_backup(Containers("podman").quiet, APART, "/d", "withdrawn")
+    yield "as_data", a.copy_data_dir_access("/d", "/x")
+    yield "beat", a.write_lock_heartbeat(PLAIN, "token", 3)
+    yield "break_hold", a.break_lock(PLAIN, "dead")
+    yield "copy_original reflink", a.make_working_copy(PLAIN, "/d", need=5000, reflink=True)
+    yield "enough", a.require_free_space("/d.keep", 5000)
+    yield "install_received", a.install_received_database(SHELL_ODD, 87)
     yield "ensure_data_dir nothing known", a.ensure_data_dir("/d", None, None)
     yield "install_file", a.install_file(f"/ssl/{SHELL_ODD}", "52034:52034")
-    yield "bring_record", a.bring_record(PLAIN, "/spare/r1")
-    yield "mark", a.mark(PLAIN, "finished")
-    yield "mark undone", a.mark(PLAIN, "undone")
-    yield "mark undoing", a.mark(PLAIN, "undoing")
-    yield "open_run", a.open_run(PLAIN, {"run": "r1", "survivor": "n1"})
+    yield "bring_record", a.move_run_dir_to_data_disk(PLAIN, "/spare/r1")
+    yield "mark", a.mark_run_state(PLAIN, "finished")
+    yield "mark undone", a.mark_run_state(PLAIN, "undone")
+    yield "mark undoing", a.mark_run_state(PLAIN, "undoing")
+    yield "open_run", a.create_run_dir(PLAIN, {"run": "r1", "survivor": "n1"})
     yield "probe_reflink", a.probe_reflink(PLAIN)
-    yield "release_hold", a.release_hold(PLAIN, "token")
-    yield "rename_part", a.rename_part(PLAIN, "partial", "work")
-    yield "still_held", a.still_held()
-    yield "take_hold", a.take_hold(PLAIN, {"run": "r1"}, "token")
+    yield "release_hold", a.release_lock(PLAIN, "token")
+    yield "rename_part", a.rename_run_subdir(PLAIN, "partial", "work")
+    yield "still_held", a.check_lock_held()
+    yield "take_hold", a.acquire_lock(PLAIN, {"run": "r1"}, "token")
     yield "write_proof", a.write_proof(PLAIN, {"revision": 30})
-    yield "guarded", a.mark(PLAIN, "finished").guard_with_lock(PLAIN.lock_dir, "token")
-    yield "guarded ends alone", a.copy_original(PLAIN, "/d", need=5000).guard_with_lock(PLAIN.lock_dir, "token")
+    yield "guarded", a.mark_run_state(PLAIN, "finished").guard_with_lock(PLAIN.lock_dir, "token")
+    yield "guarded ends alone", a.make_working_copy(PLAIN, "/d", need=5000).guard_with_lock(PLAIN.lock_dir, "token")
 
 
 def _containers() -> Iterator[Made]:
     c = containers
     for odd, paths in PLACES:
         yield f"record_containers{odd}", c.record_containers("docker", paths, ["c1", "c2"], "/d")
-    yield "fence", c.fence("docker", "c1", "etcd", "etcd.kept")
-    yield "fence paused", c.fence("docker", "c1", "etcd", "etcd.kept", paused=True)
-    yield "give_name_back", c.give_name_back("docker", "c1", "etcd.kept", "etcd")
+    yield "fence", c.fence_container("docker", "c1", "etcd", "etcd.kept")
+    yield "fence paused", c.fence_container("docker", "c1", "etcd", "etcd.kept", paused=True)
+    yield "give_name_back", c.restore_container_name("docker", "c1", "etcd.kept", "etcd")
     yield "load_image", c.load_image("docker", "reg/etcd:v3", "sha256:1")
     yield "load_image by digest", c.load_image("docker", "reg/etcd@sha256:2", "sha256:1")
     yield "load_image by its id", c.load_image("docker", "sha256:1", "sha256:1")
     yield "load_image nothing known", c.load_image("docker", "reg/etcd:v3", "")
-    yield "put_container_back", c.put_container_back("docker", "c1", "etcd", "always", start=True)
-    yield "put_container_back stays stopped", c.put_container_back("docker", "c1", "etcd", "no", start=False)
+    yield "put_container_back", c.restore_container("docker", "c1", "etcd", "always", start=True)
+    yield "put_container_back stays stopped", c.restore_container("docker", "c1", "etcd", "no", start=False)
     yield "record_containers none", c.record_containers("docker", PLAIN, [], "/d")
     yield "remove_container", c.remove_container("docker", "etcd-q", "fleetrecover.run", "r1")
-    yield "remove_kept_container", c.remove_kept_container("docker", "c1", "etcd.kept")
+    yield "remove_kept_container", c.remove_backup_container("docker", "c1", "etcd.kept")
     yield "restart_container", c.restart_container("docker", "etcd")
     yield (
         "make_container",
-        c.make_container("etcd", ["docker", "run", SHELL_ODD], ["A=secret", "B=2"], ["docker", "run", "*"]),
+        c.create_container_from_argv("etcd", ["docker", "run", SHELL_ODD], ["A=secret", "B=2"], ["docker", "run", "*"]),
     )
-    yield "make_container no environment", c.make_container("etcd", ["docker", "run"], [], ["docker", "run"])
-    yield "unless_there", c.unless_there("docker", "etcd", c.make_container("etcd", ["docker", "create"], [], []))
+    yield (
+        "make_container no environment",
+        c.create_container_from_argv("etcd", ["docker", "run"], [], ["docker", "run"]),
+    )
+    yield (
+        "unless_there",
+        c.skip_if_container_exists(
+            "docker", "etcd", c.create_container_from_argv("etcd", ["docker", "create"], [], [])
+        ),
+    )
     yield "save_image", c.save_image("docker", "reg/etcd:v3")
     yield "set_restart_policy", c.set_restart_policy("docker", "etcd", "on-failure:5")
-    yield "start_existing", c.start_existing("docker", "etcd")
-    yield "start_original", c.start_original("docker", "c1", "etcd", "always")
+    yield "start_existing", c.start_container("docker", "etcd")
+    yield "start_original", c.start_original_container("docker", "c1", "etcd", "always")
     yield "stop_container", c.stop_container("docker", "etcd")
-    yield "cli_version", c.cli_version("docker")
-    yield "cli_version of podman", c.cli_version("/usr/bin/podman")
-    yield "container_logs", c.container_logs("docker", "etcd")
-    yield "etcd_process", c.etcd_process("c" * 64)
-    yield "container_state", c.container_state("docker", "etcd")
-    yield "containers", c.containers("docker", "etcd")
-    yield "engine_info", c.engine_info("docker")
-    yield "has_image", c.has_image("docker", "reg/etcd:v3")
-    yield "images", c.images("docker", ["sha256:1", "sha256:2"])
-    yield "images none", c.images("docker", [])
-    yield "refuse_running", c.refuse_running("docker", "/d")
-    yield "refuse_running wal apart", c.refuse_running("docker", "/d", "/fast/wal")
+    yield "cli_version", c.read_runtime_version("docker")
+    yield "cli_version of podman", c.read_runtime_version("/usr/bin/podman")
+    yield "container_logs", c.read_container_logs("docker", "etcd")
+    yield "etcd_process", c.read_etcd_process("c" * 64)
+    yield "container_state", c.inspect_container("docker", "etcd")
+    yield "containers", c.inspect_etcd_containers("docker", "etcd")
+    yield "engine_info", c.read_engine_info("docker")
+    yield "has_image", c.read_image_id("docker", "reg/etcd:v3")
+    yield "images", c.inspect_images("docker", ["sha256:1", "sha256:2"])
+    yield "images none", c.inspect_images("docker", [])
+    yield "refuse_running", c.refuse_data_in_use("docker", "/d")
+    yield "refuse_running wal apart", c.refuse_data_in_use("docker", "/d", "/fast/wal")
 
 
 def _busy() -> Iterator[Made]:
@@ -214,15 +222,15 @@ def _evidence() -> Iterator[Made]:
     yield "with_last_cleaned_run", symptoms.read_log_and_last_clean_time(log)
     yield "flush_times", symptoms.query_flush_times("https://127.0.0.1:2379", files)
     yield "stoppers", symptoms.find_what_stops_etcd()
-    yield "last_exit", _stops.read_last_unit_exit("k3s")
-    yield "pod_stops", _stops.read_pod_stop_causes()
-    yield "leads_nowhere", _hosts.probe_address_unreachable("10.0.0.9", 2380)
+    yield "last_exit", symptoms.read_last_unit_exit("k3s")
+    yield "pod_stops", symptoms.read_pod_stop_causes()
+    yield "leads_nowhere", causes.probe_address_unreachable("10.0.0.9", 2380)
     service = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), user=SHELL_ODD))
-    yield "missing_user", _hosts.find_missing_user(service)
-    yield "leased_keys", _leases.list_leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
-    yield "listen", _peer_port.listen_on_port(2380, 2)
+    yield "missing_user", causes.find_missing_user(service)
+    yield "leased_keys", history.list_leased_keys("/var/lib/etcd/member/snap/db", 4096, 1 << 20)
+    yield "listen", peer_port.listen_on_port(2380, 2)
     peer_files = evidence.CertificateFiles("/peer.pem", "/peer-key.pem", "/ca.pem")
-    yield "query_port", _peer_port.query_port("10.0.0.2", 2380, "/members", peer_files, needs_tls=True)
+    yield "query_port", peer_port.query_port("10.0.0.2", 2380, "/members", peer_files, needs_tls=True)
     yield "foreign_files", symptoms.find_files_not_owned_by("etcd", [SHELL_ODD], ["/key.pem"])
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
         yield f"kept_files{odd}", evidence.list_backup_files("/d/member", wal)
@@ -251,12 +259,12 @@ def _probes() -> Iterator[Made]:
     yield "stamps wal apart", probes.read_file_stamps("/d/member", "/fast/wal")
     p = probes
     for odd, wal in (("", ""), (" wal apart", "/fast/wal")):
-        yield f"data_listing{odd}", p.data_listing("/d", wal)
-        yield f"member_files{odd}", p.member_files("/d/member", wal)
-        yield f"files_of_member{odd}", p.files_of_member(wal)
-    yield "file_bytes", p.file_bytes(SHELL_ODD)
-    yield "file_bytes bounded", p.file_bytes("/f", 100)
-    yield "machine", p.machine()
+        yield f"data_listing{odd}", p.list_data_dir("/d", wal)
+        yield f"member_files{odd}", p.list_member_files("/d/member", wal)
+        yield f"files_of_member{odd}", p.list_member_files_script(wal)
+    yield "file_bytes", p.read_file_head(SHELL_ODD)
+    yield "file_bytes bounded", p.read_file_head("/f", 100)
+    yield "machine", p.read_machine_identity()
     yield "missing_programs", node_programs.find_missing_programs()
     yield "api_server", kubernetes.query_api_server()
     yield "controller_manager", kubernetes.read_controller_manager_state()
@@ -265,8 +273,8 @@ def _probes() -> Iterator[Made]:
     yield "resume_controllers", kubernetes.resume_controllers()
     yield "root_pages", history.read_meta_and_root_pages(SHELL_ODD)
     yield "encryption_keys", kubernetes.read_encryption_key_names("docker")
-    yield "missing_files", p.missing_files(["/a", SHELL_ODD])
-    yield "ranges", p.iter_child_key_ranges("/f", [(0, 1000), (4096, 5)])
+    yield "missing_files", p.find_missing_files(["/a", SHELL_ODD])
+    yield "ranges", p.read_byte_ranges("/f", [(0, 1000), (4096, 5)])
     yield (
         "restart_policy",
         [
@@ -280,11 +288,11 @@ def _probes() -> Iterator[Made]:
         "restart_policy of nothing",
         [inspect.restart_policy_from_inspect(each) for each in ({}, {"HostConfig": None})],
     )
-    yield "wal_file", p.wal_file("/f")
-    yield "wal_outline", p.wal_outline("/f.wal")
-    yield "wal_outlines", p.wal_outlines("/f.wal", 0, "/g.wal")
-    yield "database_pages", p.database_pages("/f", [(0, 80)])
-    yield "work_dir", p.work_dir("/w")
+    yield "wal_file", p.read_wal_file("/f")
+    yield "wal_outline", p.read_wal_outline("/f.wal")
+    yield "wal_outlines", p.read_two_wal_outlines("/f.wal", 0, "/g.wal")
+    yield "database_pages", p.read_database_pages("/f", [(0, 80)])
+    yield "work_dir", p.probe_work_dir("/w")
     yield "file_times", history.read_file_times(SHELL_ODD)
     yield "etcd_is_working", activity.probe_etcd_activity()
     yield "written", activity.read_disk_usage(SHELL_ODD)
@@ -378,11 +386,11 @@ def _snapshots() -> Iterator[Made]:
             restore.restore_snapshot_into("docker", "etcd:v3", tool, PLAIN, "restored", ONE, **more),
         )
     yield "boot_proof", restore.boot_restored_trial("docker", "etcd:v3", PLAIN, "etcd-q", ["A=1"])
-    yield "digest", s.digest("/f", 1 << 20)
+    yield "digest", s.hash_snapshot_file("/f", 1 << 20)
     yield "operating_system", restore.read_operating_system()
-    yield "digest no checksum", s.digest("/f", 1 << 20, checksum=False)
-    yield "fetch", s.fetch("/f", 1 << 20)
-    yield "file_size", s.file_size("/f")
+    yield "digest no checksum", s.hash_snapshot_file("/f", 1 << 20, checksum=False)
+    yield "fetch", s.stream_file("/f", 1 << 20)
+    yield "file_size", s.read_file_size("/f")
     script = schedule.build_schedule_script(
         "docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400)
     )
@@ -393,20 +401,20 @@ def _snapshots() -> Iterator[Made]:
     )
     for means in ("systemd", "cron"):
         yield f"install_schedule {means}", schedule.install_schedule(WHERE, "echo\n", means, 300)
-    yield "last_written", s.last_written("/d/member")
-    yield "last_written wal apart", s.last_written("/d/member", "/fast/wal")
-    yield "listing", s.listing("/opt/rke/etcd-snapshots")
+    yield "last_written", s.read_last_write_time("/d/member")
+    yield "last_written wal apart", s.read_last_write_time("/d/member", "/fast/wal")
+    yield "listing", s.list_snapshot_dir("/opt/rke/etcd-snapshots")
     yield "neighbours", restore.inspect_dependents("docker", ["kube-apiserver", "x"])
     yield "neighbours none", restore.inspect_dependents("docker", [])
     yield "prune_files", s.prune_files(["/a", "/b c"])
     yield "prune_files none", s.prune_files([])
-    yield "receive", s.receive("/f", 1 << 20, "ab" * 32)
+    yield "receive", s.receive_snapshot("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
     yield "remove_part", restore.remove_run_subdirs(PLAIN, "restored", "trial")
     yield "remove_schedule", schedule.remove_schedule(WHERE)
     yield "restore_tool", restore.detect_restore_tool("docker", "etcd:v3")
-    yield "save_by_copy", s.save_by_copy("docker", CTL, "/in/x", "/w/x", need=5000)
-    yield "save_in_data_dir", s.save_in_data_dir(CTL, "/in/x", "/d/x", "/w/x", need=5000)
+    yield "save_by_copy", s.save_snapshot_via_cp("docker", CTL, "/in/x", "/w/x", need=5000)
+    yield "save_in_data_dir", s.save_snapshot_via_data_dir(CTL, "/in/x", "/d/x", "/w/x", need=5000)
     yield "schedule_status", schedule.read_schedule_status(WHERE)
     yield "scheduler", schedule.detect_scheduler("docker")
     yield "start_neighbours", restore.start_dependent_containers("docker", ["kube-apiserver", "x"])
@@ -485,19 +493,19 @@ def _units() -> Iterator[Made]:
 def _wal_dir() -> Iterator[Made]:
     w = wal_dir
     for odd, paths in PLACES:
-        yield f"back{odd}", w.back(paths, "original")
-        yield f"data_there{odd}", w.data_there(paths, "/d/member")
-        yield f"empty{odd}", w.empty(paths, "/d")
-        yield f"into_copy{odd}", w.into_copy(paths, "original", "/copy")
-        yield f"out{odd}", w.out(paths, "original")
-        yield f"out_to_fresh{odd}", w.out_to_fresh(paths)
-        yield f"put{odd}", w.put(paths, "original")
-        yield f"removed{odd}", w.removed(paths)
-        yield f"reunite{odd}", w.reunite(paths, "/d", ["quiet"])
-        yield f"same_place{odd}", w.same_place(paths)
-        yield f"withdraw{odd}", w.withdraw(paths, "withdrawn")
-    yield "filled", w.filled("/fast/wal")
-    yield "into_copy_from", w.into_copy_from("/fast/wal", "/copy")
+        yield f"back{odd}", w.restore_wal_from_backup(paths, "original")
+        yield f"data_there{odd}", w.data_exists_condition(paths, "/d/member")
+        yield f"empty{odd}", w.create_empty_wal_dir(paths, "/d")
+        yield f"into_copy{odd}", w.copy_backup_wal_into(paths, "original", "/copy")
+        yield f"out{odd}", w.move_wal_to_backup(paths, "original")
+        yield f"out_to_fresh{odd}", w.move_wal_to_new_backup(paths)
+        yield f"put{odd}", w.install_wal_of_copy(paths, "original")
+        yield f"removed{odd}", w.remove_wal_backups(paths)
+        yield f"reunite{odd}", w.move_separated_wal_back(paths, "/d", ["quiet"])
+        yield f"same_place{odd}", w.refuse_changed_wal_dir(paths)
+        yield f"withdraw{odd}", w.move_installed_wal_out(paths, "withdrawn")
+    yield "filled", w.dir_not_empty_condition("/fast/wal")
+    yield "into_copy_from", w.copy_wal_dir_into("/fast/wal", "/copy")
 
 
 def _distributions() -> Iterator[Made]:
@@ -525,29 +533,31 @@ def _distributions() -> Iterator[Made]:
 def _services() -> Iterator[Made]:
     v = services
     made: dict[str, Any] = {
-        "autostart": v.autostart("etcd", "always"),
-        "autostart not": v.autostart("etcd", "no"),
-        "by_name start": v.by_name("start", "etcd"),
-        "by_name stop": v.by_name("stop", "etcd"),
-        "by_name restart": v.by_name("restart", "etcd"),
-        "fence": v.fence("etcd.service+1f", "etcd", "etcd.kept"),
-        "launch": v.launch("etcd-q", files={"argv": "etcd\n@ID@"}, alone=True, unit="[Service]\n", shown="etcd …"),
-        "launch one that stays": v.launch("etcd", files={}, alone=False, unit="[Service]\n", shown="etcd …"),
-        "listing": v.listing("etcd"),
-        "logs": v.logs("etcd", 5),
-        "neighbours": v.neighbours(["kube-apiserver", "x"]),
-        "quiet": v.quiet("/d", "/fast/wal"),
-        "record": v.record(PLAIN, ["etcd.service", "etcd.service+1f"], "/d"),
-        "remove": v.remove("etcd-q", "r1"),
-        "remove_kept": v.remove_kept("etcd.service+1f", "etcd.kept"),
+        "autostart": v.set_service_autostart("etcd", "always"),
+        "autostart not": v.set_service_autostart("etcd", "no"),
+        "by_name start": v.control_service("start", "etcd"),
+        "by_name stop": v.control_service("stop", "etcd"),
+        "by_name restart": v.control_service("restart", "etcd"),
+        "fence": v.fence_service("etcd.service+1f", "etcd", "etcd.kept"),
+        "launch": v.launch_service(
+            "etcd-q", files={"argv": "etcd\n@ID@"}, isolated=True, unit="[Service]\n", shown="etcd …"
+        ),
+        "launch one that stays": v.launch_service("etcd", files={}, isolated=False, unit="[Service]\n", shown="etcd …"),
+        "listing": v.list_etcd_services("etcd"),
+        "logs": v.read_service_logs("etcd", 5),
+        "neighbours": v.read_dependent_services(["kube-apiserver", "x"]),
+        "quiet": v.refuse_open_data_files("/d", "/fast/wal"),
+        "record": v.record_services(PLAIN, ["etcd.service", "etcd.service+1f"], "/d"),
+        "remove": v.remove_run_service("etcd-q", "r1"),
+        "remove_kept": v.remove_backup_service("etcd.service+1f", "etcd.kept"),
         "remove_trials": v.remove_trials("/d.keep"),
-        "rename": v.rename("etcd.service", "etcd.kept", "etcd"),
-        "start_neighbours": v.start_neighbours(["kube-apiserver", "x"]),
-        "start_own": v.start_own("etcd.service+1f", "etcd"),
-        "start_own held": v.start_own("etcd.service+1f", "etcd", start=False, held=True),
-        "state": v.state("etcd"),
-        "stop_neighbours": v.stop_neighbours(PLAIN, ["kube-apiserver", "x"]),
-        "version": v.version(),
+        "rename": v.restore_service_name("etcd.service", "etcd.kept", "etcd"),
+        "start_neighbours": v.start_dependent_services(["kube-apiserver", "x"]),
+        "start_own": v.restore_and_start_service("etcd.service+1f", "etcd"),
+        "start_own held": v.restore_and_start_service("etcd.service+1f", "etcd", start=False, block_autostart=True),
+        "state": v.read_service_state("etcd"),
+        "stop_neighbours": v.stop_dependent_services(PLAIN, ["kube-apiserver", "x"]),
+        "version": v.read_systemd_version(),
     }
     yield from made.items()
 

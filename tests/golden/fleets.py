@@ -10,7 +10,7 @@ from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESET, Certificate, Container, Survey
 from fleetrecover.model import EtcdSettings
-from fleetrecover.planning.undo import make_undo_plan
+from fleetrecover.planning.undo.planner import make_undo_plan
 from fleetrecover.systemd.unit import UnitSpec
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting
 from tests.fakes.recovery import RUN, all_steps, finish, planned

@@ -14,17 +14,20 @@ from functools import partial
 from typing import Any
 from unittest import mock
 
+from fleetrecover.cluster.losses import Effect, Losses
+from fleetrecover.planning.restore_inputs import ChosenSnapshot
+
 import fleetrecover.cli.subcommands.snapshot
 import fleetrecover.flows.check
 import fleetrecover.flows.losses
-import fleetrecover.flows.observe
-import fleetrecover.flows.recover_run
-import fleetrecover.flows.restore_planner
+import fleetrecover.flows.recovery.observe
+import fleetrecover.flows.recovery.run
+import fleetrecover.flows.restore.observe
 import fleetrecover.flows.salvage
-import fleetrecover.flows.undo
+import fleetrecover.flows.undo.flow
 import fleetrecover.inventory.loader
-import fleetrecover.planning.restore
-import fleetrecover.planning.undo
+import fleetrecover.planning.restore.planner
+import fleetrecover.planning.undo.planner
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.survey.collect
@@ -32,12 +35,11 @@ import fleetrecover.survey.verify
 from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
-from fleetrecover.cluster.losses import Effect, Losses, summarize_losses
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.kubernetes.losses import summarize_losses
 from fleetrecover.planning.conclusion import Conclusion
-from fleetrecover.planning.restore_inputs import ChosenSnapshot
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import Catalogue
 
@@ -131,9 +133,13 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     def hashes(*_: object) -> Hashes | None:
         return alike(situation)
 
-    observe = fleetrecover.flows.observe
-    settled = observe.settled_survey
-    recover, undo, restore = fleetrecover.flows.recover_run, fleetrecover.flows.undo, fleetrecover.flows.restore_planner
+    observe = fleetrecover.flows.recovery.observe
+    settled = observe.survey_until_settled
+    recover, undo, restore = (
+        fleetrecover.flows.recovery.run,
+        fleetrecover.flows.undo.flow,
+        fleetrecover.flows.restore.observe,
+    )
     for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
     for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):
@@ -155,10 +161,10 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
         restore.RestorePlanner,
         "collect_restore_tools",
         lambda _s, found, inputs: replace(
-            inputs, tools={node.name: RestoreTool("etcdctl", False) for node in found.nodes if node.accessible}
+            inputs, tools={node.name: RestoreTool("etcdctl", False) for node in found.nodes if node.is_accessible}
         ),
     )
-    yield fleetrecover.flows.observe, "probe_snapshots_ahead", lambda survey, *_: survey
+    yield fleetrecover.flows.recovery.observe, "probe_snapshots_ahead", lambda survey, *_: survey
     yield fleetrecover.flows.check, "collect_check_inputs", _observed(situation)
     yield fleetrecover.snapshots.advice, "list_latest_snapshots", lambda *_: situation.catalogue
     yield fleetrecover.inventory.loader, "load_fleet", lambda *_: situation.survey.fleet
@@ -171,10 +177,10 @@ def _connected(_fleet: object, _asked: object) -> Iterator[Nobody]:
 
 
 _PLANNERS = (
-    (fleetrecover.flows.observe, "make_plan"),
-    (fleetrecover.planning.undo, "make_undo_plan"),
-    (fleetrecover.flows.undo, "make_clean_plan"),
-    (fleetrecover.planning.restore, "make_restore_plan"),
+    (fleetrecover.flows.recovery.observe, "make_plan"),
+    (fleetrecover.planning.undo.planner, "make_undo_plan"),
+    (fleetrecover.flows.undo.flow, "make_clean_plan"),
+    (fleetrecover.planning.restore.planner, "make_restore_plan"),
 )
 
 

@@ -17,7 +17,7 @@ import typer
 
 from fleetrecover.cli import root
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.planning.undo import make_undo_plan
+from fleetrecover.planning.undo.planner import make_undo_plan
 from fleetrecover.steps import Preserve
 from tests.fakes.nodes import Unit, make_container
 from tests.fakes.recovery import all_steps, planned
@@ -120,8 +120,8 @@ def test_each_option_in_a_printed_hint_exists_on_its_command() -> None:
 def test_each_option_in_a_hint_about_a_source_exists_on_init_and_on_recover() -> None:
     shared = (
         "fleetrecover.inventory",
-        "fleetrecover.cli._source",
-        "fleetrecover.cli._discovery",
+        "fleetrecover.cli.source",
+        "fleetrecover.cli.discovery",
         "fleetrecover.survey.search",
     )
     named = {

@@ -10,7 +10,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RunDir, RunManifest
-from fleetrecover.planning.undo import make_undo_plan
+from fleetrecover.planning.undo.planner import make_undo_plan
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
 from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last

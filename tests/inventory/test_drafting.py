@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.cli import _discovery, root
+from fleetrecover.cli import discovery, root
 from fleetrecover.cli.context import settings
 from fleetrecover.errors import InputError
 from fleetrecover.facts import LiveMember, NodeFacts
@@ -230,7 +230,7 @@ def test_init_connects_to_a_source_that_is_a_host(word: str, host: Host, monkeyp
         asked.extend(fleet.hosts)
         raise InputError("asked")
 
-    monkeypatch.setattr(_discovery, "connect_to_hosts", connected)
+    monkeypatch.setattr(discovery, "connect_to_hosts", connected)
     assert root.run_command_line(["init", "--from", word, "-o", "-"]) == 3
     assert asked == [host]
 

@@ -6,13 +6,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from fleetrecover.cli import _discovery
-from fleetrecover.cli._source import ClusterSource
+from fleetrecover.cli import discovery
+from fleetrecover.cli.source import ClusterSource
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Sighting
 from fleetrecover.inventory.draft import Draft, HostRow
 from fleetrecover.inventory.from_node import draft_from_snapshot
-from fleetrecover.survey import _second_opinion, collect
+from fleetrecover.survey import collect, second_opinion
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
 
@@ -39,14 +39,14 @@ def test_one_host_that_may_be_serving_keeps_all_out(first, listed):
 
 def test_an_open_port_on_a_host_that_shows_no_etcd_keeps_all_out_and_the_note_leads_there(monkeypatch):
     others = survey(replace(WITH_DATA, containers=()), EMPTY)
-    monkeypatch.setattr(_discovery, "connect_to_hosts", lambda *_: nullcontext())
+    monkeypatch.setattr(discovery, "connect_to_hosts", lambda *_: nullcontext())
     monkeypatch.setattr(collect, "take_survey", lambda *_: others)
     monkeypatch.setattr(
-        _second_opinion, "probe_targets_from_nodes", lambda *_: [Sighting(address="10.0.0.1", peer="open")]
+        second_opinion, "probe_targets_from_nodes", lambda *_: [Sighting(address="10.0.0.1", peer="open")]
     )
     draft = draft_from_snapshot(SPARE, "prod", "nightly", MEMBERS)
     found = Mock(snapshot=Mock(members=MEMBERS))
-    drafted = _discovery._survey_and_add_snapshot_hosts(draft, found, ClusterSource("ops@10.0.0.9", sudo=True))
+    drafted = discovery._survey_and_add_snapshot_hosts(draft, found, ClusterSource("ops@10.0.0.9", sudo=True))
     assert drafted.rows == draft.rows
     assert "`fleetrecover recover --from ops@10.0.0.1 --sudo --inventory 10.0.0.1.toml`" in drafted.notes[-1]
 
@@ -54,7 +54,7 @@ def test_an_open_port_on_a_host_that_shows_no_etcd_keeps_all_out_and_the_note_le
 @pytest.mark.parametrize("is_identified", [True, False])
 def test_a_host_that_only_flags_name_is_listed_only_if_its_etcd_names_this_cluster(monkeypatch, is_identified):
     sighting = Sighting(address="10.0.0.2", peer="open", is_this_cluster=is_identified)
-    monkeypatch.setattr(_discovery, "connect_to_hosts", lambda *_: nullcontext())
-    monkeypatch.setattr(_second_opinion, "probe_targets_from_nodes", lambda *_: [sighting])
+    monkeypatch.setattr(discovery, "connect_to_hosts", lambda *_: nullcontext())
+    monkeypatch.setattr(second_opinion, "probe_targets_from_nodes", lambda *_: [sighting])
     draft = Draft("prod", (), candidates=(HostRow("etcd2", "10.0.0.2"),))
-    assert bool(_discovery._probe_candidate_addresses(draft, survey(WITH_DATA))) is is_identified
+    assert bool(discovery._probe_candidate_addresses(draft, survey(WITH_DATA))) is is_identified

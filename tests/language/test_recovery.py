@@ -15,7 +15,8 @@ import pytest
 from rich.cells import cell_len
 
 from fleetrecover.cli import context, root
-from fleetrecover.flows import recover, session
+from fleetrecover.flows import session
+from fleetrecover.flows.recovery import flow as recover
 from fleetrecover.inventory import loader
 from fleetrecover.language import LANGUAGES, set_language
 from fleetrecover.records import documents

@@ -7,6 +7,9 @@ from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
+from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs, RestorePlan
+
 from fleetrecover import steps as s
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -28,11 +31,10 @@ from fleetrecover.facts import (
     SupervisorKind,
     Survey,
 )
-from fleetrecover.planning import restore as r, undo as u
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs, RestorePlan
+from fleetrecover.planning.restore import planner as r
+from fleetrecover.planning.undo import planner as u
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting, make_container, make_log
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, planned
 from tests.fakes.surveys import container

@@ -8,8 +8,8 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import StoppedPartWay
-from fleetrecover.planning.agreement import require_plan_still_holds
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.agreement import require_plan_still_holds
 from fleetrecover.steps import OpenRun, StopNeighbours, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.nodes import FakeFleet

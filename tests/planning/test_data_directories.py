@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -13,7 +14,6 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.facts import Survey, WorkDir
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.steps import CopyData, KeepElsewhere, ProbeReflink
 from tests.fakes.nodes import FakeFleet

@@ -5,18 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RESEED, RESET, NodeFacts, Survey
-from fleetrecover.planning.election import (
+from fleetrecover.planning.recovery.election import (
     build_election_candidate,
     build_sole_voter_candidate,
     find_most_up_to_date_node,
 )
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.fakes import logs
 from tests.planning.builders import stopped_survey, with_node

@@ -6,15 +6,16 @@ from contextlib import nullcontext
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.fingerprint import fingerprint
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Lease, RunDir, RunManifest, Survey
-from fleetrecover.flows.recover import refuse_if_plan_changed
-from fleetrecover.planning.fingerprint import build_fingerprint_basis, describe_basis_changes, fingerprint
+from fleetrecover.flows.recovery.flow import refuse_if_plan_changed
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes
 from fleetrecover.steps import AddMember, KeepData, KeepElsewhere, StartOriginal, Step
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.fakes.recovery import finish, planned

@@ -3,15 +3,18 @@
 from datetime import UTC, datetime
 
 import pytest
+from fleetrecover.cluster.deletions import Scope
+from fleetrecover.flows.undelete_selection import UndeleteOptions
 
-from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
-from fleetrecover.cluster.objects import pod_ordinals
 from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.flows.undelete_selection import UndeleteOptions, has_keys_missing_from_cluster
-from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
+from fleetrecover.flows.undelete.selection import has_keys_missing_from_cluster
+from fleetrecover.kubernetes.deletions import list_deletions_in_scope
+from fleetrecover.kubernetes.objects import pod_ordinals
+from fleetrecover.planning.undelete import Wanted, plan_undelete
+from fleetrecover.planning.undelete.planner import format_key_name
 from fleetrecover.report.history import print_history
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import COMPLETE, Story, nested, printed

@@ -6,6 +6,9 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.join import join_stage, joins_as_learner, select_joiners
+from fleetrecover.planning.planner import build_plan, make_plan
+from fleetrecover.planning.repair import promotion_stage
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import ClusterMember
@@ -16,16 +19,8 @@ from fleetrecover.errors import Unsupported
 from fleetrecover.facts import Container, NodeFacts, Proof, RunDir, RunManifest, Survey
 from fleetrecover.planning.fencing import nodes_in_fencing_order, plan_fence
 from fleetrecover.planning.instances import plan_start_own_instance, temporary_instance_name
-from fleetrecover.planning.join import (
-    join_stage,
-    joins_as_learner,
-    plan_joiner_preparation,
-    select_joiners,
-    switch_to_own_instances_stage,
-)
-from fleetrecover.planning.methods.reset import update_survivor_url_stage
-from fleetrecover.planning.planner import build_plan, make_plan
-from fleetrecover.planning.repair import promotion_stage
+from fleetrecover.planning.recovery.join import plan_joiner_preparation, switch_to_own_instances_stage
+from fleetrecover.planning.recovery.methods.reset import update_survivor_url_stage
 from fleetrecover.planning.run_record import plan_close_stale_runs, plan_open_run, unused_discard_dir_name
 from tests.fakes.nodes import CLUSTER, DATA, FakeFleet, make_log
 from tests.fakes.recovery import NEXT, RUN

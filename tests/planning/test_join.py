@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.join import join_stage
 
 from fleetrecover.cluster.members import ClusterMember, choose_peer_address
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, NodeFacts, Role
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.join import (
-    join_stage,
+from fleetrecover.planning.recovery.join import (
     plan_joiner_preparation,
     plan_learner_container_switch,
     switch_to_own_instances_stage,

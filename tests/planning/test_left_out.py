@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
@@ -11,9 +12,8 @@ from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
-from fleetrecover.flows._replan import with_confirmed_choices
+from fleetrecover.flows.recovery.replan import with_confirmed_choices
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import status
@@ -87,7 +87,7 @@ def by_method(survey, method, **options):
 
 def assert_fenced_and_left_out(made, why):
     steps = [step for step in made.steps if step.node == "n3"]
-    assert made.unable == ("n3",)
+    assert made.hosts_unable_to_join == ("n3",)
     assert why in made.left_out["n3"]
     assert any(isinstance(step, s.Fence) for step in steps)
     assert not any(isinstance(step, WRITES_DATA) for step in steps)
@@ -132,7 +132,7 @@ def test_a_host_that_cannot_be_fenced_is_left_out_only_if_no_etcd_can_start_ther
         by_method(survey, method)
     assert "docker stop" in refused.value.hint
     made = by_method(with_container(survey, "n3", state="exited", restart_policy="no"), method)
-    assert made.unable == ("n3",)
+    assert made.hosts_unable_to_join == ("n3",)
     assert "n3" not in {step.node for step in (*made.steps, *made.closing.steps)}
 
 
@@ -167,7 +167,7 @@ def test_no_run_is_recorded_below_an_absent_mount(method):
 
 def test_a_repair_does_not_touch_a_member_whose_disk_is_not_mounted():
     made = plan(unmounted(with_node(healthy_survey(3), "n3", **NO_STATUS)))
-    assert made.unable == ("n3",)
+    assert made.hosts_unable_to_join == ("n3",)
     assert made.steps == ()
 
 
@@ -221,7 +221,7 @@ def with_full_disk(survey, host="n3", **more):
 def test_an_empty_host_with_a_full_disk_is_left_out_untouched_although_its_etcd_never_ran(method, exists):
     survey = with_node(with_full_disk(lost(), exists=exists), "n3", containers=())
     made = by_method(survey, method)
-    assert (made.unable, "no space is left" in made.left_out["n3"]) == (("n3",), True)
+    assert (made.hosts_unable_to_join, "no space is left" in made.left_out["n3"]) == (("n3",), True)
     assert "n3" not in {step.node for step in (*made.steps, *made.closing.steps)}
     assert cannot_write_run_files(survey.node("n3")), "the run would try to lock it"
 
@@ -258,7 +258,7 @@ def test_a_full_disk_with_data_is_not_passed_over():
 @pytest.mark.parametrize(("lacking", "unable"), [(0, ()), (1, ("n3",))])
 def test_an_empty_host_joins_only_if_the_data_fits(lacking, unable):
     needed = lost().node("n1").db.size + JOIN_MARGIN
-    assert plan(with_full_disk(lost(), free=needed - lacking), method="reset").unable == unable
+    assert plan(with_full_disk(lost(), free=needed - lacking), method="reset").hosts_unable_to_join == unable
 
 
 def with_ports(survey, outward, inward, peers=("n1", "n2"), host="n3"):
@@ -280,8 +280,8 @@ def test_a_host_that_is_cut_off_from_the_others_is_fenced_and_left_out(method):
 
 def test_a_host_without_an_instance_is_left_out_if_it_cannot_connect():
     survey = with_node(lost(), "n3", containers=())
-    assert plan(with_ports(survey, "silent", None)).unable == ("n3",)
-    assert plan(with_ports(survey, "refused", None)).unable == ()
+    assert plan(with_ports(survey, "silent", None)).hosts_unable_to_join == ("n3",)
+    assert plan(with_ports(survey, "refused", None)).hosts_unable_to_join == ()
 
 
 def test_a_restore_keeps_the_hosts_that_reach_each_other():
@@ -300,14 +300,14 @@ def test_a_restore_keeps_the_hosts_that_reach_each_other():
 )
 def test_one_closed_direction_rules_out_a_join_but_not_a_reseed(outward, inward, joins):
     survey = with_ports(with_container(lost(), "n3", state="exited"), outward, inward)
-    assert (plan(survey).method.name, plan(survey).unable) == ("reseed", ())
+    assert (plan(survey).method.name, plan(survey).hosts_unable_to_join) == ("reseed", ())
     assert ("n3" in plan(survey, method="reset").joins) is joins
 
 
 @pytest.mark.parametrize("instance", [{"state": "running"}, {"state": "exited", "network": "bridge"}])
 def test_the_silence_of_a_hung_etcd_or_of_a_port_that_is_not_forwarded_is_no_firewall(instance):
     survey = with_ports(with_container(lost(), "n3", **instance), "refused", "silent")
-    assert plan(survey, method="reset").unable == ()
+    assert plan(survey, method="reset").hosts_unable_to_join == ()
 
 
 def test_a_host_stays_left_out_after_the_fence_has_hidden_a_rejecting_firewall():
@@ -333,4 +333,4 @@ def with_cluster_of(survey, node):
 @pytest.mark.parametrize(("outward", "steps"), [("silent", False), ("open", True)])
 def test_a_repair_neither_starts_nor_replaces_a_member_that_is_cut_off(outward, steps):
     made = plan(with_ports(with_node(healthy_survey(3), "n3", **NO_STATUS), outward, "silent"))
-    assert (bool(made.steps), made.joins, made.unable) == (steps, (), () if steps else ("n3",))
+    assert (bool(made.steps), made.joins, made.hosts_unable_to_join) == (steps, (), () if steps else ("n3",))

@@ -9,8 +9,8 @@ from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd.replay import replay_wal
 from fleetrecover.etcd.requests import Grants
 from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
-from fleetrecover.flows._lost_writes import _last_safely_replayable_index
-from fleetrecover.planning._lost_writes import (
+from fleetrecover.flows.lost_writes import _last_safely_replayable_index
+from fleetrecover.planning.undelete.lost_writes import (
     LostWrites,
     append_lost_keys,
     classify_lost_writes,

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.instances import find_leftover_containers, original_restart_policy
@@ -24,10 +25,9 @@ from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_fence
 from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.instances import fleet_restart_policy, require_rewritable_definition
-from fleetrecover.planning.join import member_name_and_peer_urls, switch_to_own_instances_stage
-from fleetrecover.planning.methods.reset import holds_voter_data, reset_steps
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import derive_definition_from_node
+from fleetrecover.planning.recovery.join import member_name_and_peer_urls, switch_to_own_instances_stage
+from fleetrecover.planning.recovery.planner import derive_definition_from_node
 from fleetrecover.planning.run_record import build_recovery_manifest, needs_run_closed, plan_close_stale_runs
 from fleetrecover.planning.space import SPACE_MARGIN
 from fleetrecover.runtime.container_definitions import ContainerDefinitions

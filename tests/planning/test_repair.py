@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.repair import remove_dead_member_step, why_needed_for_quorum
+from fleetrecover.planning.recovery.repair import remove_dead_member_step, why_needed_for_quorum
 from tests.fakes.logs import log
 from tests.fakes.nodes import CLUSTER, Unit, address, make_log
 from tests.fakes.recovery import NEXT, RUN

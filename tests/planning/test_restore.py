@@ -6,6 +6,11 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.restore_inputs import (
+    KIND,
+    RestorePlan,
+    is_from_other_cluster,
+)
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
@@ -19,12 +24,7 @@ from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupp
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import EtcdStatus, Problem, RunDir
-from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import (
-    KIND,
-    RestorePlan,
-    is_from_other_cluster,
-)
+from fleetrecover.planning.restore import planner as r
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log

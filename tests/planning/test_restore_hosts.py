@@ -7,6 +7,7 @@ from functools import cache
 from typing import Any
 
 import pytest
+from fleetrecover.planning.restore_inputs import KIND, is_from_other_cluster
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.members import ClusterMember
@@ -16,8 +17,8 @@ from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
-from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import KIND, has_restore_moved_data, is_from_other_cluster
+from fleetrecover.planning.restore import planner as r
+from fleetrecover.planning.restore.inputs import has_restore_moved_data
 from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet

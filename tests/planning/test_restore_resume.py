@@ -7,7 +7,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.planning.undo import make_undo_plan
+from fleetrecover.planning.undo.planner import make_undo_plan
 from tests.fakes.restore import RUN, broken
 from tests.fakes.undo import picture
 

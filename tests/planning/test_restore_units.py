@@ -5,11 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.restore_inputs import RestorePlan
 
 from fleetrecover import steps as s
 from fleetrecover.errors import Refused
-from fleetrecover.planning import restore as r
-from fleetrecover.planning.restore_inputs import RestorePlan
+from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from tests.planning.builders import (
     RECREATING_UNIT,

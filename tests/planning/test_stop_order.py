@@ -6,8 +6,8 @@ import pytest
 
 from fleetrecover import limits, steps as s
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Server
-from fleetrecover.planning._stop_order import choose_stop_grace_seconds
-from fleetrecover.steps._hung import RestartHung
+from fleetrecover.planning.stop_order import choose_stop_grace_seconds
+from fleetrecover.steps.containers import RestartHung
 from tests.planning.builders import (
     database_at,
     healthy_survey,

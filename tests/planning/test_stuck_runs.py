@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.histories import SeenRevision, find_nodes_ahead_of_cluster, positions_of_nodes_maybe_ahead
@@ -25,8 +26,7 @@ from fleetrecover.facts import (
     RunManifest,
     Survey,
 )
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.undo import planner as u
 from fleetrecover.steps import Fence, OpenRun, Promote, PutContainerBack, RemoveMember, StartOriginal
 from fleetrecover.survivor.choice import Choice, ProofKind
 from tests.fakes.logs import log

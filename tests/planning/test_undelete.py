@@ -3,14 +3,17 @@
 import json
 
 import pytest
+from fleetrecover.cluster.deletions import Scope
+from fleetrecover.cluster.objects import ObjectName
 
-from fleetrecover.cluster.deletions import Scope, list_deletions, list_deletions_in_scope
-from fleetrecover.cluster.objects import ObjectName, parse_object_metadata
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
-from fleetrecover.planning.history_listing import build_deletion_listing
-from fleetrecover.planning.undelete import Wanted, find_last_deletion_revision, format_key_name, plan_undelete
-from fleetrecover.planning.undelete_order import split_into_transactions
+from fleetrecover.kubernetes.deletions import list_deletions, list_deletions_in_scope
+from fleetrecover.kubernetes.objects import parse_object_metadata
+from fleetrecover.planning.undelete import Wanted, plan_undelete
+from fleetrecover.planning.undelete.history_listing import build_deletion_listing
+from fleetrecover.planning.undelete.order import split_into_transactions
+from fleetrecover.planning.undelete.planner import find_last_deletion_revision, format_key_name
 from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
 
 SHOP = Wanted("shop")
@@ -169,7 +172,10 @@ def test_replace_spares_a_bound_claim_and_keeps_the_uids_of_its_owners(story):
     story.put(sts, uid="new/s", controller="new/w")
     story.put(claim, uid="new", controller="new/s", spec=encode_bytes_field(3, b"new"))
     plan = planned(story, at=at, replace=True)
-    assert [parse_object_metadata(plan.value(story.history, each)).uid for each in plan.writes] == ["new/s", "new/w"]
+    assert [parse_object_metadata(plan.value_to_write(story.history, each)).uid for each in plan.writes] == [
+        "new/s",
+        "new/w",
+    ]
     assert conflicts(plan) == {claim: ("made-again", True)}
     assert "kubectl patch pv old new" in plan.conflicts[0].steps[0]
 

@@ -3,13 +3,13 @@
 import json
 
 import pytest
-
-from fleetrecover.cluster import objects
-from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
-from fleetrecover.etcd.protobuf import encode_number_field
-from fleetrecover.flows._undelete_advice import with_created_objects_caution, with_replace_commands
-from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete_selection import UndeleteOptions
+
+from fleetrecover.etcd.protobuf import encode_number_field
+from fleetrecover.flows.history import OpenHistory
+from fleetrecover.flows.undelete.advice import with_created_objects_caution, with_replace_commands
+from fleetrecover.kubernetes import objects
+from fleetrecover.kubernetes.encoding import object_fields_at, replace_object_fields
 from fleetrecover.planning.undelete import Wanted
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import WIDGETS, Story, key_of, nested, stored

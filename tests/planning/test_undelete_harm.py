@@ -1,12 +1,13 @@
 """Neither a step that `history` or `undelete` advises, nor a write of `undelete`, loses more than the accident has."""
 
 import pytest
-
 from fleetrecover.cluster.objects import ObjectName
+
 from fleetrecover.diagnosis.terminating import format_retain_volumes_command, list_terminating_objects
 from fleetrecover.errors import Refused
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.planning.undelete import Wanted, format_key_name, plan_undelete
+from fleetrecover.planning.undelete import Wanted, plan_undelete
+from fleetrecover.planning.undelete.planner import format_key_name
 from fleetrecover.report.history import history_document, print_history
 from tests.fakes.history import Story, nested, printed
 
@@ -46,7 +47,7 @@ class Shop(Story):
 
     def screen(self):
         opened = OpenHistory(self.history, "nightly", "etcd1", replayed=True)
-        text = printed(print_history, "prod", opened, [], whole=False, begun=list_terminating_objects(self.history))
+        text = printed(print_history, "prod", opened, [], verbose=False, begun=list_terminating_objects(self.history))
         return " ".join(text.split())
 
 

@@ -4,15 +4,16 @@ import json
 from datetime import UTC, datetime
 
 import pytest
+from fleetrecover.cluster.objects import ObjectName
+from fleetrecover.flows.undelete_selection import UndeleteOptions, revision_in_snapshot
 
-from fleetrecover.cluster import objects
-from fleetrecover.cluster._encoding import object_fields_at, replace_object_fields
-from fleetrecover.cluster.objects import ObjectName, object_name_of, parse_object_metadata
 from fleetrecover.etcd.protobuf import encode_number_field
-from fleetrecover.flows._late_changes import with_late_change_cautions
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, has_keys_missing_from_cluster, revision_in_snapshot
+from fleetrecover.flows.undelete.selection import has_keys_missing_from_cluster, with_late_change_cautions
+from fleetrecover.kubernetes import objects
+from fleetrecover.kubernetes.encoding import object_fields_at, replace_object_fields
+from fleetrecover.kubernetes.objects import object_name_of, parse_object_metadata
 from fleetrecover.planning.undelete import Wanted
 from fleetrecover.report.history import print_undelete_plan
 from fleetrecover.util.moments import Moment
@@ -40,7 +41,7 @@ def only(name):
 def rescue(story, *arguments, **options):
     plan, history = planned(story, *arguments, **options), story.history
     for write in plan.writes:
-        story.put(write.key.decode(), plan.value(history, write, history.value_at(write.key)))
+        story.put(write.key.decode(), plan.value_to_write(history, write, history.value_at(write.key)))
     return plan
 
 

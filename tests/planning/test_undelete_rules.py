@@ -10,17 +10,20 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 import pytest
+from fleetrecover.cluster.deletions import Scope
+from fleetrecover.flows.undelete_selection import UndeleteOptions
 
 from fleetrecover.apply.undelete import find_vanished_and_changed_keys
 from fleetrecover.cli.subcommands.history import _parse_object_names, _parse_undelete_selectors
-from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field, iter_fields
 from fleetrecover.flows.history import OpenHistory
 from fleetrecover.flows.undelete import UndeleteReport
-from fleetrecover.flows.undelete_selection import UndeleteOptions, note_unselected_deletions, resolve_selection
-from fleetrecover.planning.history_listing import build_deletion_listing
-from fleetrecover.planning.undelete import format_key_name, plan_undelete
+from fleetrecover.flows.undelete.selection import note_unselected_deletions, resolve_selection
+from fleetrecover.kubernetes.deletions import list_deletions_in_scope
+from fleetrecover.planning.undelete import plan_undelete
+from fleetrecover.planning.undelete.history_listing import build_deletion_listing
+from fleetrecover.planning.undelete.planner import format_key_name
 from fleetrecover.report.history import print_undelete_plan, print_undelete_result
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import Story, key_of, nested, printed, stored
@@ -191,7 +194,7 @@ class World:
         assert self.orphans() <= orphans, f"{command} leaves an object whose owner does not exist"
         written = {write.key for write in plan.writes}
         assert find_vanished_and_changed_keys(self.story, history, plan.writes, written, plan=plan) == ([], [])
-        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), verbose=False)
         conflicts = {each.earlier.key: each for each in plan.conflicts}
         met = set() if plan.is_partial else {"all equal"}
         for write in requested:
@@ -295,7 +298,7 @@ class World:
         return [name for name in self.objects if key_of(name) in went and matches(name) and not self.exists(name)]
 
     def judge_accounting(self, plan, command):
-        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), whole=False)
+        result = printed(print_undelete_result, UndeleteReport(plan, "", "", "undeleted", "run"), verbose=False)
         for name in self.stays_missing(plan, command):
             assert plan.is_partial and format_key_name(key_of(name)) in result, f"{command} is silent about {name}"
 
@@ -303,7 +306,7 @@ class World:
         """Assert the rules, and return which of them had something to decide."""
         values = {write.key: plan.value(self.story.history, write) for write in plan.writes}
         written = {name: each for name, each in self.objects.items() if key_of(name) in values}
-        screen = printed(print_undelete_plan, "prod", UndeleteReport(plan, "", "", "planned"), whole=False)
+        screen = printed(print_undelete_plan, "prod", UndeleteReport(plan, "", "", "planned"), verbose=False)
         self.judge_accounting(plan, command)
         met = {obstacle.code for obstacle in plan.left_out}
         assert "owner" not in met or "--without-dependencies" in command, "an object stays away for want of its owner"

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -13,8 +14,7 @@ from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.facts import RunManifest
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.undo import planner as u
 from fleetrecover.steps import BeginUndo, CloseEarlier, CopyData, FinishRun, OpenRun
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import NEXT, RUN, all_steps, assert_whole, finish, planned

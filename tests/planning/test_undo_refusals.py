@@ -23,8 +23,8 @@ from fleetrecover.facts import (
     RunDir,
     RunManifest,
 )
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import make_clean_plan
+from fleetrecover.planning.undo import planner as u
+from fleetrecover.planning.undo.clean import make_clean_plan
 from tests.cluster.builders import reset_survivor as survivor, seeded_node, staged_node, wiped_survivor
 from tests.fakes.logs import log
 from tests.fakes.recovery import NEXT, RUN

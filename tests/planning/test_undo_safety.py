@@ -6,6 +6,8 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.clean import AcceptedLoss
+from fleetrecover.planning.undo_start_order import StartOrder
 
 from fleetrecover.cluster.lineage import (
     BackupLead,
@@ -17,14 +19,9 @@ from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning import undo as u
-from fleetrecover.planning.clean import (
-    AcceptedLoss,
-    make_clean_plan,
-    refuse_any_unaccepted_loss,
-    refuse_unaccepted_loss,
-)
-from fleetrecover.planning.undo_start_order import StartOrder, decide_start_order
+from fleetrecover.planning.undo import planner as u
+from fleetrecover.planning.undo.clean import make_clean_plan, refuse_any_unaccepted_loss, refuse_unaccepted_loss
+from fleetrecover.planning.undo.start_order import decide_start_order
 from fleetrecover.steps import PutContainerBack
 from tests.fakes import surveys
 from tests.fakes.logs import log

@@ -10,7 +10,8 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, KeptData, NodeFacts, Supervisor
-from fleetrecover.planning.undo import UndoPlan, make_undo_plan
+from fleetrecover.planning.undo import UndoPlan
+from fleetrecover.planning.undo.planner import make_undo_plan
 from tests.fakes.logs import log
 from tests.fakes.nodes import Unit
 from tests.fakes.recovery import NEXT, RUN

@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
@@ -18,10 +19,9 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RunDir, RunManifest, Survey, WorkDir
-from fleetrecover.planning import undo as u
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN, SPACE_MARGIN
+from fleetrecover.planning.undo import planner as u
 from fleetrecover.runtime.containers import Containers
 from tests.fakes.nodes import DATA, WAL, FakeFleet
 from tests.fakes.surveys import database

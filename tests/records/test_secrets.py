@@ -9,14 +9,14 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.docker._passwords import find_container_passwords, find_script_passwords
 from fleetrecover.docker.argv import build_docker_run_argv, mask_spec_secrets, parse_docker_run_argv
+from fleetrecover.docker.passwords import find_container_passwords, find_script_passwords
 from fleetrecover.language import _
 from fleetrecover.records.journal import Journal, read_events
 from fleetrecover.records.saved_plan import format_plan_file, read_plan
 from fleetrecover.remote.credentials import Credentials, SecretKind
 from fleetrecover.report.events import Lines
-from fleetrecover.util._secrets import exempt_from_masking, redact_secrets, register_secrets
+from fleetrecover.util.secrets import exempt_from_masking, redact_secrets, register_secrets
 
 PASSWORD = "planted4c1d"
 

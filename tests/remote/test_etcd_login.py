@@ -91,14 +91,14 @@ def with_docker(tmp_path, script):
 
 @pytest.mark.parametrize("runtime", KINDS)
 def test_the_etcd_login_is_passed_in_the_environment_and_not_as_an_argument(runtime):
-    line = ctl_of(runtime).line(["member", "list"], under=("timeout", "5"))
+    line = ctl_of(runtime).format_command_line(["member", "list"], wrapper=("timeout", "5"))
     assert line.startswith('ETCDCTL_USER="$_etcd_login" timeout 5 ')
     assert line.count("ETCDCTL_USER=") == 1
-    assert "_etcd_login" not in replace(ctl_of(runtime), anonymous=True).line(["member", "list"])
+    assert "_etcd_login" not in replace(ctl_of(runtime), anonymous=True).format_command_line(["member", "list"])
 
 
 def test_the_password_arrives_in_the_environment_and_is_in_no_result(tmp_path):
-    command = ctl_of("docker").members().command
+    command = ctl_of("docker").list_members().command
     [result] = with_docker(tmp_path, 'printf "bad variable %s" "$ETCDCTL_USER" >&2').batch(HOST, [command])
     assert (tmp_path / "logins").read_text() == f"root:{PASSWORD}\n"
     assert "-e ETCDCTL_USER -e" in (tmp_path / "argv").read_text()
@@ -118,7 +118,7 @@ def test_the_password_arrives_in_the_environment_and_is_in_no_result(tmp_path):
 def test_the_status_logs_in_only_if_etcd_demands_it(tmp_path, first, logins, code):
     """A login needs quorum, and the status matters most when there is none."""
     transport = with_docker(tmp_path, f"if [ -z \"$ETCDCTL_USER\" ]; then {first}; fi\necho '{STATUS}'")
-    [result] = transport.batch(HOST, [replace(ctl_of("docker"), endpoint="http://127.0.0.1:1").status().command])
+    [result] = transport.batch(HOST, [replace(ctl_of("docker"), endpoint="http://127.0.0.1:1").query_status().command])
     assert ((tmp_path / "logins").read_text().splitlines(), result.exit_code) == (logins, code)
     assert result.text.strip() == ("" if code else STATUS)
 
@@ -133,7 +133,7 @@ def test_a_rejected_password_is_an_input_error(tmp_path):
 
 @pytest.mark.parametrize("kind", ["upload", "download", "relay"])
 def test_a_request_with_a_stream_gets_the_login_too(tmp_path, kind):
-    transport, command = with_docker(tmp_path, ""), ctl_of("docker").members().command
+    transport, command = with_docker(tmp_path, ""), ctl_of("docker").list_members().command
     streams = (HOST, command) if kind == "relay" else (io.BytesIO(),)
     results = getattr(transport, kind)(HOST, command, *streams)
     assert set((tmp_path / "logins").read_text().splitlines()) == {f"root:{PASSWORD}"}

@@ -8,8 +8,8 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.model import Command
-from fleetrecover.remote import _connecting, open_transport
-from fleetrecover.remote._handover import share_connections
+from fleetrecover.remote import carrier, open_transport
+from fleetrecover.remote.handover import share_connections
 
 pytestmark = pytest.mark.lab
 
@@ -17,8 +17,8 @@ pytestmark = pytest.mark.lab
 @pytest.fixture
 def attempts(monkeypatch):
     """The labels of the servers for which a TCP connection was begun. An early one has none."""
-    begun, connect = [], _connecting.connect_to
-    monkeypatch.setattr(_connecting, "connect_to", lambda target: begun.append(target.label) or connect(target))
+    begun, connect = [], carrier.connect_to
+    monkeypatch.setattr(carrier, "connect_to", lambda target: begun.append(target.label) or connect(target))
     return begun
 
 
@@ -60,7 +60,7 @@ def test_a_host_that_refused_the_early_connection_is_tried_again(sshd, monkeypat
 
     with share_connections() as handover:
         with monkeypatch.context() as patch:
-            patch.setattr(_connecting, "connect_to", refuse)
+            patch.setattr(carrier, "connect_to", refuse)
             connect_early(handover, sshd.fleet())
             [attempt] = handover._early.values()
             assert isinstance(attempt.exception(), ConnectionRefusedError)

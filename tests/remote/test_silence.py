@@ -20,13 +20,13 @@ HOST = Host("etcd2", "10.0.0.2")
 
 
 def fail(hosts):
-    with pytest.raises(Unreachable, match="timed out"), hosts.request(HOST):
+    with pytest.raises(Unreachable, match="timed out"), hosts.guard_request(HOST):
         raise Unreachable(HOST.name, "timed out")
 
 
 def is_let_through(hosts):
     try:
-        with hosts.request(HOST):
+        with hosts.guard_request(HOST):
             return True
     except Unreachable:
         return False

@@ -5,13 +5,14 @@ import json
 from datetime import UTC, datetime
 
 import pytest
+from fleetrecover.cluster.deletions import Scope
 from rich.console import Console
 
-from fleetrecover.cluster._changes import find_overwrites
-from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
-from fleetrecover.cluster.object_lookup import list_object_versions
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
+from fleetrecover.kubernetes.deletions import list_deletions_in_scope
+from fleetrecover.kubernetes.object_lookup import list_object_versions
+from fleetrecover.kubernetes.overwrites import find_overwrites
 from fleetrecover.report.history import history_document, print_history, print_versions, versions_document
 from tests import schemas
 from tests.fakes.history import WIDGETS, key_of, nested, printed

@@ -11,7 +11,7 @@ from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import list_data_dir
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.etcd.output import LogLevel, LogRecord, last_log_records
+from fleetrecover.etcd.output import LogLevel, LogRecord, parse_last_records
 from fleetrecover.etcd.symptoms import parse_log_symptoms
 from fleetrecover.facts import Container, Definition, Role
 from fleetrecover.lab.system import wait_until
@@ -149,7 +149,7 @@ def _logs_across_a_restart(node: Node) -> None:
     """The records have a time, a level and etcd's own text, and those from before a restart are still there."""
 
     def records() -> list[LogRecord]:
-        return last_log_records(node.read(node.rt.logs("etcd", 1000)), 4000)
+        return parse_last_records(node.read(node.rt.logs("etcd", 1000)), 4000)
 
     def ready() -> set[LogRecord]:
         return {record for record in records() if "ready to serve client requests" in record.text}

@@ -84,13 +84,13 @@ def test_of_two_clusters_without_the_inventorys_name_neither_is_chosen(found):
 
 
 def test_a_name_in_the_hosts_own_table_rules_out_an_etcd_with_other_data():
-    assert answers({"n1": (shop(),)}, pinned=["n1"]) == {"n1/shop": Belongs.NO}
-    assert answers({"n1": (member("blue"),)}, pinned=["n1"]) == {"n1/blue": Belongs.YES}
+    assert answers({"n1": (shop(),)}, hosts_with_own_name=["n1"]) == {"n1/shop": Belongs.NO}
+    assert answers({"n1": (member("blue"),)}, hosts_with_own_name=["n1"]) == {"n1/blue": Belongs.YES}
 
 
 @pytest.mark.parametrize("pinned", [(), ["n1"]])
 def test_an_inventory_that_names_a_missing_instance_does_not_mean_the_default_cluster(pinned):
-    assert answers({"n1": (member(),)}, "shop", pinned=pinned) == {"n1/etcd": Belongs.UNKNOWN}
+    assert answers({"n1": (member(),)}, "shop", hosts_with_own_name=pinned) == {"n1/etcd": Belongs.UNKNOWN}
 
 
 @pytest.mark.parametrize("name", ["shop2", "shop1-old", "shop2.fleetrecover-r1"])

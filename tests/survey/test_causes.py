@@ -5,11 +5,11 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.commands import _hosts, _stops
+from fleetrecover.commands import causes, symptoms
 from fleetrecover.commands.etcdctl import NOT_ACCEPTING
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.model import Fleet, Host, Result
-from fleetrecover.planning.repair import has_panicked_on_lost_entries
+from fleetrecover.planning.recovery.repair import has_panicked_on_lost_entries
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.systemd.unit import UnitSpec
 from fleetrecover.util.clock import utc_now_iso
@@ -83,7 +83,7 @@ def test_a_peer_address_is_lost_only_if_the_host_neither_has_nor_reaches_it(adve
 )
 def test_a_service_needs_its_user_unless_systemd_makes_one(settings, missing):
     instance = replace(make_container(1, 3), state="exited", spec=UnitSpec("etcd", ("etcd",), **settings))
-    probe = _hosts.find_missing_user(instance)
+    probe = causes.find_missing_user(instance)
     assert (probe and answer(probe)) == missing
 
 
@@ -104,14 +104,14 @@ KILLED = "k3s.service: Main process exited, code=killed, status=9/KILL"
 )
 def test_systemd_tells_an_exit_from_a_kill(shell, journal, ended, tmp_path):
     program(tmp_path, "journalctl", "\n".join(["cat <<'END'", *journal, "END"]))
-    assert answer(_stops.read_last_unit_exit("k3s"), shell, tmp_path) == ended
+    assert answer(symptoms.read_last_unit_exit("k3s"), shell, tmp_path) == ended
 
 
 @pytest.mark.parametrize("shell", EACH_SHELL)
 @pytest.mark.parametrize(("sandboxes", "systemd"), [("a1 b2", "false"), ("a1", "true")])
 def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandboxes, systemd, tmp_path, monkeypatch):
     (config := tmp_path / "config.yaml").write_text("# cgroupDriver: cgroupfs\ncgroupDriver: systemd\n")
-    monkeypatch.setattr(_stops, "SETTINGS", str(config))
+    monkeypatch.setattr(symptoms, "SETTINGS", str(config))
     info = '"io.kubernetes.pod.uid": "77",'
     program(
         tmp_path,
@@ -120,8 +120,8 @@ def test_a_replaced_sandbox_and_differing_cgroup_drivers_are_read(shell, sandbox
     )
     program(tmp_path, "containerd", f"echo '  SystemdCgroup = {systemd}'")
     drivers = (("/etc/containerd/config.toml", "cgroupfs"), (str(config), "systemd"))
-    expected = _stops.PodStops(True, drivers) if systemd == "false" else _stops.PodStops(False, ())
-    assert answer(_stops.read_pod_stop_causes(), shell, tmp_path) == expected
+    expected = symptoms.PodStops(True, drivers) if systemd == "false" else symptoms.PodStops(False, ())
+    assert answer(symptoms.read_pod_stop_causes(), shell, tmp_path) == expected
 
 
 @pytest.mark.parametrize(("listens", "addresses"), [("10.0.0.9", ("10.0.0.1", "10.0.0.9")), ("0.0.0.0", ())])

@@ -11,7 +11,7 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.facts import Sighting
-from fleetrecover.survey._second_opinion import probe_targets_from_nodes
+from fleetrecover.survey.second_opinion import probe_targets_from_nodes
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
 from tests.fakes.surveys import node, survey

@@ -13,8 +13,8 @@ from fleetrecover.docker.spec import ContainerSpec, ImageConfig
 from fleetrecover.errors import FormatError
 from fleetrecover.lab.pki import NOT_AFTER, Authority
 from fleetrecover.planning.certificates import _choose_private_key_owner
-from fleetrecover.survey._rke_state import _describe_certificate_problem, _extract_state_json
 from fleetrecover.survey.prerequisites import _may_be_copied, _public_key_digest
+from fleetrecover.survey.rke_state import _describe_certificate_problem, _extract_state_json
 from tests.fakes.surveys import node, survey
 
 CA, HOST = Authority(), node(3)

@@ -113,7 +113,7 @@ class Compacted(Etcds):
 @pytest.mark.parametrize("surveyed", [41, 40])
 def test_instead_of_a_compacted_revision_the_present_one_is_hashed(surveyed: int) -> None:
     found = hashes(dict.fromkeys(REVISIONS, surveyed), Compacted(REVISIONS))
-    assert (found.revision, found.equal) == (41, True)
+    assert (found.revision, found.are_equal) == (41, True)
 
 
 def test_a_hash_that_etcd_remembers_from_before_its_compaction_is_asked_for_again() -> None:

@@ -14,18 +14,20 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
+from fleetrecover.planning.clean import AcceptedLoss
+
 import fleetrecover.apply.driver
 import fleetrecover.facts
-import fleetrecover.flows._leave_out
-import fleetrecover.flows._replan
 import fleetrecover.flows.last_checks
+import fleetrecover.flows.leave_out
 import fleetrecover.flows.new_hosts
-import fleetrecover.flows.observe
-import fleetrecover.flows.recover
-import fleetrecover.flows.recover_run
+import fleetrecover.flows.recovery.flow
+import fleetrecover.flows.recovery.observe
+import fleetrecover.flows.recovery.replan
+import fleetrecover.flows.recovery.run
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
-import fleetrecover.flows.undo
+import fleetrecover.flows.undo.flow
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
 import fleetrecover.survey.verify
@@ -37,7 +39,6 @@ from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import Hashes, Verification
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Problem, Proof, Survey
-from fleetrecover.planning.clean import AcceptedLoss
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
@@ -265,19 +266,19 @@ _IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "probe_ru
 _IN_UNDO |= {"stages_document": nothing}
 _IN_UNDO |= {"add_lost_keys_to_refusal": lambda *_: nullcontext()}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
-    fleetrecover.flows.observe: _IN_OBSERVE,
-    fleetrecover.flows.recover: {
+    fleetrecover.flows.recovery.observe: _IN_OBSERVE,
+    fleetrecover.flows.recovery.flow: {
         **_IN_RECOVER,
         "compute_survivor_choice_losses": lambda *_: None,
     },  # a world has no keys
-    fleetrecover.flows.recover_run: {
+    fleetrecover.flows.recovery.run: {
         "take_survey": survey_of,
         "Driver": Hands,
         "compute_survivor_choice_losses": lambda *_: None,
     },
     fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},
-    fleetrecover.flows._replan: {"generate_run_id": Clock.new_run},
-    fleetrecover.flows.undo: {**_IN_UNDO, "compute_undo_losses": lambda *_: None},
+    fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
+    fleetrecover.flows.undo.flow: {**_IN_UNDO, "compute_undo_losses": lambda *_: None},
     fleetrecover.flows.new_hosts: {"download_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_read_from_earlier_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
@@ -287,7 +288,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "take_survey": survey_of,
         "probe_which_members_commit": as_surveyed,
     },
-    fleetrecover.flows._leave_out: {
+    fleetrecover.flows.leave_out: {
         "take_survey": survey_of,
         "probe_inaccessible_hosts": as_surveyed,
         "probe_which_members_commit": as_surveyed,
@@ -316,7 +317,7 @@ def exchanged() -> Iterator[None]:
 @contextmanager
 def stopping_at_failures() -> Iterator[None]:
     """While this lasts a run leaves no host out, and stops as that of a saved plan does."""
-    run = fleetrecover.flows.recover_run.RecoveryRun
+    run = fleetrecover.flows.recovery.run.RecoveryRun
     with (
         mock.patch.object(run, "_plan_after_failures", return_value=None),
         mock.patch.object(run, "_await_unhealthy_members"),
@@ -373,7 +374,7 @@ def _means(world: World, answer: Answer) -> Any:
             answer.diagnoses.append(diagnosis)
             answer.plans.append(plan)
 
-    return fleetrecover.flows.observe.RecoverEnvironment(
+    return fleetrecover.flows.recovery.observe.RecoverEnvironment(
         fleet=world.fleet,
         transport=world,
         events=QUIET,
@@ -388,9 +389,9 @@ def _means(world: World, answer: Answer) -> Any:
 
 
 def _diagnose(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.observe.survey_for_recovery(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
+    survey, wish = fleetrecover.flows.recovery.observe.survey_for_recovery(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
     diagnosis = diagnose(survey, wish)
-    told = fleetrecover.flows.observe.check_and_conclude(survey, diagnosis, world, wish)  # type: ignore[arg-type]
+    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnosis, world, wish)  # type: ignore[arg-type]
     diagnosis = told.diagnosis
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
@@ -403,7 +404,7 @@ def _advice(answer: Answer, told: Conclusion) -> None:
 
 
 def _recover(world: World, command: Command, answer: Answer) -> None:
-    report = fleetrecover.flows.recover.recover(_means(world, answer), command.wish)
+    report = fleetrecover.flows.recovery.flow.recover(_means(world, answer), command.wish)
     answer.report = report
     answer.code = getattr(report, "exit_code", 0)
     answer.message, answer.judgement = report.outcome, report.verification
@@ -413,22 +414,24 @@ def _recover(world: World, command: Command, answer: Answer) -> None:
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.observe.survey_for_recovery(world.fleet, world, RecoverOptions(), _no_sleep)
-    told = fleetrecover.flows.observe.check_and_conclude(survey, diagnose(survey, wish), world, wish)
+    survey, wish = fleetrecover.flows.recovery.observe.survey_for_recovery(
+        world.fleet, world, RecoverOptions(), _no_sleep
+    )
+    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnose(survey, wish), world, wish)
     answer.judgement, answer.verdict, answer.code = told.verification, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
     answer.hints.append((told.next, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.undo_run(
+    done = fleetrecover.flows.undo.flow.undo_run(
         _means(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.delete_run_backups(_means(world, answer), command.run or "")
+    done = fleetrecover.flows.undo.flow.delete_run_backups(_means(world, answer), command.run or "")
     answer.message = done.outcome
 
 

@@ -27,7 +27,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
 
-import fleetrecover.flows.undo
+import fleetrecover.flows.undo.flow
 from fleetrecover.model import Fleet, Host as Address
 from tests.fakes.nodes import address
 from tests.worlds import hosts as hosts_of, outage_series, world as world_of
@@ -39,7 +39,7 @@ from tests.worlds.world import Hazard, World
 
 NAMES: dict[int, str] = {}
 """What the inventory calls the hosts now, by number."""
-DONE: list[fleetrecover.flows.undo.UndoReport] = []
+DONE: list[fleetrecover.flows.undo.flow.UndoReport] = []
 """What the last undo said."""
 
 
@@ -51,23 +51,23 @@ def called(number: int) -> Address:
 @contextmanager
 def renaming() -> Iterator[None]:
     """While this lasts hosts are called as NAMES says, and undo's results are remembered."""
-    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.undo_run
+    name, at, undo = Host.name, hosts_of.host_address, fleetrecover.flows.undo.flow.undo_run
 
-    def undone(*words: object) -> fleetrecover.flows.undo.UndoReport:
+    def undone(*words: object) -> fleetrecover.flows.undo.flow.UndoReport:
         DONE[:] = [undo(*words)]  # type: ignore[arg-type]
         return DONE[0]
 
     Host.name = property(lambda host: NAMES.get(host.number, f"n{host.number}"))  # type: ignore[assignment,method-assign]
     for module in (hosts_of, world_of):
         setattr(module, "host_address", called)  # noqa: B010 - a type checker would see two functions there
-    fleetrecover.flows.undo.undo_run = undone  # type: ignore[assignment]
+    fleetrecover.flows.undo.flow.undo_run = undone  # type: ignore[assignment]
     try:
         yield
     finally:
         Host.name = name  # type: ignore[method-assign]
         for module in (hosts_of, world_of):
             setattr(module, "host_address", at)  # noqa: B010 - the same
-        fleetrecover.flows.undo.undo_run = undo
+        fleetrecover.flows.undo.flow.undo_run = undo
         NAMES.clear()
 
 

@@ -8,14 +8,14 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.flows.recover_run import RecoveryRun
 
 import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.survivor.evidence as chosen_module
 from fleetrecover.diagnosis.quorum_lost import diagnose_without_quorum
 from fleetrecover.errors import Refused
-from fleetrecover.flows import _replan
-from fleetrecover.flows.recover_run import RecoveryRun
-from fleetrecover.planning._failed_hosts import Attempt
+from fleetrecover.flows.recovery import replan
+from fleetrecover.planning.failed_hosts import Attempt
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from tests.conftest import WORLDS as WORLDS_SEED
@@ -118,7 +118,7 @@ def test_parsed_wals_match_the_simulated_disks() -> None:
 def test_the_oracle_for_failing_hosts_catches_a_run_without_its_guards(
     product: None, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(_replan, "find_reason_not_to_continue", lambda *_: None)
+    monkeypatch.setattr(replan, "find_reason_not_to_continue", lambda *_: None)
     monkeypatch.setattr(Attempt, "preserves_every_write", lambda *_: True)
     found = {failure.invariant for seed in range(301, 361, 2) for failure in judge_failing_host(seed).failures}
     assert found == {"F1", "F2"}

@@ -41,7 +41,7 @@ def drill(
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build a real cluster on this machine, break it, recover it and verify the result."""
-    from fleetrecover.flows.recover import recover as run
+    from fleetrecover.flows.recovery.flow import recover as run
     from fleetrecover.lab import drill as rehearsal
     from fleetrecover.lab.packages import choose_etcd_version
     from fleetrecover.records.results import RecoveryReport

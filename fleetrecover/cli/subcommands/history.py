@@ -21,10 +21,10 @@ from fleetrecover.errors import Degraded, UsageError
 from fleetrecover.language import _
 
 if TYPE_CHECKING:
-    from fleetrecover.cluster.objects import ObjectName
     from fleetrecover.flows.history import OpenHistory
-    from fleetrecover.flows.undelete import UndeleteReport
-    from fleetrecover.planning.undelete import Wanted
+    from fleetrecover.flows.undelete.flow import UndeleteReport
+    from fleetrecover.kubernetes.objects import ObjectName
+    from fleetrecover.planning.undelete.planner import Wanted
 
 app = typer.Typer()
 _T = TypeVar("_T", str, int)
@@ -61,10 +61,10 @@ def history(
 
     With --object, list that object's versions instead, without their values.
     """
-    from fleetrecover.flows._earlier_snapshots import add_snapshot_advice_on_error, earlier_snapshot_advice
     from fleetrecover.flows.history import open_history_reader
-    from fleetrecover.flows.undelete_selection import UndeleteOptions
-    from fleetrecover.planning.undelete import Wanted
+    from fleetrecover.flows.undelete.advice import add_snapshot_advice_on_error, earlier_snapshot_advice
+    from fleetrecover.flows.undelete.selection import UndeleteOptions
+    from fleetrecover.planning.undelete.planner import Wanted
     from fleetrecover.survey.collect import take_survey
 
     start = parse_moment_option(since, "--since")
@@ -96,10 +96,10 @@ def history(
 def _find_and_print_deletions(
     cluster: str, open_history: OpenHistory, namespaces: list[str], prefix: bytes, since: int | None
 ) -> None:
-    from fleetrecover.cluster._changes import find_overwrites
-    from fleetrecover.cluster.deletions import Scope, list_deletions_in_scope
-    from fleetrecover.cluster.objects import namespace_of
     from fleetrecover.diagnosis.terminating import list_terminating_objects
+    from fleetrecover.kubernetes.deletions import Scope, list_deletions_in_scope
+    from fleetrecover.kubernetes.objects import namespace_of
+    from fleetrecover.kubernetes.overwrites import find_overwrites
     from fleetrecover.report.history import history_document, print_history
 
     scope = Scope(tuple(filter(None, namespaces)), prefix, since or 0)
@@ -128,7 +128,7 @@ def _find_and_print_deletions(
 
 
 def _print_object_versions(cluster: str, open_history: OpenHistory, names: list[ObjectName], first: int) -> None:
-    from fleetrecover.cluster.object_lookup import find_object_key, list_object_versions
+    from fleetrecover.kubernetes.object_lookup import find_object_key, list_object_versions
     from fleetrecover.report.history import print_versions, versions_document
 
     versions = {}
@@ -183,8 +183,8 @@ def undelete(
 
     The default moment is just before the last deletion began. The controller managers pause if needed. Run it again to resume.
     """
-    from fleetrecover.flows import undelete as flow
-    from fleetrecover.flows.undelete_selection import UndeleteOptions
+    from fleetrecover.flows.undelete import flow
+    from fleetrecover.flows.undelete.selection import UndeleteOptions
     from fleetrecover.report.history import print_undelete_plan, print_undelete_result, undelete_document
 
     dated = at is not None or snapshot is not None
@@ -241,7 +241,7 @@ def _distinct_option_values(option_value: list[_T] | _T | None) -> list[_T]:
 
 def _parse_object_names(object_options: list[str], namespaces: list[str], option: str = "--object") -> list[ObjectName]:
     """Parse each --object. As in kubectl, --namespace then says where it is. Raises UsageError."""
-    from fleetrecover.cluster.objects import ObjectName
+    from fleetrecover.kubernetes.objects import ObjectName
 
     names = []
     for text in object_options:
@@ -274,8 +274,8 @@ def _parse_undelete_selectors(
     is_from_backup: bool,
 ) -> list[Wanted]:
     """Validate the options that say what to bring back. Raises UsageError."""
-    from fleetrecover.cluster.objects import ObjectName
-    from fleetrecover.planning.undelete import Wanted
+    from fleetrecover.kubernetes.objects import ObjectName
+    from fleetrecover.planning.undelete.planner import Wanted
 
     hint = _("`fleetrecover history` lists the deletions")
     if has_deletion and has_moment:

@@ -9,12 +9,13 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._discovery import (
+from fleetrecover.cli.context import print_json, print_message, settings
+from fleetrecover.cli.discovery import (
     build_unreachable_node_error,
     draft_inventory_from_host,
     print_draft_hosts_and_notes,
 )
-from fleetrecover.cli._source import (
+from fleetrecover.cli.source import (
     FILE_ENDS,
     TARGET,
     ClusterName,
@@ -26,7 +27,6 @@ from fleetrecover.cli._source import (
     Sudo,
     resolve_key_file,
 )
-from fleetrecover.cli.context import print_json, print_message, settings
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
 
@@ -65,7 +65,7 @@ def init(
 ) -> None:
     """Write an inventory from one node, or from the file of the tool that installed the cluster. Changes no node."""
     from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
-    from fleetrecover.remote._handover import share_connections
+    from fleetrecover.remote.handover import share_connections
     from fleetrecover.util.files import write_private
 
     to_stdout = str(output) == "-"

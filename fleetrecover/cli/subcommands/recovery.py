@@ -12,8 +12,6 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli._source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
-from fleetrecover.cli._written import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
 from fleetrecover.cli.context import (
     ask_etcd_password,
     build_recover_environment,
@@ -40,6 +38,8 @@ from fleetrecover.cli.params import (
     Yes,
     build_recover_options,
 )
+from fleetrecover.cli.source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
+from fleetrecover.cli.source_inventory import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
 from fleetrecover.errors import Undetermined, UsageError
 from fleetrecover.language import _, code_to_message, pluralize
 
@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.trial import Trial
+    from fleetrecover.flows.recovery.trial import Trial
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
     from fleetrecover.records.saved_plan import SavedPlan
@@ -117,8 +117,8 @@ def diagnose(
             )
         )
     from fleetrecover.cluster.options import Remedy
-    from fleetrecover.flows._lost_writes import collect_lost_keys_for_diagnosis
-    from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
+    from fleetrecover.flows.lost_writes import collect_lost_keys_for_diagnosis
+    from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
     from fleetrecover.snapshots.advice import check_snapshots_for_diagnosis
@@ -133,7 +133,7 @@ def diagnose(
         )
         trials = run_trial_boots(found, diagnosis, transport) if trial else []
     if settings.fab_options is not None and diagnosis.cause is not None:
-        from fleetrecover.flows.single_step import rewrite_advice_for_fab
+        from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
 
         cause = replace(diagnosis.cause, advice=rewrite_advice_for_fab(diagnosis.cause.advice, "diagnose", survivor))
         findings = tuple(cause if each == diagnosis.cause else each for each in diagnosis.findings)
@@ -169,7 +169,7 @@ def _rewrite_hints_for_fab(task: str, survivor: str | None) -> Iterator[None]:
     try:
         yield
     except Undetermined as error:
-        from fleetrecover.flows.single_step import rewrite_advice_for_fab
+        from fleetrecover.flows.recovery.single_step import rewrite_advice_for_fab
 
         if settings.fab_options is not None and error.hint:
             error.hint = rewrite_advice_for_fab(error.hint, task, survivor)
@@ -191,7 +191,7 @@ def _print_trial(trial: Trial) -> None:
 
 def run_trial_boots(surveyed: Survey, diagnosis: Diagnosis, transport: Transport) -> list[Trial]:
     """Run the trial boot of each candidate."""
-    from fleetrecover.flows.trial import trial_boot_candidates
+    from fleetrecover.flows.recovery.trial import trial_boot_candidates
 
     return trial_boot_candidates(surveyed, diagnosis, transport, settings.build_progress_reporter(surveyed.fleet))
 
@@ -237,9 +237,9 @@ def _make_and_print_plan(
     output: Path | None = None,
     written: WrittenInventory | None = None,
 ) -> None:
-    from fleetrecover.flows._locks import collect_survivor_leased_keys
+    from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
     from fleetrecover.flows.losses import compute_survivor_choice_losses
-    from fleetrecover.flows.observe import survey_and_plan
+    from fleetrecover.flows.recovery.observe import survey_and_plan
 
     if origin is not None:
         from fleetrecover.cli.offline import plan_from_survey_file
@@ -295,7 +295,7 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
         else:
             print_with_pager(settings.out, lambda out: print_plan(out, found, diagnosis, recovery_plan))
     if settings.fab_options is not None:
-        from fleetrecover.flows.single_step import describe_next_command
+        from fleetrecover.flows.recovery.single_step import describe_next_command
 
         print_message(describe_next_command(recovery_plan, (), settings.fab_options))
 
@@ -404,7 +404,7 @@ def _recover_and_print_report(
             start_background_survey(fleet, transport, cache)
         # These imports run while the nodes respond.
         from fleetrecover.cli.next_command import recover_interactively
-        from fleetrecover.flows.recover import recover as run
+        from fleetrecover.flows.recovery.flow import recover as run
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_recovery_report
 
@@ -422,7 +422,7 @@ def _recover_and_print_report(
 def verify() -> None:
     """Check that the cluster is healthy and has no harmful leftovers (read only). Exit code 0, or diagnose's."""
     from fleetrecover.cluster.options import RecoverOptions
-    from fleetrecover.flows.observe import check_and_conclude, survey_for_recovery
+    from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import verification_document
     from fleetrecover.report.console import print_verify_result
 
@@ -448,12 +448,12 @@ def step(
     yes: Yes = None,
 ) -> None:
     """Run one kind of step, as the `fab` tasks do."""
-    from fleetrecover.flows._confirmed import was_plan_confirmed_earlier
-    from fleetrecover.flows.single_step import (
+    from fleetrecover.flows.recovery.single_step import (
         describe_next_command,
         find_ready_task_steps,
         list_step_nodes,
         run_task_steps,
+        was_plan_confirmed_earlier,
     )
     from fleetrecover.report.confirmation import print_summary
     from fleetrecover.report.console import print_stages, print_steps

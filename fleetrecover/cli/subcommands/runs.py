@@ -54,7 +54,7 @@ def undo(
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
-    from fleetrecover.flows.undo import undo_run as work
+    from fleetrecover.flows.undo.flow import undo_run as work
     from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.run_names import LAST
 
@@ -100,7 +100,7 @@ def clean(
     dry_run: _DryRun = False,
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
-    from fleetrecover.flows.undo import delete_run_backups as work
+    from fleetrecover.flows.undo.flow import delete_run_backups as work
     from fleetrecover.report.tables import print_wrapped
 
     wanted = _require_run_or_option(run, "" if finished else None, "--finished")
@@ -155,8 +155,8 @@ def _find_runs_to_clean(fleet: Any, transport: Any, accepted: Any) -> tuple[list
     """Return the closed runs and, if there are several, their accepted losses. Raises Refused for any other loss."""
     from fleetrecover.cluster.runs import closed_run_ids
     from fleetrecover.diagnosis.advice import refuse_missing_permissions
-    from fleetrecover.flows._lost_writes import add_lost_keys_to_refusal
-    from fleetrecover.planning.clean import describe_losses, refuse_any_unaccepted_loss
+    from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
+    from fleetrecover.planning.undo.clean import describe_losses, refuse_any_unaccepted_loss
     from fleetrecover.survey.collect import take_survey
     from fleetrecover.survey.kept_data import probe_run_backups
 
@@ -205,7 +205,7 @@ def report(
 
 def _parse_accept_loss(argument: str | None) -> Any:
     """Parse `--accept-loss`. Raises UsageError."""
-    from fleetrecover.planning.clean import AcceptedLoss
+    from fleetrecover.planning.undo.clean import AcceptedLoss
 
     if argument is None:
         return AcceptedLoss()
@@ -229,8 +229,8 @@ def _build_undo_environment(
 
     A dry run ends the command in place of that prompt. `as_list` selects the JSON document of `clean --finished`.
     """
-    from fleetrecover.flows.undo import UndoEnvironment
-    from fleetrecover.planning.clean import plan_backup_removal
+    from fleetrecover.flows.undo.flow import UndoEnvironment
+    from fleetrecover.planning.undo.clean import plan_backup_removal
 
     agreed: dict[str, Any] = {}
 
@@ -257,7 +257,7 @@ def _build_undo_environment(
 
 def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
     """Exit with 0. With `--json`, first print the documents that the plans would lead to."""
-    from fleetrecover.flows.undo import build_dry_run_report
+    from fleetrecover.flows.undo.flow import build_dry_run_report
 
     if settings.json:
         documents = [_undo_report_document(build_dry_run_report(plan)) for plan in plans]
@@ -301,7 +301,7 @@ def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequ
             "Delete the backups of run {run} on {hosts} ({size:,.1f} MB).",
             run=plan.run,
             hosts=", ".join(plan.frees),
-            size=plan.bytes / 1e6,
+            size=plan.freed_bytes / 1e6,
         )
         print_wrapped(out, text, then="  ")
         if settings.verbose:

@@ -180,7 +180,12 @@ def restore(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
-    from fleetrecover.flows.restore import RestoreEnvironment, RestoreOptions, preview_restore, restore_snapshot as run
+    from fleetrecover.flows.restore.flow import (
+        RestoreEnvironment,
+        RestoreOptions,
+        preview_restore,
+        restore_snapshot as run,
+    )
     from fleetrecover.report.snapshots import (
         print_restore_plan,
         print_restore_result,

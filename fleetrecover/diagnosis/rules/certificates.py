@@ -8,9 +8,9 @@ from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, peer_addresses, quorum
 from fleetrecover.commands.causes import KUBEADM_DIRECTORY, KUBEADM_FILES, KUBELET_CONFIG
-from fleetrecover.diagnosis._installers import rke_rebuild_advice
 from fleetrecover.diagnosis.advice import format_ssh_lines, is_rke, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.installers import rke_rebuild_advice
 from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.errors import SAME_COMMAND
 from fleetrecover.facts import Certificate, FileFault, NodeFacts, Survey

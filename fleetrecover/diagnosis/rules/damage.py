@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from fleetrecover.cluster.members import live_members, member_id_of, voting_members
+from fleetrecover.cluster.removed_members import find_split_brain_sides
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.returned import find_split_brain_sides
 from fleetrecover.diagnosis.advice import recover_command_for_content
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice

@@ -13,8 +13,8 @@ from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
 from fleetrecover.cluster.obstacles import is_error_cause_fixed, unresolved_exit_error
 from fleetrecover.cluster.placement import can_elect_leader, closed_ports_between, find_closed_peer_port
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
-from fleetrecover.diagnosis.rules._addresses import lost_peer_address_finding
 from fleetrecover.diagnosis.rules.certificates import WRONG_CA
+from fleetrecover.diagnosis.rules.reachability import lost_peer_address_finding
 from fleetrecover.facts import Certificate, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text, ngettext, pluralize
 from fleetrecover.runtime import runtime_of

@@ -14,6 +14,7 @@ from fleetrecover.cluster.histories import (
     can_discard_other_side,
     find_recoveries_that_lost_writes,
     histories_of_host_groups,
+    is_cluster_result_of_run,
     serving_nodes,
 )
 from fleetrecover.cluster.instances import own_container
@@ -26,7 +27,6 @@ from fleetrecover.cluster.replica import (
 )
 from fleetrecover.cluster.run_data import was_read_from_backup
 from fleetrecover.cluster.runs import last_recovery_run_dir
-from fleetrecover.cluster.wiped import is_cluster_result_of_run
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, format_rename_data_command, format_ssh_lines
 from fleetrecover.diagnosis.data_advice import (
     choose_side_advice,

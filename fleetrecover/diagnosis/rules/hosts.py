@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster._kubeadm import needs_kubeadm_join
-from fleetrecover.cluster.alarms import DEFAULT_QUOTA, NOSPACE
 from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
+from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE
 from fleetrecover.commands.shell import quote
-from fleetrecover.diagnosis._installers import kubeadm_join_findings, rke_rebuild_findings
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.rules._addresses import ADDRESS_GONE as ADDRESS_GONE, lost_peer_address_finding
+from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
 from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
@@ -28,6 +27,7 @@ from fleetrecover.diagnosis.rules.prerequisites import (
     other_ca_findings,
     peer_trust_findings,
 )
+from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE as ADDRESS_GONE, lost_peer_address_finding
 from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun

@@ -29,7 +29,7 @@ from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity, finding_type_of
-from fleetrecover.diagnosis.rules._mounts import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
 from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, temporary_rancher_etcd_findings
 from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
 from fleetrecover.diagnosis.suggestions import OnHost, render_advice

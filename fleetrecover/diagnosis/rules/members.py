@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from fleetrecover.cluster.authentication import describe_missing_root_role, has_etcd_denied_access
@@ -15,7 +16,7 @@ from fleetrecover.cluster.placement import (
     find_displaced_members,
     find_misplaced_members,
 )
-from fleetrecover.cluster.returned import find_returned_members, hosts_able_to_form_old_quorum
+from fleetrecover.cluster.removed_members import find_returned_members, hosts_able_to_form_old_quorum
 from fleetrecover.cluster.symptoms import has_fault_outlasting_recovery
 from fleetrecover.diagnosis.advice import alarm_advice, format_stop_etcd_line, peer_url_update_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
@@ -285,3 +286,22 @@ def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Find
         )
         for kind, members in by_kind.items()
     ]
+
+
+# The finding for members that have the same name.
+
+_SAME_NAME = FindingType(
+    "same-name",
+    Severity.WARNING,
+    N_("the members on {hosts} have the same name, {name}"),
+    N_('give each etcd its own --name and restart it. Until then a new member can fail with "member count is unequal"'),
+    degrades=False,
+)
+
+
+def duplicate_member_name_findings(known: Sequence[ClusterMember]) -> Iterator[Finding]:
+    """Report members that share a name. --initial-cluster takes them for one member with two URLs."""
+    for name, count in Counter(member.name for member in known if member.name).items():
+        if count > 1:
+            hosts = [member.host or hex_id(member.id) for member in known if member.name == name]
+            yield _SAME_NAME.build_finding(None, hosts=", ".join(hosts), name=name)

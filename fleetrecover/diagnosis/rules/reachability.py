@@ -11,10 +11,11 @@ import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from fleetrecover.cluster._liveness import find_host_sighting, live_members_outside_inventory
 from fleetrecover.cluster.declared_dead import (
     dead_argument_for,
+    find_host_sighting,
     find_responding_dead_hosts,
+    live_members_outside_inventory,
     resolve_dead_arguments,
     ssh_responds,
 )
@@ -22,12 +23,14 @@ from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import ClusterMember, map_members_to_hosts, voting_members
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis._outsiders import (
+from fleetrecover.diagnosis.advice import (
     add_to_inventory_advice,
     describe_live_outside_members,
+    format_etcdctl_line,
+    format_stop_etcd_line,
     members_outside_inventory,
+    runtime_down_advice,
 )
-from fleetrecover.diagnosis.advice import format_etcdctl_line, format_stop_etcd_line, runtime_down_advice
 from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.result import NOT_CHECKED
@@ -35,7 +38,7 @@ from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import InputError, MissingProgram, Refused, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.facts import NodeFacts, Problem, Survey
-from fleetrecover.language import N_, _, format_text, join_text, ngettext
+from fleetrecover.language import N_, NN_, _, format_text, join_text, ngettext
 from fleetrecover.runtime import runtime_of
 
 _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
@@ -669,3 +672,44 @@ def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
     if node.log is None:
         return _("{node} will be stopped and added as a new member, with or without its data", node=node.name)
     return _("{node}'s etcd will be stopped like the others, and its WAL counts as evidence", node=node.name)
+
+
+# Findings about hosts that have lost an address which etcd advertises.
+
+ADDRESS_GONE = FindingType(
+    "address-gone",
+    Severity.ERROR,
+    N_("{node}: etcd is set to listen on {addresses}, which the host no longer has"),
+    N_("give the host its address back, or put the new one in etcd's URLs and certificates; then run `{recover}`"),
+    check="ports",
+    headline=True,
+)
+
+
+_PEER_ADDRESS_GONE = ADDRESS_GONE.with_wording(
+    NN_(
+        "{hosts} no longer has its peer address {addresses}, and cannot reach it",
+        "{hosts} no longer have their peer addresses {addresses}, and cannot reach them",
+    ),
+    N_(
+        "give each host its old address back, as a second one if need be. If that is impossible, put the new address "
+        "in etcd's --initial-advertise-peer-urls and --advertise-client-urls, in its certificates and in the "
+        "inventory. Then run `{recover}`, which updates the member list"
+    ),
+)
+
+
+def lost_peer_address_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
+    """Return one finding for those of the hosts that advertise an address which leads nowhere.
+
+    It leaves no host out, because a NAT may forward that address for every host but the one behind it.
+    """
+    moved = [node for node in nodes if node.lost_peer_addresses]
+    if not moved:
+        return None
+    return _PEER_ADDRESS_GONE.build_finding(
+        moved[0].name if len(moved) == 1 else None,
+        len(moved),
+        hosts=", ".join(node.name for node in moved),
+        addresses=", ".join(address for node in moved for address in node.lost_peer_addresses),
+    )

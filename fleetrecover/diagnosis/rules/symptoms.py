@@ -12,7 +12,7 @@ from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import addresses_of, host_of_url, live_members, members_of_configuration
 from fleetrecover.cluster.obstacles import cannot_run_etcd, unresolved_exit_error
 from fleetrecover.cluster.placement import find_misplaced_members
-from fleetrecover.cluster.returned import find_returned_members
+from fleetrecover.cluster.removed_members import find_returned_members
 from fleetrecover.cluster.symptoms import (
     FREQUENT_ELECTIONS,
     has_fault_outlasting_recovery,

@@ -5,16 +5,12 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Iterator, Sequence
 
-from fleetrecover.cluster._unknown_log import LOG_UNKNOWN
 from fleetrecover.cluster.replica import Replica
+from fleetrecover.cluster.symptoms import LOG_UNKNOWN
 from fleetrecover.commands.node_programs import PROGRAMS, Need
 from fleetrecover.diagnosis.advice import format_ssh_lines, format_stop_etcd_line
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
-from fleetrecover.diagnosis.rules._absent_disks import (
-    build_disk_finding,
-    given_up_disk_findings,
-    group_nodes_by_absent_disk,
-)
+from fleetrecover.diagnosis.rules.disks import build_disk_finding, given_up_disk_findings, group_nodes_by_absent_disk
 from fleetrecover.errors import MissingProgram
 from fleetrecover.facts import UNMOUNTED, UNREAD, AbsentDisk, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text

@@ -34,7 +34,7 @@ from fleetrecover.remote.config.resolve import (
 )
 from fleetrecover.remote.config.tokens import Tokens, expand_tilde_path
 from fleetrecover.remote.credentials import Account, SecretKind
-from fleetrecover.util._secrets import register_secrets
+from fleetrecover.util.secrets import register_secrets
 
 DEFAULT_PORT = 22
 _GATEWAY = re.compile(r"(?:(?P<user>.+)@)?(?:\[(?P<bracketed>[^\[\]]+)\]|(?P<host>[^:@\[\]]+))(?::(?P<port>\d+))?")
@@ -212,7 +212,7 @@ class TargetResolver:
         )
         command = found.first_value("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.runtime._definitions import find_script_passwords  # noqa: PLC0415 - rarely needed
+            from fleetrecover.runtime.registry import find_script_passwords  # noqa: PLC0415 - rarely needed
 
             register_secrets(
                 *find_script_passwords(tokens.expand_proxy_command(command))

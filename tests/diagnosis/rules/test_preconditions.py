@@ -6,6 +6,7 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
@@ -16,8 +17,7 @@ from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
-from fleetrecover.flows.observe import refuse_blocked_diagnosis
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container

@@ -9,6 +9,7 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -19,9 +20,8 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import first_tls_file_finding
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, Survey
-from fleetrecover.flows.observe import refuse_blocked_diagnosis
+from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
 from fleetrecover.model import Result
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 

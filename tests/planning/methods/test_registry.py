@@ -3,12 +3,12 @@
 from types import SimpleNamespace
 
 import pytest
+from fleetrecover.planning.methods.registry import REGISTRY
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
-from fleetrecover.planning.methods.registry import REGISTRY
-from fleetrecover.planning.planner import make_plan
 from fleetrecover.steps import KeepData, build_stage
 from tests.fakes.nodes import FakeFleet
 
@@ -23,7 +23,10 @@ def register(monkeypatch, refusals=()):
     checked = []
     method = SimpleNamespace(
         refusals=lambda _: refusals,
-        stages=lambda ctx: ([build_stage("salvage", "Salvage", [[KeepData(*ctx.where(ctx.survivor_node))]])], []),
+        stages=lambda ctx: (
+            [build_stage("salvage", "Salvage", [[KeepData(*ctx.step_location(ctx.survivor_node))]])],
+            [],
+        ),
         check=lambda made, _: checked.append(made),
     )
     monkeypatch.setitem(REGISTRY, "salvage", method)

@@ -6,6 +6,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.methods.reseed_preflight import (
+    HIGHEST_TERM,
+    WAL_SEGMENT,
+    Refusal,
+    ReseedSpec,
+    wal_bytes_used,
+)
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.versions import etcd_version_of
@@ -29,21 +37,11 @@ from fleetrecover.facts import (
     Survey,
 )
 from fleetrecover.planning.conclusion import explain_excluded_hosts
-from fleetrecover.planning.fingerprint import build_fingerprint_basis, describe_basis_changes
 from fleetrecover.planning.guards import check_plan_invariants
-from fleetrecover.planning.methods.reseed_invariants import check_reseed_invariants
-from fleetrecover.planning.methods.reseed_preflight import (
-    HIGHEST_TERM,
-    WAL_SEGMENT,
-    Refusal,
-    ReseedSpec,
-    build_reseed_spec,
-    choose_new_term,
-    max_seed_bytes,
-    wal_bytes_used,
-)
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes
+from fleetrecover.planning.recovery.methods.reseed_invariants import check_reseed_invariants
+from fleetrecover.planning.recovery.methods.reseed_preflight import build_reseed_spec, choose_new_term, max_seed_bytes
 from fleetrecover.records.documents import plan_document
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import (

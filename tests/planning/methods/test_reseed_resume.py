@@ -9,6 +9,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.join import joins_as_learner
+from fleetrecover.planning.methods.estimates import TimeEstimates
+from fleetrecover.planning.methods.reseed import has_seeded_data
+from fleetrecover.planning.methods.reseed_preflight import Refusal
 
 from fleetrecover.cluster.members import ClusterMember
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -17,11 +21,9 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, NodeFacts, Proof, RunManifest
 from fleetrecover.planning.context import PlanContext
-from fleetrecover.planning.join import joins_as_learner
-from fleetrecover.planning.methods.estimates import TimeEstimates
-from fleetrecover.planning.methods.reseed import has_seeded_data, resume_reseed_stages
-from fleetrecover.planning.methods.reseed_preflight import Refusal, build_reseed_spec
-from fleetrecover.planning.methods.selection import choose_reseed_or_reset
+from fleetrecover.planning.recovery.methods.reseed import resume_reseed_stages
+from fleetrecover.planning.recovery.methods.reseed_preflight import build_reseed_spec
+from fleetrecover.planning.recovery.methods.selection import choose_reseed_or_reset
 from fleetrecover.runtime.container_definitions import ContainerDefinitions
 from fleetrecover.steps import AddMember, AdoptSeed, Fence, Join, OpenRun as OpenStep, SeedData, StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log

@@ -6,7 +6,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.facts import RESEED
-from fleetrecover.planning import undo as u
+from fleetrecover.planning.undo import planner as u
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import RUN, assert_whole, finish
 from tests.fakes.undo import UndoFleet, picture, put_back

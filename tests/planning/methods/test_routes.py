@@ -5,14 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
+from fleetrecover.planning.methods.estimates import Link
+from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.planning.methods import routes
-from fleetrecover.planning.methods.estimates import Link
-from fleetrecover.planning.planner import make_plan
+from fleetrecover.planning.recovery.methods import routes
 from tests.fakes.nodes import FakeFleet
 
 MB = 1_000_000

@@ -12,7 +12,7 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.facts import AWAITS_QUORUM, RESET, DataCheck, Problem
-from fleetrecover.flows.observe import plan_from_diagnosis
+from fleetrecover.flows.recovery.observe import plan_from_diagnosis
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survivor.choice import ProofKind
 from tests.fakes.nodes import FakeFleet

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import pytest
+from fleetrecover.planning.methods.estimates import TimeEstimates
 
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.planning.methods.estimates import TimeEstimates
 from tests.golden.fleets import lost
 from tests.planning.builders import plan_for_survey, with_database
 

@@ -1,0 +1,613 @@
+"""Apply a confirmed recovery plan, repair what remains, and verify the result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from dataclasses import dataclass, field, replace
+
+from fleetrecover import limits
+from fleetrecover.apply.distributions import upload_missing_binaries
+from fleetrecover.apply.driver import Driver, build_stage_failure_error
+from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.membership import remove_failed_learner
+from fleetrecover.apply.start import failed_on_recreated_containers, unblock_held_units
+from fleetrecover.checks.kubernetes import with_kubernetes_health
+from fleetrecover.cluster.histories import SeenRevision
+from fleetrecover.cluster.interrupted import mark_stale_runs_finished
+from fleetrecover.cluster.members import live_members, voting_members
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.result import Diagnosis, Verdict
+from fleetrecover.diagnosis.rules.symptoms import INCURABLE
+from fleetrecover.diagnosis.verification import (
+    Expectation,
+    Verification,
+    expect_hosts_as_members,
+    highest_retained_revision,
+)
+from fleetrecover.errors import (
+    FleetRecoverError,
+    Refused,
+    StoppedPartWay,
+    Undetermined,
+    Unreachable,
+    strip_host_prefix,
+)
+from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
+from fleetrecover.flows.last_checks import await_and_check_kubernetes, compare_backups_for_clean
+from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
+from fleetrecover.flows.losses import compute_survivor_choice_losses
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
+from fleetrecover.flows.recovery.replan import Replanner, with_confirmed_choices
+from fleetrecover.flows.salvage import assemble_database_and_wal
+from fleetrecover.flows.session import RunHandle
+from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.language import _, format_text
+from fleetrecover.language.message import join_paragraphs
+from fleetrecover.planning.conclusion import (
+    Conclusion,
+    Excluded,
+    diagnose_and_verify,
+    explain_excluded_hosts,
+)
+from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
+from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, await_unhealthy_stage, writable_members
+from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.agreement import require_plan_still_holds, require_survivor_caught_up
+from fleetrecover.planning.recovery.alarms import stale_clients_warning
+from fleetrecover.planning.units import HOLD
+from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.steps import (
+    AddMember,
+    AssemblePair,
+    DisarmAlarm,
+    FinishRun,
+    FreeSpace,
+    Stage,
+    Step,
+)
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.verify import needs_full_final_survey, prepare_verification_batch, verify_cluster
+from fleetrecover.survivor.choice import Choice
+from fleetrecover.util.text import join_host_messages
+
+
+def _fence_hosts_in_order(driver: Driver, fence: Stage, given_up: Sequence[str], serving_survivor: str | None) -> None:
+    """Stop the side that is given up last. Otherwise a kept member could be elected there and overwrite its data.
+
+    A survivor that still serves is stopped after the rest of its side, so that they commit nothing without it.
+    """
+    hosts = {step.node for step in fence.steps}
+    turns = (
+        (fence.title, hosts - {serving_survivor, *given_up}),
+        (_("Stop the survivor"), hosts & {serving_survivor}),
+        (_("Stop the side that is given up"), set(given_up)),
+    )
+    for title, stopping in turns:
+        stage = fence.without_nodes(hosts - stopping)
+        if stage is not None:
+            driver.run_stage(replace(stage, title=title))
+
+
+@dataclass
+class RecoveryRun:
+    """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
+
+    env: RecoverEnvironment
+    options: RecoverOptions
+    handle: RunHandle
+    outcomes: list[StepResult] = field(default_factory=list)
+    failures: dict[str, FleetRecoverError] = field(default_factory=dict)
+    writable: float | None = None  # when the cluster first accepted writes, by `env.clock`
+    highest: SeenRevision | None = None  # the highest revision before any change
+    method: str | None = None
+    excluded: tuple[Excluded, ...] = ()
+    second_cluster: tuple[str, ...] = ()  # as in the first plan, which still knows the old members
+    warning: str = ""  # for the clients of members whose content is replaced
+    losses: Losses | None = None  # of a replacement that was confirmed during the run
+    exact: bool = field(default=False, kw_only=True)  # it runs a saved plan, and never deviates from it
+
+    def __post_init__(self) -> None:
+        self._left_out = LeftOut(self.env, self._build_driver)
+        self._replanner = Replanner(self.env, self._left_out, self.outcomes, self.confirm_replacement)
+        self._attempt: Attempt | None = None  # the current one
+        self._confirmed: Attempt | None = None  # the first, as it was before any host failed
+
+    def execute(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> RecoveryReport:
+        """Apply the confirmed plan, repair what remains, and verify the result. A host that fails is left out."""
+        self.prepare_warning_and_binaries(survey, plan)
+        begun = self.env.clock()
+        self.highest = highest_retained_revision(survey, diagnosis, self.options)
+        causes = [each for each in diagnosis.findings if each.code in INCURABLE and each.waits]
+        attempt = self._confirmed = Attempt(survey, diagnosis, plan)
+        while True:
+            try:
+                report = self._apply_and_verify(attempt, begun)
+                break
+            except StoppedPartWay as error:
+                # A survey during the run is undetermined if it has lost a voter.
+                has_cause = error.failures or isinstance(error.__cause__, Undetermined)
+                following = self._plan_after_failures({**self.failures, **error.failures}) if has_cause else None
+                if following is None:
+                    error.guard = self._left_out.guard
+                    raise
+                attempt = following
+        if causes and report.outcome == "recovered":
+            report = _with_remaining_outage_causes(report, causes)
+        if self.warning:
+            report = replace(report, next=join_paragraphs([self.warning, report.next]))
+        return report
+
+    def _apply_and_verify(self, attempt: Attempt, begun: float) -> RecoveryReport:
+        survey, plan = self._apply_plan_and_repairs(attempt)
+        choice = self._confirmed.diagnosis.choice if self._confirmed is not None else None
+        report = self.verify_close_and_report(survey, plan, choice, self.build_driver_for_plan(survey, plan), begun)
+
+        # A member that was down could not be compared until now, and must not be left serving other content.
+        if report.verification is not None and report.verification.outliers and not self.failures and not self.exact:
+            survey, plan = self.replan_and_repair(plan)
+            report = self.verify_close_and_report(survey, plan, choice, self.build_driver_for_plan(survey, plan), begun)
+        return report
+
+    def _apply_plan_and_repairs(self, attempt: Attempt) -> tuple[Survey, Plan]:
+        """Apply a plan and the repair that it leaves. Return the last plan that was applied, with its survey."""
+        self._attempt = attempt
+        survey, diagnosis, plan, choice = attempt.survey, attempt.diagnosis, attempt.plan, attempt.diagnosis.choice
+
+        # Containers and logs keep changing until etcd is stopped, so the plan is made again after each of these stages.
+        if plan.find_stage(HOLD) is not None:
+            survey, diagnosis, plan = self.block_units_and_replan(self.build_driver_for_plan(survey, plan), plan)
+            choice = diagnosis.choice or choice
+        fence = plan.find_stage("fence")
+        if fence is not None:
+            serving_survivor = next((node.name for node in survey.healthy_nodes if node.name == plan.survivor), None)
+            self.fence_all_members(survey, plan, fence, serving_survivor)
+            survey, diagnosis, plan = self.replan_after_fence(plan, choice)
+            if serving_survivor is not None:
+                require_survivor_caught_up(survey, serving_survivor, plan.given_up)
+            choice = diagnosis.choice or choice
+        self._attempt = Attempt(survey, replace(diagnosis, choice=choice), plan, is_fenced=True)
+
+        if attempt is self._confirmed:
+            self._confirmed, self.excluded = self._attempt, explain_excluded_hosts(survey, diagnosis, plan)
+        self.method = self.method or (plan.method.name if plan.method else None)
+        self.second_cluster = self.second_cluster or plan.second_cluster
+        self.run_stages(self.build_driver_for_plan(survey, plan), plan)
+        if self.needs_repair_afterwards(diagnosis, plan):
+            survey, plan = self.replan_and_repair(plan)
+        return self.retry_after_failures(survey, plan) if self.failures else (survey, plan)
+
+    def prepare_warning_and_binaries(self, survey: Survey, plan: Plan) -> None:
+        """Note whose clients must be warned, and give etcd's programs to the k3s servers that need them for this plan."""
+        self.warning = stale_clients_warning(survey) or self.warning
+        clears_alarm = any(isinstance(step, FreeSpace | DisarmAlarm) for step in plan.steps)
+        if plan.remedy is Remedy.RESET or clears_alarm:
+            upload_missing_binaries(survey, self.env.transport, self.env.events)
+
+    def replan_and_repair(self, applied: Plan) -> tuple[Survey, Plan]:
+        """Survey the cluster, which now has a quorum, and repair it. Return that survey and the last plan that was applied."""
+        survey, diagnosis, plan = self.plan_again(applied)
+        before = self._attempt.survey if self._attempt is not None else survey
+        lost = _unreachable_host_reasons(
+            survey, [node.name for node in before.nodes if node.is_accessible and node.name not in self.failures]
+        )
+        if lost and not self.exact:
+            raise StoppedPartWay(join_host_messages(lost)).record_failures(
+                {name: Unreachable(name, strip_host_prefix(name, why)) for name, why in lost.items()}
+            )
+        if plan is None or plan.remedy not in (Remedy.REPAIR, Remedy.FINISH):
+            return survey, applied
+        if survey.same_content and any(node.damage for node in survey.healthy_nodes):
+            # The member whose content differs was down, and not compared, at the first prompt.
+            self.losses = compute_survivor_choice_losses(survey, self.env.transport, None, None)
+            self.confirm_replacement(survey, diagnosis, plan)
+        self.prepare_warning_and_binaries(survey, plan)
+        self._attempt = Attempt(survey, diagnosis, plan)
+        self.run_stages(self.build_driver_for_plan(survey, plan), plan)
+        return survey, plan
+
+    def retry_after_failures(self, survey: Survey, applied: Plan) -> tuple[Survey, Plan]:
+        """Do what a second run would about the failures. Return the last plan that was applied, with its survey."""
+        following = self._plan_after_failures(self.failures)
+        return (survey, applied) if following is None else self._apply_plan_and_repairs(following)
+
+    def _plan_after_failures(self, failures: Failures) -> Attempt | None:
+        """Return the plan with which the run continues after these failures; None if it must not do so unasked."""
+        if self.exact or self._attempt is None:
+            self._left_out.record_why_run_stops(failures, Guard.SAVED_PLAN.value)
+            return None
+        following = self._replanner.plan_after_failures(self._attempt, self.options, failures)
+        if following is None:
+            return None
+        attempt, self.options = following
+        if attempt.plan in self._left_out.later_runs:
+            journal_continuation_run(self.env.fleet.cluster, attempt.plan, self.handle.journal.run)
+        self.failures.clear()
+        self.prepare_warning_and_binaries(attempt.survey, attempt.plan)
+        return attempt
+
+    def confirm_replacement(self, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+        """Ask again before replacing a member that the confirmed plan would have kept."""
+        try:
+            self.env.confirm(survey, diagnosis, replace(plan, lost_objects=self.losses))
+        except Refused as error:
+            raise StoppedPartWay(
+                _("the replacement of {hosts} was not confirmed", hosts=", ".join(plan.joins)),
+                hint=_("run the same command again to review and confirm it"),
+            ) from error
+
+    def needs_repair_afterwards(self, diagnosis: Diagnosis, plan: Plan) -> bool:
+        """Return whether the plan only restores the quorum, which promoting learners and adding members then need."""
+        if plan.remedy is Remedy.START:
+            return True
+        if plan.remedy is Remedy.RESET and self._left_out.errors:
+            return True  # it may have kept a failed member in the list
+        has_learner = any(member.learner for member in diagnosis.members)
+        return plan.method is not None and plan.method.name == RESEED and (has_learner or bool(plan.joins))
+
+    def build_driver_for_plan(self, survey: Survey, plan: Plan) -> Driver:
+        """Return a driver for the plan that was made from this survey."""
+        driver = self._build_driver(survey)
+        driver.undoable = plan.undoable or plan.remedy is Remedy.START  # a start that fails leaves no quorum
+        if plan.remedy is Remedy.RESET:
+            failed = self._left_out.options_with_failed_hosts(self.options).failed
+            driver.dead = tuple(name for name in plan.dead if name not in failed)
+        return driver
+
+    def _build_driver(self, survey: Survey) -> Driver:
+        driver = Driver(
+            survey,
+            self.env.transport,
+            self.handle.token,
+            self.handle.journal,
+            self.env.events,
+            self.env.sleep,
+            self.env.clock,
+            self.outcomes,
+            handlers={**RECOVER, AssemblePair: assemble_database_and_wal},
+            cache=self.env.cache,
+        )
+        driver.is_expendable = lambda host: self._can_continue_without({host, *driver.lost})
+        return driver
+
+    def _can_continue_without(self, lost: Collection[str]) -> bool:
+        return (
+            not self.exact and self._attempt is not None and self._replanner.are_hosts_expendable(self._attempt, lost)
+        )
+
+    def block_units_and_replan(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
+        """Block the units, so that none can recreate a container, then survey again and require the same plan.
+
+        If the plan differs or anything fails, the units are unblocked. Nothing has been stopped at that point.
+        """
+        held = plan.find_stage(HOLD)
+        assert held is not None
+        try:
+            driver.run_stage(held)
+            survey, diagnosis, fresh = self.plan_again(plan)
+            if (
+                fresh is None
+                or (fresh.remedy, fresh.survivor) != (plan.remedy, plan.survivor)
+                or fresh.find_stage(HOLD)
+            ):
+                raise StoppedPartWay(
+                    _(
+                        "the plan changed after the units were blocked ({reason}); nothing was stopped or moved",
+                        reason=diagnosis.why,
+                    ),
+                    hint=_("run the same command again"),
+                )
+        except Exception:
+            unblock_held_units(driver, held)
+            raise
+        return survey, diagnosis, fresh
+
+    def fence_all_members(self, survey: Survey, plan: Plan, fence: Stage, serving_survivor: str | None) -> None:
+        """Stop every etcd, including one that a unit has created since the survey."""
+        try:
+            _fence_hosts_in_order(self.build_driver_for_plan(survey, plan), fence, plan.given_up, serving_survivor)
+        except StoppedPartWay as error:
+            if not failed_on_recreated_containers(error.failures):
+                raise
+            survey, __, fresh = self.plan_again(plan)
+            rest = fresh.find_stage("fence") if fresh is not None and fresh.survivor == plan.survivor else None
+            if rest is None:
+                raise
+            _fence_hosts_in_order(self.build_driver_for_plan(survey, plan), rest, plan.given_up, serving_survivor)
+
+    def replan_after_fence(self, plan: Plan, agreed: Choice | None) -> tuple[Survey, Diagnosis, Plan]:
+        """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
+        choice.
+        """
+        self.env.cache.note_etcd_stopped()
+        # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
+        # a proof. The run still does what was confirmed.
+        survey, diagnosis, fresh = self._plan_again_with_options(plan, with_confirmed_choices(self.options, plan))
+        return survey, diagnosis, require_plan_still_holds(plan, agreed, fresh, diagnosis.choice)
+
+    def plan_again(self, plan: Plan) -> tuple[Survey, Diagnosis, Plan | None]:
+        """Survey and plan again during the run. A refusal becomes StoppedPartWay, because nodes have changed."""
+        return self._plan_again_with_options(plan, self.options)
+
+    def _plan_again_with_options(self, plan: Plan, options: RecoverOptions) -> tuple[Survey, Diagnosis, Plan | None]:
+        if self._attempt is not None:
+            # A host of the plan that is lost now may be rebooting. One that has failed was waited for already.
+            reconnect = self._build_driver(self._attempt.survey).reconnect_policy
+            self.env.cache.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
+        try:
+            return self._replanner.survey_and_replan(replace(options, confirmed_survivor=plan.survivor), plan.run, {})
+        except (Undetermined, Refused) as error:
+            raise StoppedPartWay(
+                _(
+                    "run {run} has started but cannot continue: {details}; nothing was lost",
+                    run=plan.run,
+                    details=error.problem,
+                ),
+                hint=error.hint,
+            ).record_failures({}, undoable=plan.undoable) from error
+        finally:
+            self.env.cache.awaited = {}
+
+    def run_stages(self, driver: Driver, plan: Plan) -> None:
+        """Run the stages in order. A host that has failed is left alone, and the others continue."""
+        for planned in plan.stages:
+            stage = self.stage_without_failed_hosts(planned)
+            if stage is None:
+                continue
+            if self.failures and any(isinstance(step, AddMember) for step in stage.steps):
+                self._require_healthy_voters(stage)
+            failed = driver.run_stage(stage)
+            self.failures.update(failed)
+            if failed:
+                remove_failed_learner(driver, stage)
+            self.writable = self.writable or driver.moments.get("writable")
+
+    def _require_healthy_voters(self, stage: Stage) -> None:
+        """Raise StoppedPartWay if the failures have cost the quorum or a voter, because etcd then takes no new member."""
+        latest_survey = self._left_out.survey_all_hosts()
+        voters = {member.host for member in voting_members(live_members(latest_survey, latest_survey.healthy_nodes))}
+        if not writable_members(latest_survey) or any(
+            name in voters and not latest_survey.node(name).is_healthy for name in self.failures
+        ):
+            raise build_stage_failure_error(stage, next(iter(self.failures.values()))).record_failures(self.failures)
+
+    def stage_without_failed_hosts(self, stage: Stage) -> Stage | None:
+        """Return the part of a stage that can still run; None if there is none."""
+        if stage.name in ("settle", "reset"):  # only in these are the hosts independent of each other
+            return stage.without_nodes(self.failures)
+        if any(step.node in self.failures for step in stage.steps):
+            return None
+        return stage
+
+    def classify_outcome(self, plan: Plan, verification: Verification, *, lost_a_host: bool) -> str:
+        """Return "recovered"; "partial" if hosts remain to be added; or "check-failed"."""
+        hosts_remain = bool(self.failures or plan.postponed_hosts)
+        if verification.ok:
+            # A host with an obstacle may never come back, so the run does not stay open for it.
+            return (
+                "partial" if self.failures or plan.postponed_hosts.keys() - plan.hosts_unable_to_join else "recovered"
+            )
+        # A missing host can explain a failed check, but never different content or lost revisions.
+        if verification.hash_equal is False or self.has_lost_revisions(plan, verification.revision):
+            return "check-failed"
+        return "partial" if hosts_remain or lost_a_host else "check-failed"
+
+    def has_lost_revisions(self, plan: Plan, revision: int) -> bool:
+        """Return whether the cluster's `revision` (0 if unknown) is behind the highest one from before the run."""
+        if self.highest is None or revision == 0:
+            return False
+        before = self.highest.revision
+        if plan.revision is not None and before < plan.revision.bump < revision:
+            revision -= plan.revision.bump  # the bump must not hide missing writes
+        return revision < before
+
+    def verify_close_and_report(
+        self, survey: Survey, plan: Plan, choice: Choice | None, driver: Driver, begun: float
+    ) -> RecoveryReport:
+        """Verify the cluster, close the run if nothing remains to do, and return the report."""
+        absent_hosts = dict(plan.left_out)
+        failed = self._left_out.errors
+        for name, error in (failed | self.failures).items():
+            absent_hosts[name] = error.message
+        hosts = tuple(host.name for host in self.env.fleet.hosts if host.name not in absent_hosts)
+        latest_survey, verification = self.verify_members(survey, plan, hosts, absent_hosts)
+        lost = {} if verification.ok else _unreachable_host_reasons(latest_survey, hosts)
+        outcome = self.classify_outcome(plan, verification, lost_a_host=bool(lost))
+        verified_at = self.env.clock()
+
+        # Any other run stays open on the nodes, so that the same command resumes it.
+        proof = find_reset_proof(latest_survey, plan)
+        if outcome == "recovered" and plan.closing is not None:
+            self.failures.update(driver.run_closing_stage(_closing_stage_with_proof(plan.closing, proof)))
+            if self.failures:
+                outcome = "partial"
+            else:
+                latest_survey = with_run_marked_closed(latest_survey, plan.run)
+        if outcome == "recovered" and failed:
+            self._left_out.mark_run_finished_on_hosts(survey)
+
+        # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
+        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock)
+        conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
+        revisions = [each.revision for each in (proof, self.highest) if each is not None]
+        confirmed = (
+            self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
+        )
+        # `clean` refuses until every host is a member.
+        cleaning = (
+            self._compare_backups_for_clean(survey, latest_survey)
+            if outcome == "recovered" and not absent_hosts
+            else ""
+        )
+        return RecoveryReport(
+            run=confirmed.run,
+            outcome=outcome,
+            remedy=confirmed.remedy,
+            survivor=choice,
+            revision_before=max(revisions, default=None),
+            revision_after=verification.revision,
+            judgement=replace(verification, checks=(*verification.checks, *kubernetes.checks)),
+            seconds_to_writable=None if self.writable is None else round(self.writable - begun, 1),
+            seconds_to_whole=round(verified_at - begun, 1),
+            outcomes=tuple(self.outcomes),
+            left_out=absent_hosts | lost,
+            failures=dict(self.failures),
+            missing=conclusion.missing,
+            unhealthy=tuple(node.name for node in latest_survey.nodes if not node.is_healthy),
+            hosts=len(latest_survey.nodes),
+            outside=tuple(
+                member.label
+                for member in voting_members(live_members(latest_survey, latest_survey.healthy_nodes))
+                if member.host is None
+            ),
+            exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
+            next=self.describe_remaining_work(survey, latest_survey, plan, conclusion),
+            guard=self._left_out.guard,
+            has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
+            cleaning=cleaning,
+            method=self.method,
+            excluded=(*(each for each in self.excluded if each.host not in failed), *_list_failed_as_excluded(failed)),
+            revision=confirmed.revision,
+            dead=tuple(name for name in absent_hosts if name in plan.dead and name not in failed),
+            unreachable=(*lost, *(name for name in plan.postponed_hosts if not survey.node(name).is_accessible)),
+        )
+
+    def _compare_backups_for_clean(self, survey: Survey, latest_survey: Survey) -> str:
+        if self._confirmed is None:
+            return compare_backups_for_clean(self.env, survey, latest_survey)
+        return compare_backups_for_clean(
+            self.env, self._confirmed.survey, latest_survey, survivor=self._confirmed.plan.survivor
+        )
+
+    def describe_remaining_work(self, survey: Survey, latest_survey: Survey, plan: Plan, conclusion: Conclusion) -> str:
+        """Return what is left for the operator to do, or "". `survey` is the plan's, and `latest_survey` the last one."""
+        unable = {name: plan.left_out[name] for name in plan.hosts_unable_to_join}
+        failed = self._left_out.errors
+        if conclusion.missing or unable or self.second_cluster or failed:
+            rest = missing_hosts_advice(
+                survey,
+                latest_survey,
+                missing=conclusion.missing,
+                unable=unable,
+                second_cluster=self.second_cluster,
+                failed=failed,
+            )
+            return join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), rest])
+        if conclusion.verdict is Verdict.HEALTHY:
+            return installer_follow_up_advice(survey, latest_survey)
+        return format_text("{}. {}", conclusion.diagnosis.why, conclusion.next)
+
+    def verify_members(
+        self, survey: Survey, plan: Plan, hosts: tuple[str, ...], absent_hosts: dict[str, str]
+    ) -> tuple[Survey, Verification]:
+        """Verify that `hosts` are healthy members, and that those in `absent_hosts` are not members."""
+        logs = needs_full_final_survey(survey, plan)
+        prepare_verification_batch(self.env.cache, survey, () if logs else hosts)
+
+        def build_expectation(latest_survey: Survey) -> Expectation:
+            # A repair does not remove a member that it cannot replace.
+            gone = {
+                name: why
+                for name, why in absent_hosts.items()
+                if plan.remedy is Remedy.RESET or name not in plan.hosts_unable_to_join
+            }
+            known = expect_hosts_as_members(survey, hosts, gone, find_reset_proof(latest_survey, plan))
+            return replace(known, before=self.highest, dead=self.options.dead)
+
+        return self.verify_with_retries(build_expectation, logs=logs)
+
+    def verify_with_retries(
+        self, build_expectation: Callable[[Survey], Expectation], *, logs: bool
+    ) -> tuple[Survey, Verification]:
+        """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
+        itself.
+        """
+        current, transport = self._attempt, self.env.transport
+        if current is not None:
+            transport = self._left_out.stop_and_back_up_hosts(current.survey)
+        fleet, cache = self.env.fleet, self.env.cache
+        for attempt in range(limits.VERIFY_ATTEMPTS):
+            survey = take_survey(fleet, transport, logs=logs, cache=cache)
+            latest_survey, verification = verify_cluster(fleet, transport, build_expectation, survey, cache)
+            if verification.ok or attempt == limits.VERIFY_ATTEMPTS - 1:
+                break
+            if attempt == 1 and current is not None and not self.exact:
+                self._await_unhealthy_members(latest_survey, build_expectation(latest_survey).hosts, current.plan)
+            self.env.sleep(limits.VERIFY_PAUSE)
+        return latest_survey, verification
+
+    def _await_unhealthy_members(self, latest_survey: Survey, hosts: Sequence[str], plan: Plan) -> None:
+        """Wait for the members that are still unhealthy. Raises StoppedPartWay if one has failed."""
+        waiting = await_unhealthy_stage(latest_survey, hosts, plan.run)
+        if waiting is not None:
+            self.build_driver_for_plan(latest_survey, plan).run_stage(waiting)
+
+
+# --- the result ---
+
+
+def _with_remaining_outage_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryReport:
+    """Return the report of a cluster that is available for now, but still has the causes of its outage."""
+    remaining = (format_text("{} → {}.", each.message, each.advice) for each in causes)
+    rest = report.next if report.missing else ""
+    return replace(
+        report,
+        exit_code=report.exit_code or Verdict.DEGRADED.exit_code,
+        next=join_paragraphs([*remaining, rest]),
+        cause_remains=True,
+    )
+
+
+def _list_failed_as_excluded(failed: Failures) -> list[Excluded]:
+    return [Excluded(name, "left-out", error.message) for name, error in failed.items()]
+
+
+def _unreachable_host_reasons(survey: Survey, hosts: Sequence[str]) -> dict[str, str]:
+    """Return the reason for each of these hosts that, or whose runtime, does not respond."""
+    reasons = {}
+    for node in map(survey.node, hosts):
+        problem = node.problem or node.cli_problem
+        if not node.is_accessible and problem is not None:
+            reasons[node.name] = problem.message
+    return reasons
+
+
+def predict_final_conclusion(survey: Survey, dead: frozenset[str]) -> Conclusion:
+    """Return what `diagnose` will conclude after the run. `dead` entries for members that were removed are dropped."""
+    left = RecoverOptions(dead & {node.name for node in survey.nodes})
+    return diagnose_and_verify(mark_stale_runs_finished(survey, left), left)
+
+
+def with_run_marked_closed(survey: Survey, run: str) -> Survey:
+    """Return a survey from just before a run was closed, updated to show the run as closed."""
+
+    def mark_node_closed(node: NodeFacts) -> NodeFacts:
+        run_dirs = tuple(
+            replace(run_dir, finished=True) if run_dir.run == run else run_dir for run_dir in node.run_dirs
+        )
+        return replace(node, keeps=run_dirs, containers=mark_permanent_containers(node.containers, run_dirs))
+
+    return replace(survey, nodes=tuple(mark_node_closed(node) for node in survey.nodes))
+
+
+def _exit_code_from_conclusion(conclusion: Conclusion) -> int:
+    """Return the exit code of a recovery that passed its check, from the diagnosis of the final survey."""
+    serves = conclusion.verdict in (Verdict.HEALTHY, Verdict.DEGRADED)
+    return conclusion.exit_code if serves else StoppedPartWay.code
+
+
+def _closing_stage_with_proof(closing: Stage, proof: Proof | None) -> Stage:
+    """Return the closing stage with the reset's proof added, so that every host records it."""
+
+    def add_proof_to_step(step: Step) -> Step:
+        return replace(step, proof=proof) if isinstance(step, FinishRun) else step
+
+    return replace(closing, lanes=tuple(tuple(map(add_proof_to_step, lane)) for lane in closing.lanes))
+
+
+def find_reset_proof(latest_survey: Survey, plan: Plan) -> Proof | None:
+    """Return the reset's proof from the survivor's run directory."""
+    if plan.survivor is None:
+        return None
+    run_dir = latest_survey.node(plan.survivor).run_dir(plan.run)
+    return run_dir.proof if run_dir else None

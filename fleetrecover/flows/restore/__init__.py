@@ -1,0 +1,1 @@
+"""`snapshot restore`. `flow` is the whole, `observe` its read-only half, and `run` applies the plan."""

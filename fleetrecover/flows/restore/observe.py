@@ -1,0 +1,466 @@
+"""The read-only half of a restore: survey the hosts, fetch and check the snapshot, and make the plan."""
+
+from __future__ import annotations
+
+import posixpath
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from functools import partial
+from pathlib import Path
+from typing import Any
+
+from fleetrecover import __version__
+from fleetrecover.apply.actions import read_like_certificates
+from fleetrecover.apply.distributions import predict_restore_tools
+from fleetrecover.apply.events import Events
+from fleetrecover.cluster.authentication import describe_missing_root_role
+from fleetrecover.cluster.declared_dead import resolve_dead_arguments
+from fleetrecover.cluster.instances import own_container_in_fleet
+from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.obstacles import cannot_run_etcd
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.runs import find_open_run, run_paths
+from fleetrecover.cluster.supervisors import dependent_names_of
+from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
+from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.commands.restore import RestoreState, RestoreTool, read_restore_progress
+from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_permissions
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
+from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
+from fleetrecover.errors import (
+    FormatError,
+    InputError,
+    Refused,
+    RemoteError,
+    Undetermined,
+)
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.flows.history import open_history_reader
+from fleetrecover.flows.new_hosts import (
+    DefinitionFinder,
+    collect_definition_needs,
+    collect_missing_certificates,
+    require_files_and_images,
+)
+from fleetrecover.flows.rke_sources import read_snapshot_attachments
+from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
+from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
+from fleetrecover.inventory.rke_state import has_encryption_key
+from fleetrecover.language import _, format_text
+from fleetrecover.model import Fleet, Transport
+from fleetrecover.planning.restore import planner as r
+from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
+from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
+from fleetrecover.planning.restore.preflight import require_old_cluster_down
+from fleetrecover.records.journal import read_highest_journaled_revision
+from fleetrecover.remote import probe_hosts
+from fleetrecover.runtime import runtime_of
+from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.snapshots.catalogue import SnapshotState, parse_time_in_name
+from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
+from fleetrecover.snapshots.kubernetes import read_kubernetes_content
+from fleetrecover.snapshots.listing import (
+    resolve_local_file,
+)
+from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
+from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.util.clock import utc_now_iso
+from fleetrecover.util.moments import Moment
+from fleetrecover.util.signals import scratch_directory
+
+
+@dataclass(frozen=True)
+class RestoreEnvironment:
+    """The dependencies of a restore. `confirm` raises unless the operator agrees."""
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    confirm: Callable[[Survey, RestorePlan], None]
+    progress: Progress = ignore_progress
+    sleep: Callable[[float], None] = time.sleep
+    clock: Callable[[], float] = time.monotonic
+
+
+@dataclass(frozen=True)
+class RestoreOptions:
+    """The command's arguments: a snapshot's name or path, the hosts declared dead, and the options."""
+
+    snapshot: str
+    dead: frozenset[str] = frozenset()
+    local: Path | None = None
+    replace_living: bool = False
+    like: Path | None = None
+    other_cluster: bool = False
+    image: str = ""
+    at: Moment | None = None
+    accept_missing_keys: bool = False
+    bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
+
+
+@dataclass
+class RestorePlanner:
+    """Surveys and plans. The snapshot is fetched and checked once, and kept as `file`.
+
+    `tools_by_image_id` caches each image's restore tool by image id.
+    """
+
+    env: RestoreEnvironment
+    options: RestoreOptions
+    directory: Path
+    file: Obtained | None = None
+    chosen: ChosenSnapshot | None = None
+    tools_by_image_id: dict[str, RestoreTool] = field(default_factory=dict)
+    finder: DefinitionFinder | None = None
+    places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    later_writes: tuple[str, ...] | None = None
+    attached: Attachments | None = field(default=None, kw_only=True)
+
+    def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
+        """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
+        survey = take_survey(self.env.fleet, self.env.transport, cache=ReadCache(places=self.places))
+        refuse_missing_permissions(survey.nodes)
+        survey = check_unresponsive_for_damage(survey, self.env.transport)
+        transport, like, attached = self.env.transport, self.options.like, partial(self.read_attachments_once, survey)
+        survey = collect_missing_certificates(survey, transport, like, attached=attached)
+        with raise_held_if_run_is_active(self.env, survey):
+            fresh = run or generate_run_id(survey)
+            inputs = self.collect_inputs(survey, fresh)
+            places = data_and_wal_dirs_by_host(survey, inputs.definitions)
+            if places != self.places and any(place != (DEFAULT_DATA, "") for place in places.values()):
+                self.places = places  # The survey read the default data directory, which these definitions do not use.
+                return self.survey_and_plan(run, token)
+            made = {name: definition for name, (definition, __) in inputs.definitions.items()}
+            survey = collect_definition_needs(survey, transport, made, like, attached=attached) if made else survey
+            return survey, self.check_and_make_plan(survey, inputs, fresh, token)
+
+    def collect_inputs(self, survey: Survey, run: str) -> RestoreInputs:
+        """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
+        under_way = find_open_run(survey)
+        open_restore = under_way if under_way is not None and under_way.kind == KIND else None
+        states = self.read_restore_states(survey, open_restore.run) if open_restore else {}
+        refuse_dead_hosts_that_respond(survey, RecoverOptions(self.options.dead))
+        declared = self.options.dead | self.dead_hosts_of_open_run(
+            survey, states, open_restore.dead if open_restore else ()
+        )
+        dead = resolve_dead_arguments(survey, RecoverOptions(declared)).dead
+        note = next((state.note for state in states.values() if state.note), None)
+        chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
+        diagnosis = diagnose(survey, RecoverOptions(dead))
+        inputs = RestoreInputs(
+            chosen=chosen,
+            dead=dead,
+            states=states,
+            tools={},
+            neighbours=self.query_dependent_containers(survey),
+            seats=diagnosis.members,
+            open_run=under_way,
+            replace_living=self.options.replace_living,
+            other_cluster=self.options.other_cluster,
+            bump=self.options.bump,
+            journaled_revision=read_highest_journaled_revision(
+                survey.fleet.cluster, open_restore.run if open_restore else run
+            ),
+            like_file=str(self.options.like) if self.options.like else None,
+        )
+        require_old_cluster_down(survey, inputs)
+        return replace(inputs, definitions=self.build_definitions_if_no_etcd(survey, diagnosis.members, dead))
+
+    def check_and_make_plan(self, survey: Survey, inputs: RestoreInputs, run: str, token: str) -> RestorePlan:
+        """Make the restore plan for a survey. Raises Refused, Undetermined."""
+        # If some hosts are ready, the others are left out.
+        if inputs.definitions and all(cannot_run_etcd(survey.node(name)) for name in inputs.definitions):
+            require_files_and_images(
+                survey, self.env.transport, inputs.definitions, supplied=read_like_certificates(self.options.like)
+            )
+        self.require_etcd_auth_access(survey, inputs)
+        inputs = self.collect_encryption_keys(survey, self.collect_restore_tools(survey, inputs))
+        tool = f"fleetrecover {__version__}"
+        plan = r.make_restore_plan(survey, inputs, run=run, token=token, started=utc_now_iso(), tool=tool)
+        if self.later_writes is None and self.file is not None:
+            self.later_writes = describe_writes_after_snapshot(
+                survey, self.env.transport, self.file.path, inputs.chosen.index
+            )
+        return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
+
+    def collect_encryption_keys(self, survey: Survey, inputs: RestoreInputs) -> RestoreInputs:
+        """Add the API servers' encryption keys, if the snapshot has encrypted objects."""
+        if not inputs.chosen.encrypted:
+            return inputs
+
+        def read_host_keys(host: Any) -> EncryptionKeys | None:
+            return NodeReader(host, self.env.transport).read(
+                read_encryption_key_names(runtime_of(survey.fleet, host).cli)
+            )
+
+        found = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], read_host_keys)
+        )
+        state = self.file.attachments.rke_state if self.file and self.file.attachments else b""
+        return replace(
+            inputs,
+            api_keys={host: keys for host, keys in found.items() if keys is not None},
+            zip_keys=frozenset(k for k in inputs.chosen.encrypted if has_encryption_key(state, k.partition(":")[2])),
+            accept_missing_keys=self.options.accept_missing_keys,
+        )
+
+    def require_etcd_auth_access(self, survey: Survey, inputs: RestoreInputs) -> None:
+        """Raise Refused if the snapshot has authentication enabled and we could not verify the restored cluster."""
+        if self.file is None or not self.file.content.auth:
+            return
+        definitions = etcd_definitions_by_node(survey) | {host: made for host, (made, __) in inputs.definitions.items()}
+        users = read_etcd_users(survey.fleet, self.env.transport, definitions)
+        if problem := describe_missing_root_role(survey.fleet, self.file.content.admins, users):
+            message = _(
+                "the snapshot has etcd's authentication enabled, and {problem}; nothing was changed", problem=problem
+            )
+            refusal = Refused(message, hint=AUTH_ENABLED.advice)
+            refusal.needs_etcd_user = True
+            raise refusal
+
+    def read_restore_states(self, survey: Survey, run: str) -> dict[str, RestoreState]:
+        """Return how far the run has come on each accessible host."""
+        nodes = [node for node in survey.nodes if node.is_accessible]
+        by_name = {node.name: node for node in nodes}
+
+        def read_host_state(host: Any) -> RestoreState:
+            node = by_name[host.name]
+            return NodeReader(host, self.env.transport).read(read_restore_progress(run_paths(node, run)))
+
+        return _require_all_hosts_answered(probe_hosts([node.host for node in nodes], read_host_state))
+
+    def dead_hosts_of_open_run(
+        self, survey: Survey, states: Mapping[str, RestoreState], declared_dead: tuple[str, ...]
+    ) -> frozenset[str]:
+        """Return the unreachable hosts that the open run declared dead, once that run has moved any data."""
+        if not any("original" in state.parts or state.is_installed for state in states.values()):
+            return frozenset()
+        return frozenset(declared_dead) & {node.name for node in survey.nodes if not node.reachable}
+
+    def fetch_and_check_snapshot(
+        self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
+    ) -> ChosenSnapshot:
+        """Find, fetch and check the snapshot. A resumed restore uses the snapshot that it recorded."""
+        if self.chosen is not None:
+            return self.chosen
+        path, member = (
+            resolve_local_file(self.options.snapshot),
+            parse_member_db_location(survey, self.options.snapshot),
+        )
+        name = self.options.snapshot
+        members = MemberFetcher(survey, self.env.transport, self.directory, self.env.progress)
+        sent = None
+        at = self.options.at
+        if note is not None and at is not None and at.revision not in (0, note.get("revision")):
+            raise Refused(
+                _("the open run restores revision {revision}; nothing was changed", revision=note.get("revision")),
+                hint=_("give that revision to resume it, or run `fleetrecover undo --last` first"),
+            )
+        if note is not None and (at is not None or (path is None and note.get("snapshot") == name)):
+            # Prefer the copy already on the nodes: the workstation or host that had the original may be gone.
+            sent = members.fetch_uploaded_snapshot(run, states, note)
+        if sent is not None:
+            self.file = sent
+        elif path is None and member is not None:
+            self.file = members.fetch_member_database(*member)
+        else:
+            name, self.file = self.fetch_stored_snapshot(survey, note, self.directory)
+        if sent is None and at is not None:
+            self.file, self.later_writes = self.rebuild_snapshot_at_moment(survey, self.file, note), ()
+        content, values = self.file.content, read_kubernetes_content(self.file.path)
+        named = (
+            parse_time_in_name(posixpath.basename(self.file.name))
+            if sent is None and member is None and at is None
+            else None
+        )
+        taken = named.timestamp() if named else values.renewed
+        self.chosen = ChosenSnapshot(
+            name,
+            content.identity,
+            self.file.sha256,
+            self.file.size,
+            content.revision,
+            content.auth,
+            self.file.source,
+            content.members,
+            content.cluster_version,
+            content.index,
+            content.compact_revision,
+            taken=taken or (self.file.modified if at is None else 0) or None,
+            by_file_time=taken is None,
+            unchecked=content.state is SnapshotState.UNCHECKED,
+            encrypted=values.encrypted,
+            file=self.file.name if self.file.original and self.file.name not in name else "",
+        )
+        return self.chosen
+
+    def fetch_stored_snapshot(
+        self, survey: Survey, note: Mapping[str, Any] | None, directory: Path
+    ) -> tuple[str, Obtained]:
+        """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
+        env, wanted = self.env, self.options
+        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey)
+        return finder.find_and_fetch(wanted.snapshot, directory, note)
+
+    def rebuild_snapshot_at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
+        """Return the database of the moment that `--at` names. A time such as "20m ago" means what it did when the run began."""
+        assert self.options.at is not None
+        moment = Moment(int(note["revision"])) if note is not None and self.options.at.time else self.options.at
+        with open_history_reader(survey, self.env.transport, self.env.events, self.env.progress) as reader:
+            rewound, history = reader.rebuild_snapshot_at_moment(file, moment)
+            dated = history.format_revision_with_time(rewound.content.revision)
+            self.env.events.note(
+                _("restoring {moment}, from {source}", moment=dated, source=history.source_description)
+            )
+        return rewound
+
+    def query_dependent_containers(self, survey: Survey) -> dict[str, tuple[str, ...]]:
+        """Return the containers that depend on etcd, by host."""
+        hosts = [node.host for node in survey.nodes if node.is_accessible]
+
+        def query_host_dependents(host: Any) -> Any:
+            names = dependent_names_of(self.env.fleet, survey.node(host.name))
+            return NodeReader(host, self.env.transport).read(runtime_of(survey.fleet, host).neighbours(names))
+
+        found = _require_all_hosts_answered(probe_hosts(hosts, query_host_dependents))
+        return {name: tuple(each.name for each in there) for name, there in found.items()}
+
+    def collect_restore_tools(self, survey: Survey, inputs: RestoreInputs) -> RestoreInputs:
+        """Add each target's restore tool or why it has none, and a source for each target that lacks the image.
+
+        Raises Refused if no target has a tool: no node has the image, or the image cannot restore a snapshot.
+        """
+        targets = [n for n in survey.nodes if n.is_accessible and n.name not in inputs.dead]
+        provided = predict_restore_tools(survey, targets)
+        wanted = {node.name: self.etcd_image_for(survey, inputs, node) for node in targets if node.name not in provided}
+
+        def query_host_image_ids(host: Any) -> dict[str, str]:
+            reader = NodeReader(host, self.env.transport)
+            rt = runtime_of(survey.fleet, host)
+            found = {image: reader.read(rt.has_image(image)) for image in sorted(set(wanted.values()))}
+            return {image: identity for image, identity in found.items() if identity is not None}
+
+        there = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], query_host_image_ids)
+        )
+        givers: dict[str, tuple[str, str]] = {}
+        lacking: dict[str, Refused] = {}
+        for name, image in wanted.items():
+            if image in there[name]:
+                continue
+            giver = next((other for other, images in there.items() if image in images), None)
+            if giver is None:
+                fetch = pull_image_advice(survey, survey.node(name), image)
+                lacking[name] = Refused.with_nothing_changed(
+                    _(
+                        "the snapshot cannot be restored on {name}: no node has the image {image}",
+                        name=name,
+                        image=image,
+                    ),
+                    hint=_("{fetch}, then run the same command again", fetch=fetch),
+                )
+            else:
+                givers[name] = (giver, there[giver][image])
+        asked = {
+            name: (givers[name][0] if name in givers else name, image)
+            for name, image in wanted.items()
+            if name not in lacking
+        }
+        tools = dict(provided)
+        for name, tool in self.probe_restore_tools_in_images(survey, asked, there).items():
+            if isinstance(tool, RestoreTool):
+                tools[name] = tool
+            else:
+                details = format_text("{}: {}", name, tool)
+                lacking[name] = Refused.with_nothing_changed(
+                    _("the snapshot cannot be restored there: {details}", details=details)
+                )
+        if lacking and not tools:
+            raise next(iter(lacking.values()))
+        without_tool = {name: refusal.problem for name, refusal in lacking.items()}
+        return replace(inputs, tools=tools, givers=givers, without_tool=without_tool)
+
+    def probe_restore_tools_in_images(
+        self, survey: Survey, image_by_target: dict[str, tuple[str, str]], image_ids_by_host: dict[str, dict[str, str]]
+    ) -> dict[str, RestoreTool | str]:
+        """Return each target's restore tool, or why it has none.
+
+        `image_by_target` has its (host, image), and `image_ids_by_host` each host's image ids.
+        """
+
+        def probe_host_images(host: Any) -> dict[str, RestoreTool | str]:
+            reader = NodeReader(host, self.env.transport)
+            found: dict[str, RestoreTool | str] = {}
+            for image in sorted({image for giver, image in image_by_target.values() if giver == host.name}):
+                identity = image_ids_by_host[host.name][image]
+                try:
+                    if identity not in self.tools_by_image_id:
+                        self.tools_by_image_id[identity] = reader.read(
+                            runtime_of(survey.fleet, host).restore_tool(image)
+                        )
+                    found[image] = self.tools_by_image_id[identity]
+                except FormatError as error:
+                    found[image] = error.message
+            return found
+
+        answers = _require_all_hosts_answered(
+            probe_hosts([node.host for node in survey.nodes if node.is_accessible], probe_host_images)
+        )
+        return {name: answers[giver][image] for name, (giver, image) in image_by_target.items()}
+
+    def etcd_image_for(self, survey: Survey, inputs: RestoreInputs, node: NodeFacts) -> str:
+        """Return the image that etcd will run from on a host."""
+        if node.name in inputs.definitions:
+            return inputs.definitions[node.name][0].image
+        return next(
+            own.image
+            for each in (node, *survey.nodes)
+            if (own := own_container_in_fleet(survey.fleet, each)) is not None
+        )
+
+    def build_definitions_if_no_etcd(
+        self, survey: Survey, members: Sequence[ClusterMember], dead: frozenset[str]
+    ) -> dict[str, Made]:
+        """Return each target's definition if no node has an etcd to copy one from; otherwise nothing."""
+        targets = [node for node in survey.nodes if node.is_accessible and node.name not in dead]
+        if not targets or any(own_container_in_fleet(survey.fleet, node) is not None for node in survey.nodes):
+            return {}
+        if self.finder is None:
+            env, wanted = self.env, self.options
+            self.finder = DefinitionFinder(env.fleet, env.transport, env.events, wanted.like, wanted.image)
+        return self.finder.build_definitions(survey, members, targets, lambda: self.read_attachments_once(survey))
+
+    def read_attachments_once(self, survey: Survey) -> Attachments:
+        """Return what is stored with the snapshot. It is read once."""
+        if self.attached is None:
+            self.attached = self._read_attachments(survey)
+        return self.attached
+
+    def _read_attachments(self, survey: Survey) -> Attachments:
+        """Read the attachments. The copy that a resumed restore takes from a node has none, so the original is fetched."""
+        if self.file is not None and self.file.attachments is not None:
+            return read_snapshot_attachments(survey, self.env.transport, self.file)
+        if parse_member_db_location(survey, self.options.snapshot) is not None:
+            return Attachments()
+        try:
+            with scratch_directory() as directory:
+                return read_snapshot_attachments(
+                    survey, self.env.transport, self.fetch_stored_snapshot(survey, None, directory)[1]
+                )
+        except (InputError, Refused) as error:
+            return Attachments(problem=error.message)
+
+
+def _require_all_hosts_answered(results_by_host: Mapping[str, Any]) -> dict[str, Any]:
+    """Return every host's value. Raises Undetermined if a node has failed since the survey, as its state is then unknown."""
+    for value in results_by_host.values():
+        if isinstance(value, RemoteError):
+            raise Undetermined(
+                _("{message}; nothing was changed", message=value.message), hint=_("run the same command again")
+            ) from value
+    return dict(results_by_host)

@@ -1,0 +1,1 @@
+"""`undo` and `clean`, the two commands that act on the backups of a run."""

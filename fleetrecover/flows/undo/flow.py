@@ -1,0 +1,446 @@
+"""`undo` restores the state from before a run. `clean` deletes a run's backups once the cluster is healthy.
+
+Both use the loop in `session.py`, and both can be interrupted and repeated. `undo` checks its result with a final
+survey.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.events import Events
+from fleetrecover.apply.handlers import UNDO
+from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
+from fleetrecover.commands.restore import RestoreState, read_restore_progress
+from fleetrecover.diagnosis.advice import refuse_missing_permissions
+from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.errors import (
+    CheckFailed,
+    FleetRecoverError,
+    InputError,
+    Refused,
+    RemoteError,
+    StoppedPartWay,
+    Undetermined,
+    Unreachable,
+)
+from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.flows.losses import compute_undo_losses
+from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
+from fleetrecover.flows.session import (
+    Environment,
+    Flow,
+    NothingToDo,
+    Observation,
+    RunHandle,
+    open_run_journal,
+    raise_held_if_run_is_active,
+    run_flow,
+)
+from fleetrecover.kubernetes.losses import Losses
+from fleetrecover.language import _, format_text, join_text
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice, reconnect_advice
+from fleetrecover.planning.undo import planner as u
+from fleetrecover.planning.undo.clean import (
+    AcceptedLoss,
+    CleanPlan,
+    make_clean_plan,
+    plan_backup_removal,
+    refuse_unaccepted_loss,
+)
+from fleetrecover.records.documents import stages_document
+from fleetrecover.records.journal import Journal, find_original_run, list_continuation_runs
+from fleetrecover.records.results import StepResult
+from fleetrecover.remote import probe_hosts
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kept_data import probe_run_backups
+from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.verify import verify_cluster
+from fleetrecover.util.text import join_host_messages
+
+
+@dataclass(frozen=True)
+class UndoEnvironment:
+    """The dependencies of undo and clean. `confirm` shows the plan, and raises unless the operator agrees."""
+
+    fleet: Fleet
+    transport: Transport
+    events: Events
+    confirm: Callable[[Survey, u.UndoPlan | CleanPlan], None]
+    sleep: Callable[[float], None] = time.sleep
+    clock: Callable[[], float] = time.monotonic
+
+
+@dataclass(frozen=True)
+class UndoReport:
+    """The result of undo or clean. `outcome` is "undone", "cleaned", "dry-run", or "nothing" if it was already done."""
+
+    run: str
+    outcome: str
+    nodes: tuple[str, ...]
+    bytes: int = 0
+    written_since: int | None = 0
+    outcomes: tuple[StepResult, ...] = ()
+    notes: tuple[str, ...] = ()
+    losses: Losses | None = None
+
+
+def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
+    """Return the report of a dry run, which has the plan's figures."""
+    if isinstance(plan, CleanPlan):
+        return UndoReport(plan.run, "dry-run", tuple(plan.frees), plan.freed_bytes, None, notes=plan.notes)
+    return UndoReport(
+        plan.run, "dry-run", plan.nodes, 0, plan.written_since, notes=tuple(plan.warnings), losses=plan.lost_objects
+    )
+
+
+def undo_run(env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | None = None) -> UndoReport:
+    """Restore the state from before the run. `accepted_loss` is the data loss that the operator explicitly accepted.
+
+    Raises InputError, Refused or Held before any change, and StoppedPartWay after.
+    """
+    return run_flow(_Undo(env, run_name, accepted_loss or AcceptedLoss()), env)
+
+
+def _resolve_run_to_undo(survey: Survey, run_name: str) -> str:
+    """Return the first run of the command that `run_name` belongs to. Half of that command's undo would leave no quorum."""
+    run = _resolve_run_on_nodes(survey, run_name)
+    first = find_original_run(survey.fleet.cluster, run)
+    return first if _is_run_in_effect(survey, first) else run
+
+
+def _is_run_in_effect(survey: Survey, run: str) -> bool:
+    """Return whether a node has backups of the run that no undo has restored."""
+    return any(not run_dir.undone for __, run_dir in run_by_id(survey, run).dirs)
+
+
+@dataclass(frozen=True)
+class _Undo(Flow[u.UndoPlan, UndoReport]):
+    env: UndoEnvironment
+    run_name: str
+    accepted: AcceptedLoss
+    command = "undo"
+    stopped = "undo-stopped"
+
+    def survey_and_plan(
+        self, agreed: Observation[u.UndoPlan] | None
+    ) -> Observation[u.UndoPlan] | NothingToDo[UndoReport]:
+        survey = take_survey(self.env.fleet, self.env.transport)
+        refuse_missing_permissions(survey.nodes)
+        with raise_held_if_run_is_active(self.env, survey):
+            run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
+            later = [
+                each for each in list_continuation_runs(survey.fleet.cluster, run) if _is_run_in_effect(survey, each)
+            ]
+            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, later)
+            if not plan.stages and agreed is None:
+                return NothingToDo(_build_already_undone_report(survey, plan))
+            _refuse_unknown_write_loss(plan, self.accepted)
+            return Observation(survey, run, plan)
+
+    def list_losses(self, seen: Observation[u.UndoPlan]) -> Losses | None:
+        if seen.plan.agreed or seen.plan.written_since == 0:
+            return None
+        return compute_undo_losses(seen.survey, self.env.transport, seen.run)
+
+    def confirm(self, seen: Observation[u.UndoPlan]) -> None:
+        self.env.confirm(seen.survey, replace(seen.plan, lost_objects=seen.losses))
+
+    def refuse_changed_plan(self, agreed: Observation[u.UndoPlan], fresh: Observation[u.UndoPlan]) -> None:
+        if not _is_same_undo_plan(agreed.plan, fresh.plan):
+            raise Refused(
+                _("the cluster changed while you reviewed the plan; nothing was changed"),
+                hint=_("run the same command again"),
+            )
+
+    def build_begin_record(self, seen: Observation[u.UndoPlan]) -> Mapping[str, Any]:
+        return {"survivor": seen.plan.survivor, "plan": stages_document(seen.survey, seen.plan.stages)}
+
+    def apply_plan(self, seen: Observation[u.UndoPlan], handle: RunHandle) -> UndoReport:
+        env, survey, plan = self.env, seen.survey, seen.plan
+        outcomes: list[StepResult] = []
+        # The agreed plan of several runs is a preview. Each undo is planned from what the one before it has left.
+        for later in seen.plan.later:
+            outcomes += self.undo_later_run(survey, later, handle)
+            survey = take_survey(env.fleet, env.transport)
+        if seen.plan.later:
+            survey, plan = self.plan_next_undo(survey, seen.run)
+        driver = _build_undo_driver(env, survey, handle.token, handle.journal)
+        failed = driver.run_stages_despite_failures(plan.stages)
+        report = _verify_undo_and_report(env, plan, driver, failed)
+        return replace(
+            report,
+            nodes=seen.plan.nodes,
+            written_since=seen.plan.written_since,
+            outcomes=(*outcomes, *report.outcomes),
+            losses=seen.losses,
+        )
+
+    def undo_later_run(self, survey: Survey, run: str, handle: RunHandle) -> tuple[StepResult, ...]:
+        """Undo a run that continued the wanted one. An unreachable host does not stop the next undo, which reports it."""
+        survey, plan = self.plan_next_undo(survey, run)
+        with open_run_journal(
+            survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped
+        ) as journal:
+            driver = _build_undo_driver(self.env, survey, handle.token, handle.journal)
+            failed = driver.run_stages_despite_failures(u.suffix_stage_names_with_run(plan))
+            report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed)
+            journal.write("end", **self.build_end_record(report))
+        return report.outcomes
+
+    def plan_next_undo(self, survey: Survey, run: str) -> tuple[Survey, u.UndoPlan]:
+        """Plan the undo of one of several runs. Raises StoppedPartWay for a refusal, because nodes may have changed."""
+        try:
+            survey, plan = _read_backups_and_plan_undo(self.env, survey, run)
+            _refuse_unknown_write_loss(replace(plan, agreed=True), self.accepted)
+        except (Refused, Undetermined) as error:
+            raise StoppedPartWay(
+                _("run {run} is not undone: {problem}", run=run, problem=error.problem), hint=error.hint
+            ) from error
+        return survey, plan
+
+    def build_end_record(self, result: UndoReport) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "written_since": result.written_since}
+
+    def survey_after_stop(self, env: Environment) -> FinalState:
+        survey = take_survey(env.fleet, env.transport)
+        return FinalState(survey=survey, if_gone=_hosts_gone_advice(u.unresponsive_hosts(survey)))
+
+
+def _resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
+    """Resolve a run id. Raises InputError, or Undetermined if the run may be on an inaccessible node."""
+    away = [node.name for node in survey.nodes if not node.is_accessible]
+    known = any(run_dir.run.startswith(run_name) for node in survey.nodes for run_dir in node.run_dirs)
+    try:
+        return find_run_id_on_nodes(survey, run_name)
+    except InputError as error:
+        if known or not away:
+            raise
+        raise Undetermined(
+            _(
+                "{error}; not inspected: {unreachable}; nothing was changed",
+                error=error.message,
+                unreachable=", ".join(away),
+            ),
+            hint=_("`fleetrecover survey` shows why; then run the same command again"),
+        ) from error
+
+
+def _read_backups_and_plan_undo(
+    env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = ()
+) -> tuple[Survey, u.UndoPlan]:
+    """Read the backups, and a restore's progress. Return the survey with them, and the plan of the undo."""
+    for each in (*later, run):
+        survey = probe_run_backups(survey, env.transport, each)
+    nodes = {node.name: node for node in survey.nodes if node.is_accessible and node.run_dir(run) is not None}
+    states: dict[str, RestoreState] = {}
+    if any(
+        (run_dir := node.run_dir(run)) and run_dir.manifest and run_dir.manifest.kind == RESTORE
+        for node in nodes.values()
+    ):
+
+        def read_host_state(host: Host) -> RestoreState:
+            probe = read_restore_progress(run_paths(nodes[host.name], run))
+            return NodeReader(host, env.transport).read(probe)
+
+        for name, found in probe_hosts([node.host for node in nodes.values()], read_host_state).items():
+            if isinstance(found, RemoteError):
+                raise Undetermined(
+                    _("{message}; nothing was changed", message=found.message), hint=_("run the same command again")
+                ) from found
+            states[name] = found
+    return survey, u.make_undo_plan(survey, run, states, later_runs=later)
+
+
+def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) -> None:
+    """Refuse to take data with unknown client writes out of service, unless `--accept-loss unknown` was given."""
+    if plan.hides and not accepted_loss.unknown:
+        raise Refused(
+            _(
+                "{hides}: the undo of run {run} would leave it behind; nothing was changed",
+                hides=plan.hides,
+                run=plan.run,
+            ),
+            hint=_(
+                "{instead}; to accept the loss: `fleetrecover undo {run} --accept-loss unknown`",
+                instead=plan.instead,
+                run=plan.run,
+            ),
+        )
+    if plan.discards_unknown_writes and not accepted_loss.unknown:
+        where = (
+            format_text(" ({})", join_text("; ", (format_text("{}: {}", name, why) for name, why in plan.away.items())))
+            if plan.away
+            else ""
+        )
+        raise Refused(
+            _(
+                "cannot tell what clients have written since run {run}{location}, and the undo would discard those "
+                "writes; nothing was changed",
+                run=plan.run,
+                location=where,
+            ),
+            hint=(
+                _(
+                    "bring {survivor} back and run the same command again; or, ",
+                    survivor=plan.survivor or _("all nodes"),
+                )
+                if plan.away
+                else ""
+            )
+            + _("to accept any loss: `fleetrecover undo {run} --accept-loss unknown`", run=plan.run),
+        )
+
+
+SLACK = 1000
+"""The number of revisions that clients may write while the operator reads the plan, before the confirmation is void."""
+
+
+def _is_same_undo_plan(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
+    """Return whether the fresh plan is still the one that was confirmed."""
+    more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
+    known = fresh.written_since is not None or agreed.written_since is None
+    return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
+
+
+def _hosts_gone_advice(silent: Sequence[str]) -> str:
+    """Return the advice for the case that these hosts, which an undo needs, are gone for good."""
+    return Again("recover", frozenset()).format_if_gone_clause(silent)
+
+
+def _build_already_undone_report(survey: Survey, plan: u.UndoPlan) -> UndoReport:
+    if plan.away:
+        raise StoppedPartWay(
+            _(
+                "run {run} is undone on every reachable node; still to do: {hosts}",
+                run=plan.run,
+                hosts=join_host_messages(plan.away),
+            ),
+            hint=reconnect_advice(survey, [survey.node(name) for name in plan.away]) + _hosts_gone_advice(plan.silent),
+        )
+    return UndoReport(plan.run, "nothing", ())
+
+
+def _verify_undo_and_report(
+    env: UndoEnvironment, plan: u.UndoPlan, driver: Driver, failed: dict[str, FleetRecoverError]
+) -> UndoReport:
+    away = dict(plan.away) | {name: error.message for name, error in failed.items()}
+    if away:
+        raise StoppedPartWay(
+            _(
+                "run {run} is undone on {nodes}; still to do: {hosts}",
+                run=plan.run,
+                nodes=", ".join(n for n in plan.nodes if n not in away) or _("no node"),
+                hosts=join_host_messages(away),
+            ),
+        ).record_failures({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
+    wrong = u.describe_undo_leftovers(take_survey(env.fleet, env.transport, logs=False), plan.run, plan.held_back)
+    if wrong:
+        raise CheckFailed(
+            _(
+                "all steps completed, but the nodes differ from their state before the run: {differences}",
+                differences=join_text("; ", wrong),
+            ),
+            hint=_("see `fleetrecover survey`"),
+        )
+    not_started = tuple(
+        _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
+        for (node, name), why in plan.held_back.items()
+    )
+    not_started += plan.lost_container_warnings
+    return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(driver.outcomes), not_started)
+
+
+def delete_run_backups(
+    env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | None = None, *, confirmed: bool = False
+) -> UndoReport:
+    """Delete a run's backups. `accepted_loss` is the data loss that the operator explicitly accepted.
+
+    Raises Refused unless the run is closed, the cluster is complete and healthy, and no backup is ahead of it. This is
+    checked before the prompt, and again once the nodes are locked. If an earlier prompt has `confirmed` the run, the
+    first of the two is skipped.
+    """
+    return run_flow(_Clean(env, run_name, accepted_loss or AcceptedLoss(), confirmed), env)
+
+
+@dataclass(frozen=True)
+class _Clean(Flow[CleanPlan, UndoReport]):
+    env: UndoEnvironment
+    run_name: str
+    accepted: AcceptedLoss
+    confirmed: bool
+    command = "clean"
+
+    def survey_and_plan(self, agreed: Observation[CleanPlan] | None) -> Observation[CleanPlan]:
+        """Run every check again under the lock, because the cluster may have failed while the prompt was open."""
+        if agreed is None and self.confirmed:  # only the nodes to lock are needed
+            survey = take_survey(self.env.fleet, self.env.transport, logs=False)
+            run = _resolve_run_on_nodes(survey, self.run_name)
+            return Observation(survey, run, plan_backup_removal(survey, run))
+        survey, run, plan = _survey_and_plan_clean(self.env, agreed.run if agreed else self.run_name, self.accepted)
+        return Observation(survey, run, plan)
+
+    def confirm(self, seen: Observation[CleanPlan]) -> None:
+        self.env.confirm(seen.survey, seen.plan)
+
+    def refuse_changed_plan(self, agreed: Observation[CleanPlan], fresh: Observation[CleanPlan]) -> None:
+        if set(fresh.plan.frees) != set(agreed.plan.frees):
+            raise Refused(
+                _("the cluster changed while you reviewed the plan; nothing was removed"),
+                hint=_("run the same command again"),
+            )
+
+    def build_begin_record(self, seen: Observation[CleanPlan]) -> Mapping[str, Any]:
+        return {"plan": stages_document(seen.survey, seen.plan.stages)}
+
+    def apply_plan(self, seen: Observation[CleanPlan], handle: RunHandle) -> UndoReport:
+        driver = _build_undo_driver(self.env, seen.survey, handle.token, handle.journal)
+        failed = driver.run_stages_despite_failures(seen.plan.stages)
+        if failed:
+            raise StoppedPartWay(
+                _(
+                    "not everything was removed: {error}",
+                    error=join_text("; ", (error.message for error in failed.values())),
+                ),
+            ).record_failures(failed)
+        return UndoReport(
+            seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.freed_bytes, None, tuple(driver.outcomes)
+        )
+
+    def build_end_record(self, result: UndoReport) -> Mapping[str, Any]:
+        return {"outcome": result.outcome, "bytes": result.bytes}
+
+
+def _survey_and_plan_clean(
+    env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss
+) -> tuple[Survey, str, CleanPlan]:
+    """Survey the cluster and the run's backups. Raises Refused if they may still be needed."""
+    survey, verification = verify_cluster(env.fleet, env.transport, None, take_survey(env.fleet, env.transport))
+    refuse_missing_permissions(survey.nodes, _("nothing was removed"))
+    with raise_held_if_run_is_active(env, survey):
+        run = _resolve_run_on_nodes(survey, run_name)
+        plan = make_clean_plan(survey, run)
+        if not verification.ok:
+            bad, __ = failed_checks_detail_and_advice(verification.checks)
+            raise Refused(
+                _(
+                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
+                    failed_checks=bad,
+                ),
+                hint=_("see `fleetrecover verify`"),
+            )
+        survey = probe_run_backups(survey, env.transport, run)
+        with add_lost_keys_to_refusal(survey, env.transport, [run]):
+            refuse_unaccepted_loss(survey, run, accepted_loss)
+        return survey, run, plan
+
+
+def _build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+    driver = Driver(survey, env.transport, token, journal, env.events, env.sleep, env.clock, handlers=UNDO)
+    driver.undoable = False
+    return driver

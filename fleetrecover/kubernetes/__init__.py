@@ -1,0 +1,1 @@
+"""Kubernetes objects as etcd stores them: their encoding, their dependencies, and their deletions in a history. Pure."""

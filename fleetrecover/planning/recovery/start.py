@@ -1,0 +1,126 @@
+"""Plan the start of members that still have their data, and the restart of dependents that hold old certificates."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
+from fleetrecover.cluster.placement import can_elect_leader
+from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
+from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
+from fleetrecover.errors import Refused
+from fleetrecover.facts import NodeFacts
+from fleetrecover.language import _, ngettext
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.fencing import plan_fence
+from fleetrecover.planning.instances import plan_start_own_instance
+from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.recovery.election import build_election_candidate, find_most_up_to_date_node
+from fleetrecover.planning.run_record import plan_open_run
+from fleetrecover.runtime import manual_commands_of
+from fleetrecover.steps import (
+    AwaitApiServer,
+    AwaitQuorum,
+    OpenRun,
+    Stage,
+    StartNeighbours,
+    Step,
+    StopNeighbours,
+    build_stage,
+)
+
+
+def start_intact_members_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
+    """Start the members in `names`, which have all their data and form a quorum, and let Raft elect a leader.
+
+    Raises Refused if they all run already, and the plan would only wait.
+    """
+    lanes: list[list[Step]] = []
+    for name in names:
+        node = ctx.survey.node(name)
+        lane = plan_open_run(ctx, node, None)
+        if node.runs_with_old_ca:
+            lane += plan_fence(ctx, node)
+        lane += plan_start_own_instance(ctx, node, waits_for="nothing", restart=node.runs_with_old_ca)
+        lanes.append(lane)
+    starting = [lane for lane in lanes if not all(isinstance(step, OpenRun) for step in lane)]
+    first = find_most_up_to_date_node(ctx.survey, names)
+    term = first.log.hard_state.term if first.log is not None else 0
+    votes = build_election_candidate(ctx.survey, first, term, names)
+    # A reset does not help members that already ran without electing a leader: the cause is between them.
+    ran = can_elect_leader(
+        ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).running_containers]
+    )
+    wait = AwaitQuorum(
+        *ctx.step_location(first), names, else_reset=not ran and ctx.options.survivor is None, candidate=votes
+    )
+    others = [n for n in ctx.survey.nodes if n.name not in names and n.is_accessible and not ctx.is_dead(n)]
+    # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
+    running = [node for node in others if node.active_containers]
+    if not (starting or running or any(ctx.survey.node(name).supplied_files for name in names)):
+        raise _nothing_to_start_error(ctx, names, first)
+    for node in others:
+        if (found := first_host_obstacle_finding(ctx.survey, node, first)) is not None and k3s_or_rke2_server_of(
+            ctx.survey, node
+        ) is None:
+            ctx.leave_out(node, LeftOutReason.CANNOT_JOIN, found.message)
+    rest = [node.name for node in others if node.name not in ctx.left_out]
+    stopping, called = (
+        [[*plan_open_run(ctx, node, None), *plan_fence(ctx, node)] for node in running],
+        [n.name for n in running],
+    )
+    if rest:
+        ctx.notes.append(
+            ngettext(
+                "once there is quorum, {hosts} is re-checked and repaired one member at a time",
+                "once there is quorum, {hosts} are re-checked and repaired one member at a time",
+                len(rest),
+                hosts=", ".join(rest),
+            )
+        )
+    return [
+        build_stage(
+            "still",
+            ngettext(
+                "Stop {instances} (it could vote without data)",
+                "Stop {instances} (they could vote without data)",
+                len(called),
+                instances=", ".join(called),
+            ),
+            stopping,
+            called,
+        ),
+        build_stage("start", _("Start the members that have data"), lanes, essential=names),
+        build_stage("quorum", _("Wait for a leader"), [[wait]], essential=names),
+    ]
+
+
+def _nothing_to_start_error(ctx: PlanContext, names: tuple[str, ...], best: NodeFacts) -> Refused:
+    """Return the refusal of a start that would change nothing. `best` has the longest log."""
+    logs = OnHost(ctx.survey.fleet, best.host, manual_commands_of(ctx.survey.fleet, best).logs(ctx.instance_name(best)))
+    return Refused.with_nothing_changed(
+        _("etcd already runs on {hosts} with intact data, but has elected no leader", hosts=", ".join(names)),
+        hint=_(
+            "if etcd has only just started, run the same command again in a minute. Otherwise look for the cause with "
+            "`{logs}`, or rebuild the cluster from {survivor}: `{rebuild}`",
+            logs=logs,
+            survivor=best.name,
+            rebuild=replace(recover_command_with_survivor(best.name), dead=tuple(sorted(ctx.options.dead))),
+        ),
+    )
+
+
+def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) -> list[Stage | None]:
+    """Append the restart of the dependents that hold old certificates: one host at a time, so that the others serve."""
+    opened = {step.node for part in stages if part for step in part.steps if isinstance(step, OpenRun)}
+    restarts = []
+    for node in ctx.reachable_nodes:
+        names = node.outdated_dependents
+        if not names or node.name in ctx.left_out:
+            continue
+        where = ctx.step_location(node)
+        lane = [] if node.name in opened else plan_open_run(ctx, node, ctx.survivor)
+        lane += [StopNeighbours(*where, names), StartNeighbours(*where, names), AwaitApiServer(*where)]
+        title = _("Restart the control plane on {node}", node=node.name)
+        restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
+    return [*stages, *restarts]

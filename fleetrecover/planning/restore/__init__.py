@@ -1,0 +1,1 @@
+"""Plan the restore of a snapshot. `planner` checks the `inputs` with `preflight`, and lists the `stages`."""

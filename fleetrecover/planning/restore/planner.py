@@ -1,0 +1,170 @@
+"""Plan a restore from a survey, an inspected snapshot and whatever an interrupted restore has left.
+
+No running etcd is touched until the snapshot has booted in an isolated container and every node has staged its restored
+data. Then etcd is stopped, the old data is backed up, the new data is moved in, and every node's own instance is
+started unchanged: etcd ignores `--initial-*` once it finds a WAL.
+
+Invariants:
+- a node's data is replaced only after it is backed up and its new data is staged;
+- every node gets the same bytes, token and member list;
+- no etcd is started while another is still to be stopped;
+- systemd units are held first and released last (see `units`).
+"""
+
+from __future__ import annotations
+
+import hashlib
+from shlex import quote
+
+from fleetrecover.cluster.bumps import BUMP
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.runs import ActiveRun, can_undo
+from fleetrecover.cluster.supervisors import is_recreated_by_unit
+from fleetrecover.errors import FleetRecoverError, Refused
+from fleetrecover.facts import Survey
+from fleetrecover.language import _
+from fleetrecover.model import Fleet
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.guards import blocking_finding
+from fleetrecover.planning.restore.inputs import (
+    KIND,
+    ChosenSnapshot,
+    RestoreInputs,
+    RestoreJob,
+    RestorePlan,
+    has_restore_moved_data,
+    is_from_other_cluster,
+)
+from fleetrecover.planning.restore.preflight import (
+    check_encryption_keys,
+    require_compatible_snapshot,
+    require_old_cluster_down,
+)
+from fleetrecover.planning.restore.stages import build_restore_plan
+from fleetrecover.runtime import runtime_of
+from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
+
+__all__ = [
+    "BUMP",
+    "KIND",
+    "ChosenSnapshot",
+    "RestoreInputs",
+    "RestorePlan",
+    "check_restore_invariants",
+    "fingerprint_restore_plan",
+    "has_restore_moved_data",
+    "is_from_other_cluster",
+    "make_restore_plan",
+]
+
+
+def make_restore_plan(
+    survey: Survey, inputs: RestoreInputs, *, run: str, token: str, started: str, tool: str
+) -> RestorePlan:
+    """Return the checked plan. `run` and `token` are used unless a restore is resumed. Raises Refused or Unsupported."""
+    known = inputs.open_run
+    _refuse_other_open_run(survey, known)
+    require_old_cluster_down(survey, inputs)
+    ours = known if known is not None and known.kind == KIND else None
+    note = next((s.note for s in inputs.states.values() if s.note is not None), None) if ours is not None else None
+    # Some nodes may already have the first snapshot's data, and all members must get the same.
+    if note is not None and note.get("identity") != inputs.chosen.identity:
+        run_open = ours.run if ours else ""
+        same = note.get("snapshot") == inputs.chosen.name  # same name, but the content has changed
+        finish = (
+            ""
+            if same
+            else _(
+                "finish it with `fleetrecover snapshot restore {snapshot}`, or ",
+                snapshot=quote(str(note.get("snapshot"))),
+            )
+        )
+        raise Refused(
+            _(
+                "run {run_open} is already restoring another snapshot, {snapshot}",
+                run_open=run_open,
+                snapshot=note.get("snapshot"),
+            ),
+            hint=_("{finish}roll it back: `fleetrecover undo {run_open}`", finish=finish, run_open=run_open),
+        )
+    require_compatible_snapshot(survey, inputs)
+    ctx = PlanContext(
+        survey=survey,
+        run=ours.run if ours is not None else run,
+        started=ours.started if ours is not None else started,
+        tool=tool,
+        options=RecoverOptions(
+            inputs.dead,
+            bump=inputs.bump,
+            journaled_revision=inputs.journaled_revision,
+            like=inputs.like_file,
+        ),
+        members=inputs.seats,
+    )
+    ctx.notes.extend(check_encryption_keys(inputs))
+    job = RestoreJob(inputs, str(note["token"]) if note else token, note)
+    plan = build_restore_plan(ctx, job, resumed=ours is not None)
+    check_restore_invariants(survey.fleet, plan)
+    blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
+    if blocker is not None:
+        raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
+    return plan
+
+
+def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:
+    # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
+    if open_run is not None and open_run.kind != KIND and open_run.has_moved_data:
+        back = (
+            _(", or roll it back with `fleetrecover undo {run}`", run=open_run.run)
+            if can_undo(survey, open_run.run)
+            else ""
+        )
+        raise Refused(
+            _(
+                "run {run} ({kind}) is unfinished on {nodes} and has moved data; nothing was changed",
+                run=open_run.run,
+                kind=open_run.kind,
+                nodes=", ".join(open_run.nodes),
+            ),
+            hint=_("finish it with `fleetrecover recover`{rollback}", rollback=back),
+        )
+
+
+def check_restore_invariants(fleet: Fleet, plan: RestorePlan) -> None:
+    """Check the order of the steps. Raises FleetRecoverError, which means a bug in the planner."""
+    seen: dict[str, set[type[Step]]] = {}
+    identities = {
+        (s.identity.token, s.identity.cluster, s.bump)
+        for s in plan.steps
+        if isinstance(s, RestoreData | RestoreAndBump)
+    }
+    sent = {(s.sha256, s.size) for s in plan.steps if isinstance(s, SendSnapshot)}
+    if len(identities) > 1 or len(sent) > 1:
+        raise FleetRecoverError(_("invariant broken: the nodes would not all get the same snapshot and members"))
+    started = False
+    for step in plan.steps:
+        done = seen.setdefault(step.node, set())
+        if isinstance(step, Fence) and started:
+            raise FleetRecoverError(
+                _("invariant broken: {node} would be stopped after another was started", node=step.node)
+            )
+        if isinstance(step, RestoreData | RestoreAndBump) and done & {Fence, KeepData}:
+            raise FleetRecoverError(
+                _("invariant broken: {node} would be stopped before its new data is ready", node=step.node)
+            )
+        if isinstance(step, StartOriginal | StartNew):
+            started = True
+        if isinstance(step, StartNew):
+            runtime_of(fleet, step.node).check_no_force(step.spec)
+        done.add(type(step))
+
+
+def fingerprint_restore_plan(survey: Survey, plan: RestorePlan) -> str:
+    """Return a short hash of what a confirmation of this plan covers."""
+    basis: list[object] = [plan.cluster, plan.chosen.sha256, plan.targets, plan.bump]
+    for node in survey.nodes:
+        lasting = [(c.id, c.name) for c in node.containers if not is_recreated_by_unit(node, c)]
+        basis.append((node.name, node.is_accessible, node.is_healthy, lasting))
+        basis.append([(run_dir.run, run_dir.original) for run_dir in node.open_run_dirs()])
+    basis += sorted((type(step).__name__, step.node) for step in plan.steps)  # a new leader changes only their order
+    return hashlib.sha256(repr(basis).encode()).hexdigest()[:16]

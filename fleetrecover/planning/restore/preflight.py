@@ -1,0 +1,183 @@
+"""Refuse a restore while the old cluster may be serving, or if the snapshot does not belong here."""
+
+from __future__ import annotations
+
+from shlex import quote
+
+from fleetrecover.cluster.histories import find_nodes_ahead_of_cluster
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.versions import is_supported
+from fleetrecover.diagnosis.rules.histories import ahead_of_cluster_finding
+from fleetrecover.diagnosis.rules.members import access_denied_finding, leader_without_reads_finding
+from fleetrecover.diagnosis.rules.reachability import unaccounted_voters_finding, unresponsive_finding
+from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
+from fleetrecover.diagnosis.rules.versions import MANUAL_RECOVERY, SUPPORTED
+from fleetrecover.errors import Refused, Undetermined
+from fleetrecover.facts import Survey
+from fleetrecover.language import _, join_text, ngettext, pluralize
+from fleetrecover.planning.restore.inputs import RestoreInputs, has_restore_moved_data, is_from_other_cluster
+from fleetrecover.survivor.accounting import find_unaccounted_voters, find_unqueried_quorum
+from fleetrecover.util.text import parse_version_numbers
+
+
+def require_old_cluster_down(survey: Survey, inputs: RestoreInputs) -> None:
+    """Raise Undetermined if a voter may be serving elsewhere, and Refused if the cluster is available or a disk is absent."""
+    if has_restore_moved_data(inputs):
+        return
+    # A member that is not fenced could keep serving the old data beside the restored cluster.
+    away = find_unaccounted_voters(survey, RecoverOptions(inputs.dead), inputs.seats)
+    hosts = {node.name for node in survey.nodes if not node.is_accessible} - inputs.dead
+    missing = tuple(dict.fromkeys([*away, *sorted(hosts)]))
+    if missing:
+        so = ngettext(
+            "{missing} is neither reachable nor declared dead, and may keep serving the old data",
+            "{missing} are neither reachable nor declared dead, and may keep serving the old data",
+            len(missing),
+            missing=", ".join(missing),
+        )
+        again = f"snapshot restore {quote(inputs.chosen.name)}"
+        found = unaccounted_voters_finding(survey, missing, inputs.seats, so, dead=inputs.dead, command=again)
+        raise Undetermined(_("{message}; nothing was changed", message=found.message), hint=found.advice)
+    if inputs.replace_living:
+        return
+    living = [node.name for node in survey.healthy_nodes]
+    better = find_nodes_ahead_of_cluster(survey)
+    if better:
+        raise Refused(
+            _("{message}; nothing was changed", message=ahead_of_cluster_finding(survey, better).message),
+            hint=_(
+                "`fleetrecover diagnose` shows how to recover from that data; to restore the snapshot anyway: "
+                "--replace-living"
+            ),
+        )
+    if living:
+        raise Refused(
+            _(
+                "the cluster has quorum and is available ({hosts}), and a restore discards every write since the "
+                "snapshot; nothing was changed",
+                hosts=", ".join(living),
+            ),
+            hint=_("to restore anyway: --replace-living"),
+        )
+    absent = next(absent_disk_findings(survey), None)
+    if absent is not None:
+        raise Refused.with_nothing_changed(
+            absent.message,
+            hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=absent.advice),
+        )
+    unresponsive = find_unqueried_quorum(survey, inputs.seats)
+    may_serve = (
+        unresponsive_finding(survey, unresponsive)
+        if unresponsive
+        else leader_without_reads_finding(survey, inputs.seats)
+    )
+    if may_serve is not None:
+        may_serve = access_denied_finding(survey) or may_serve
+        raise Undetermined(
+            _("{message}; nothing was changed", message=may_serve.message),
+            hint=_("{advice}; to restore the snapshot anyway: --replace-living", advice=may_serve.advice),
+        )
+
+
+def require_compatible_snapshot(survey: Survey, inputs: RestoreInputs) -> None:
+    """Raise Refused for a snapshot that is from another cluster, or too new for an image.
+
+    A snapshot is from another cluster if it shares no member id and no peer URL with this one. Names do not count,
+    since RKE uses the same ones everywhere. Two clusters with the same peer URLs cannot be told apart.
+    """
+    chosen = inputs.chosen
+    if has_restore_moved_data(inputs):
+        return
+    _require_compatible_versions(inputs)
+    if not inputs.other_cluster and is_from_other_cluster(survey, inputs):
+        theirs = join_text(
+            ", ",
+            (
+                _("{member} at {peer_urls}", member=member.name or "?", peer_urls=", ".join(member.peer_urls))
+                for member in chosen.members
+            ),
+        )
+        raise Refused(
+            _(
+                "{snapshot} is from another cluster: none of its members ({others}) is known here; nothing was changed",
+                snapshot=chosen.name,
+                others=theirs,
+            ),
+            hint=_("if these hosts replace that cluster: --other-cluster"),
+        )
+
+
+def check_encryption_keys(inputs: RestoreInputs) -> list[str]:
+    """Raise Refused if an API server lacks a key that encrypts objects in the snapshot. Otherwise return any warnings.
+
+    Only names are compared: etcd does not store the keys.
+    """
+    needed = inputs.chosen.encrypted
+    if not needed or has_restore_moved_data(inputs):
+        return []
+    known = {host: keys.names for host, keys in inputs.api_keys.items() if keys.names is not None}
+    hosts = [host for host, names in known.items() if needed.keys() - names]
+    if not hosts:
+        unchecked = _(
+            "the snapshot's objects are encrypted with {keys}, which could not be compared with the keys of every API "
+            "server. Check that each has them",
+            keys=", ".join(needed),
+        )
+        return [] if known and len(known) == len(inputs.api_keys) else [unchecked]
+    missing = [key for key in needed if any(key not in known[host] for host in hosts)]
+    problem = _(
+        "Kubernetes could not read {objects} of the snapshot: the API server on {hosts} lacks the encryption key {keys}",
+        objects=pluralize(sum(needed[key] for key in missing), "object"),
+        hosts=", ".join(hosts),
+        keys=", ".join(missing),
+    )
+    if inputs.accept_missing_keys:
+        return [problem]
+    source = (
+        _("The key is in the snapshot's zip, under currentState.encryptionConfig in its .rkestate file")
+        if inputs.zip_keys.issuperset(missing)
+        else _("The key is in the encryption configuration from the time of the snapshot (RKE: in cluster.rkestate)")
+    )
+    raise Refused(
+        _("{message}; nothing was changed", message=problem),
+        hint=_(
+            "{source}. Add it to {file} after the current key, then run the same command again. Rewrite those objects "
+            "before the key is removed again, as RKE's next run does. To restore without the key: --accept-missing-keys",
+            source=source,
+            file=inputs.api_keys[hosts[0]].file or "--encryption-provider-config",
+        ),
+    )
+
+
+def _require_compatible_versions(inputs: RestoreInputs) -> None:
+    chosen = inputs.chosen
+    for name, tool in inputs.tools.items():
+        if tool.version and not is_supported(tool.version):
+            raise Refused(
+                _(
+                    "{supported}, but {name} has {version}; nothing was changed",
+                    supported=SUPPORTED,
+                    name=name,
+                    version=tool.version,
+                ),
+                hint=MANUAL_RECOVERY,
+            )
+    too_old = {
+        name: tool.version
+        for name, tool in inputs.tools.items()
+        if tool.version and parse_version_numbers(tool.version, 2) < parse_version_numbers(chosen.cluster_version, 2)
+    }
+    if too_old:
+        details = join_text(
+            ", ", (_("{name} has {version}", name=name, version=version) for name, version in too_old.items())
+        )
+        raise Refused(
+            _(
+                "{snapshot} is from etcd {cluster_version}, too new for the etcd images here ({details}), and etcd "
+                "cannot downgrade its data; nothing was changed",
+                snapshot=chosen.name,
+                cluster_version=chosen.cluster_version,
+                details=details,
+            ),
+            hint=_("choose a snapshot from before the upgrade, or install the newer image on the nodes"),
+        )

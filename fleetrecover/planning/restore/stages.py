@@ -1,0 +1,367 @@
+"""The stages of a restore."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from fleetrecover.cluster.instances import (
+    container_with_proper_name,
+    instance_noun_for,
+    original_restart_policy,
+    own_container,
+)
+from fleetrecover.cluster.obstacles import exclude_supplied_paths
+from fleetrecover.commands.restore import RestoredIdentity
+from fleetrecover.facts import Definition, NodeFacts, Role
+from fleetrecover.language import _
+from fleetrecover.planning.certificates import with_certificates_stage
+from fleetrecover.planning.context import PlanContext
+from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
+from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
+from fleetrecover.planning.ownership import choose_data_owner
+from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.restore.inputs import KIND, RestoreJob, RestorePlan, has_restore_moved_data
+from fleetrecover.planning.restore.members import (
+    add_operator_notes,
+    build_restore_record,
+    build_restored_cluster_record,
+    choose_restore_bump,
+    member_definition,
+    nodes_stopped_not_restored,
+    restored_initial_cluster,
+    select_restore_targets,
+)
+from fleetrecover.planning.run_record import build_base_manifest
+from fleetrecover.planning.stop_order import stop_leader_last_stages
+from fleetrecover.planning.units import build_fence_targets, unit_planner_for
+from fleetrecover.runtime import manual
+from fleetrecover.steps import (
+    AdoptRestored,
+    AwaitQuorum,
+    CheckFiles,
+    EnsureImage,
+    Fence,
+    FinishRun,
+    KeepData,
+    NoteRestore,
+    OpenRun,
+    RestoreAndBump,
+    RestoreData,
+    SendSnapshot,
+    Stage,
+    StartNeighbours,
+    StartNew,
+    StartOriginal,
+    Step,
+    StopNeighbours,
+    TrialBoot,
+    build_stage,
+)
+
+
+def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
+    """Assemble the plan of a restore."""
+    targets = select_restore_targets(ctx, job)
+    cluster = restored_initial_cluster(ctx, job, targets)
+    members = {name for name, __ in cluster}
+    specs = {node.name: member_definition(ctx, job, node) for node in targets}
+    bump = choose_restore_bump(ctx, job)
+    trial_node = min(
+        targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None)
+    )
+    stages = _build_restore_stages(ctx, job, targets, specs, cluster, bump, trial_node)
+    closing = build_stage(
+        "finish",
+        _("Mark the run as finished"),
+        [[FinishRun(*ctx.step_location(n))] for n in [*targets, *nodes_stopped_not_restored(ctx, targets)]],
+    )
+    add_operator_notes(ctx, job, targets, bump, members)
+    note_incomplete_copies(ctx, stages)
+    second_cluster = note_second_cluster_risk(ctx, rebuilds=True)
+    return RestorePlan(
+        run=ctx.run,
+        cluster=ctx.survey.fleet.cluster,
+        chosen=job.inputs.chosen,
+        token=job.token,
+        bump=bump,
+        targets=tuple(node.name for node in targets),
+        prover=trial_node.name,
+        stages=tuple(part for part in stages if part is not None),
+        closing=closing,
+        left_out=dict(ctx.left_out),
+        notes=tuple(ctx.notes),
+        resumed=resumed,
+        dropped=tuple(member.label for member in ctx.members if member.host is None),
+        unable=tuple(name for name, why in ctx.left_out_reasons.items() if why is LeftOutReason.CANNOT_JOIN),
+        second_cluster=second_cluster,
+        dead=tuple(name for name in ctx.left_out if name in ctx.options.dead),
+    )
+
+
+def _build_restore_stages(
+    ctx: PlanContext,
+    job: RestoreJob,
+    targets: Sequence[NodeFacts],
+    specs: Mapping[str, tuple[Definition, tuple[str, ...]]],
+    cluster: tuple[tuple[str, tuple[str, ...]], ...],
+    bump: int,
+    trial_node: NodeFacts,
+) -> list[Stage | None]:
+    """Return every stage but the closing one; None for one that is done.
+
+    `specs` has each host's `member_definition`.
+    """
+    note = job.note or build_restore_record(ctx, job, cluster, bump, targets)
+    patched = bool(note.get("patched"))
+    ready = all(job.restore_state_of(n).is_installed or job.restore_state_of(n).is_staged for n in targets)
+    hosts = [node.name for node in targets]
+    moved = has_restore_moved_data(job.inputs)
+    switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
+    switching += plan_left_out_backups(ctx).values()
+    stages: list[Stage | None] = [
+        build_stage(
+            "open",
+            _("Record run state"),
+            [
+                *(_open_run_on_target_steps(ctx, job, node, note) for node in targets),
+                *(
+                    _open_run_on_non_target_steps(ctx, job, node, note)
+                    for node in nodes_stopped_not_restored(ctx, targets)
+                ),
+            ],
+            hosts,
+        ),
+        None
+        if moved or ready
+        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
+        build_stage(
+            "prepare",
+            _("Restore the snapshot next to the old data"),
+            [
+                _stage_restored_data_steps(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched)
+                for node in targets
+            ],
+            hosts,
+        ),
+        *stop_leader_last_stages(
+            ctx.survey, build_stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
+        ),
+        build_stage("switch", _("Back up old data and install new data"), switching, hosts),
+        build_stage(
+            "start", _("Start etcd"), [_start_restored_etcd_steps(ctx, job, n, *specs[n.name]) for n in targets]
+        ),
+    ]
+    if any(part is not None for part in stages[2:]) or not any(node.is_healthy for node in targets):
+        wait = AwaitQuorum(*ctx.step_location(trial_node), tuple(hosts), else_reset=False)
+        stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
+    stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
+    again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]
+    return [*stages, build_stage("kubernetes", _("Start etcd's dependents"), again)]
+
+
+def _with_systemd_unit_stages(
+    ctx: PlanContext, stages: Sequence[Stage | None], targets: Sequence[NodeFacts]
+) -> list[Stage | None]:
+    """Add the stages for systemd units. Units on a node that is only stopped stay held."""
+    units = unit_planner_for(ctx)
+    spared = frozenset(node.name for node in targets if node.is_healthy)
+    kept = frozenset(node.name for node in nodes_stopped_not_restored(ctx, targets))
+    for node in nodes_stopped_not_restored(ctx, targets):
+        for step in units.plan_block(node) if ctx.is_dead(node) else ():
+            ctx.notes.append(
+                _(
+                    "the unit {unit} on {node}, which is declared dead, stays blocked: run `{disable}` "
+                    "there before you clean this run",
+                    unit=step.unit,
+                    disable=manual.disable_unit(step.unit),
+                    node=node.name,
+                )
+            )
+    return units.add_unit_steps(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
+
+
+def _open_run_on_target_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
+) -> list[Step]:
+    """Record the run and the restore note on a target, unless both are there."""
+    run_dir = node.run_dir(ctx.run)
+    if (
+        run_dir is not None
+        and run_dir.manifest is not None
+        and run_dir.containers
+        and job.restore_state_of(node).note is not None
+    ):
+        return []
+    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note)]
+
+
+def _open_run_on_non_target_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
+) -> list[Step]:
+    """Record the run on a node that is only stopped."""
+    run_dir = node.run_dir(ctx.run)
+    return (
+        []
+        if run_dir is not None and run_dir.manifest is not None and run_dir.containers
+        else [_open_run_step(ctx, job, node, note)]
+    )
+
+
+def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
+    """Return the step that writes the run manifest."""
+    manifest = replace(
+        build_base_manifest(ctx, KIND, str(note["hosts"][0])), restored=build_restored_cluster_record(ctx, job, note)
+    )
+    theirs = tuple(c.id for c in node.own_containers)
+    return OpenRun(*ctx.step_location(node), manifest, theirs)
+
+
+def _upload_snapshot_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
+    """Return the step that uploads the snapshot."""
+    chosen = job.inputs.chosen
+    return SendSnapshot(*ctx.step_location(node), chosen.name, chosen.size, chosen.sha256)
+
+
+def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
+    """Restore the snapshot on one node and boot it in isolation. `patch` is the bump to try on it, if it needs a patch."""
+    chosen = job.inputs.chosen
+    arch = ctx.runtime(node).config(spec).given.get("unsupported-arch")
+    environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
+    container = ctx.run_paths(node).isolated_container_name(ctx.instance_name(node))
+    trial = TrialBoot(
+        *ctx.step_location(node),
+        spec.image,
+        job.inputs.tools[node.name],
+        container,
+        chosen.size,
+        chosen.revision,
+        environment,
+        patch,
+    )
+    title = _("Test the snapshot on {node}", node=node.name)
+    return build_stage("prove", title, [[_upload_snapshot_step(ctx, job, node), trial]], [node.name])
+
+
+def _stage_restored_data_steps(
+    ctx: PlanContext,
+    job: RestoreJob,
+    node: NodeFacts,
+    spec: Definition,
+    cluster: tuple[tuple[str, tuple[str, ...]], ...],
+    bump: int,
+    *,
+    patched: bool,
+) -> list[Step]:
+    """Restore the snapshot beside the node's data, unless that is done."""
+    state = job.restore_state_of(node)
+    if state.is_installed or state.is_staged:
+        return []
+    config = ctx.runtime(node).config(spec)
+    identity = RestoredIdentity(config.name, config.advertise_peer_urls, cluster, job.token)
+    steps: list[Step] = []
+    if own_container(ctx.survey, node) is None:
+        named = sorted(set(ctx.runtime(node).files(spec)) - {ctx.data_dir(node), ctx.run_paths(node).wal})
+        if files := exclude_supplied_paths(named, node.supplied_files):
+            steps.append(CheckFiles(*ctx.step_location(node), files))
+    owner = choose_data_owner(spec, node, ctx.survey.nodes)
+    image_source = job.inputs.givers.get(node.name)
+    if image_source is not None:
+        steps.append(EnsureImage(*ctx.step_location(node), spec.image, image_source[1], image_source[0]))
+    tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
+    steps += [
+        _upload_snapshot_step(ctx, job, node),
+        (RestoreAndBump if patched else RestoreData)(
+            *ctx.step_location(node), spec.image, tool, identity, size, bump, owner
+        ),
+    ]
+    return steps
+
+
+def _fence_lanes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> list[list[Step]]:
+    """Fence every reachable node, even one declared dead: its etcd must not keep serving the old data."""
+    names = {node.name for node in targets}
+    return [_fence_for_restore_steps(ctx, job, node, target=node.name in names) for node in ctx.reachable_nodes]
+
+
+def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts, *, target: bool) -> list[Step]:
+    """Stop the node's etcd and the containers that depend on it.
+
+    Unlike a recovery, this includes instances that an earlier run created.
+    """
+    if target and job.restore_state_of(node).is_installed:
+        return []
+    steps: list[Step] = []
+    names = job.inputs.neighbours.get(node.name, ())
+    if names:
+        steps.append(StopNeighbours(*ctx.step_location(node), names))
+    stopping = [
+        container
+        for container in node.containers
+        if container.role is not Role.QUARANTINE
+        and (container.runs_or_autostarts or container.name == ctx.instance_name(node))
+    ]
+    if stopping:
+        steps.append(
+            Fence(
+                *ctx.step_location(node),
+                build_fence_targets(ctx.run_paths(node), node, stopping, stays_available=False),
+            )
+        )
+    return steps
+
+
+def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+    """Back up the old data and put the restored data in place."""
+    state = job.restore_state_of(node)
+    if state.is_installed:
+        return []
+    steps: list[Step] = []
+    if node.has_member_data:
+        run_dir = node.run_dir(ctx.run)
+        taken = set(run_dir.discarded) if run_dir else set()
+        part = "original"
+        # On a node that had no data, this is restored data from an interrupted attempt. It must not become the backup.
+        if "original" in state.parts or (run_dir is not None and run_dir.no_data):
+            number = 1
+            while f"discarded-{number}" in taken:
+                number += 1
+            part = f"discarded-{number}"
+        steps.append(KeepData(*ctx.step_location(node), part))
+    label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
+    return [*steps, AdoptRestored(*ctx.step_location(node), label=label)]
+
+
+def _start_restored_etcd_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, replaced: tuple[str, ...]
+) -> list[Step]:
+    """Start the node's own instance, or a new one if it has none or its own has --force-new-cluster."""
+    own = own_container(ctx.survey, node)
+    current = container_with_proper_name(ctx.survey, node)
+    adopted = job.restore_state_of(node).is_installed
+    if own is not None and not own.forced:
+        policy = original_restart_policy(node, own)
+        if adopted and own.name == ctx.instance_name(node) and own.is_running and own.restart_policy == policy:
+            return []
+        replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None
+        return [StartOriginal(*ctx.step_location(node), own.id, ctx.instance_name(node), policy, replaces, "nothing")]
+    if adopted and current is not None and current.role is Role.MEMBER and current.is_running:
+        return []
+    plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
+    reason = (
+        _("{instance} has --force-new-cluster", instance=own.name)
+        if own
+        else _("the node has no etcd {noun} of its own", noun=instance_noun_for(ctx.survey, node))
+    )
+    return [
+        StartNew(*ctx.step_location(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)
+    ]
+
+
+def _start_dependents_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
+    """Start the containers that depend on etcd again."""
+    if node.name in ctx.options.dead:
+        return []
+    names = job.inputs.neighbours.get(node.name, ())
+    return [StartNeighbours(*ctx.step_location(node), names)] if names else []

@@ -1,0 +1,1 @@
+"""Plan `undo`, which restores the backups of a run, and `clean`, which deletes them."""
