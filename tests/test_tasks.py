@@ -15,7 +15,6 @@ from typing import Any
 
 import pytest
 from fabric.main import make_program
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
@@ -25,6 +24,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.flows.recovery import single_step
 from fleetrecover.flows.recovery.single_step import was_plan_confirmed_earlier
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult

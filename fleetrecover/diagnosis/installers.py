@@ -94,7 +94,7 @@ def _build_clear_host_command(survey: Survey, node: NodeFacts) -> OnHost:
     return OnHost(survey.fleet, node.host, " && ".join(commands))
 
 
-def hosts_with_only_etcd(first: Survey, last: Survey) -> list[str]:
+def _hosts_with_only_etcd(first: Survey, last: Survey) -> list[str]:
     """Return the hosts to which a run has given RKE's etcd, but that are not Kubernetes nodes."""
     if not is_rke(first) and not is_rke(last):
         return []
@@ -103,12 +103,12 @@ def hosts_with_only_etcd(first: Survey, last: Survey) -> list[str]:
 
 def lacks_kubernetes(first: Survey, last: Survey) -> bool:
     """Return whether every member's host has only RKE's etcd, as after `rke remove`."""
-    return 0 < len(hosts_with_only_etcd(first, last)) == len(last.healthy_nodes)
+    return 0 < len(_hosts_with_only_etcd(first, last)) == len(last.healthy_nodes)
 
 
 def etcd_only_advice(first: Survey, last: Survey, saved_state: Path | None = None) -> str:
-    """Return what remains to do for the `hosts_with_only_etcd`, or "". `saved_state` is a zip with RKE's state file."""
-    bare = hosts_with_only_etcd(first, last)
+    """Return what remains to do for the `_hosts_with_only_etcd`, or "". `saved_state` is a zip with RKE's state file."""
+    bare = _hosts_with_only_etcd(first, last)
     if not bare:
         return ""
     if lacks_kubernetes(first, last):

@@ -77,7 +77,7 @@ def compute_restore_losses(survey: Survey, transport: Transport, name: str, file
     sources = _find_data_to_be_replaced(survey, transport)
     target = _SnapshotFile(_("snapshot {name}", name=name), file)
     found = _diff_keys_into_losses(survey, transport, sources, target) if sources else None
-    return collect_v2_losses_of_restore(found, survey, transport, target.label)
+    return _collect_v2_losses_of_restore(found, survey, transport, target.label)
 
 
 def compute_undo_losses(survey: Survey, transport: Transport, run: str) -> Losses | None:
@@ -112,7 +112,7 @@ def compute_survivor_choice_losses(
     """
     if choice is not None:
         salvaged = survey.node(choice.survivor)
-        if damaged := collect_v2_losses_of_salvage(_list_damage_losses(salvaged), salvaged, transport):
+        if damaged := _collect_v2_losses_of_salvage(_list_damage_losses(salvaged), salvaged, transport):
             return damaged
     if survey.same_content and (differing := _compute_divergence_losses(survey, transport)):
         return differing
@@ -323,7 +323,7 @@ _STORE_GOES = _(
 )
 
 
-def collect_v2_losses_of_restore(
+def _collect_v2_losses_of_restore(
     losses: Losses | None, survey: Survey, transport: Transport, target: str
 ) -> Losses | None:
     """Add the v2 keys of the member that is furthest ahead. No snapshot has any."""
@@ -334,7 +334,7 @@ def collect_v2_losses_of_restore(
     return _collect_v2_key_losses(losses or Losses(node.name, target), node, log, transport)
 
 
-def collect_v2_losses_of_salvage(losses: Losses | None, node: NodeFacts, transport: Transport) -> Losses | None:
+def _collect_v2_losses_of_salvage(losses: Losses | None, node: NodeFacts, transport: Transport) -> Losses | None:
     """Add the v2 keys that a survivor's WAL still names, if its data is assembled without the v2 store."""
     if node.pair is None or node.log is None or not node.pair.loses_v2:
         return losses

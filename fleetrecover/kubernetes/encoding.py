@@ -49,7 +49,7 @@ def parse_metadata_document(value: bytes) -> Any:
     if not value.startswith(MAGIC):
         return json.loads(value)["metadata"]
     found: dict[str, Any] = {"ownerReferences": [], "finalizers": [], "labels": {}, "annotations": {}}
-    for part in protobuf.iter_fields(next(find_protobuf_fields(value[len(MAGIC) :], _RAW, METADATA), b"")):
+    for part in protobuf.iter_fields(next(_find_protobuf_fields(value[len(MAGIC) :], _RAW, METADATA), b"")):
         if part.number == MetaField.UID:
             found["uid"] = part.data.decode()
         elif part.number == MetaField.GENERATION:
@@ -69,12 +69,12 @@ def parse_metadata_document(value: bytes) -> Any:
     return found
 
 
-def find_protobuf_fields(data: bytes, *path: int) -> Iterator[bytes]:
+def _find_protobuf_fields(data: bytes, *path: int) -> Iterator[bytes]:
     """Yield every field at a path of field numbers. A number is given in decimal digits."""
     for each in protobuf.iter_fields(data):
         if each.number == path[0]:
             yield from (
-                find_protobuf_fields(each.data, *path[1:])
+                _find_protobuf_fields(each.data, *path[1:])
                 if path[1:]
                 else [each.data or str(each.value or "").encode()]
             )
@@ -82,20 +82,20 @@ def find_protobuf_fields(data: bytes, *path: int) -> Iterator[bytes]:
 
 def protobuf_field_text(message: bytes, number: int) -> str:
     """Return the first field with a number, as text."""
-    return next(find_protobuf_fields(message, number), b"").decode("utf-8", "replace")
+    return next(_find_protobuf_fields(message, number), b"").decode("utf-8", "replace")
 
 
 def object_fields_at(value: bytes, *path: int) -> list[bytes]:
     """Return the fields at a path in a built-in object."""
     if value.startswith(MAGIC):
         with suppress(FormatError):
-            return list(find_protobuf_fields(value[len(MAGIC) :], _RAW, *path))
+            return list(_find_protobuf_fields(value[len(MAGIC) :], _RAW, *path))
     return []
 
 
 def stored_api_type(value: bytes) -> bytes:
     """Return the API version and kind in which a built-in object is stored."""
-    return next(find_protobuf_fields(value[len(MAGIC) :], _TYPE), b"")
+    return next(_find_protobuf_fields(value[len(MAGIC) :], _TYPE), b"")
 
 
 def replace_object_fields(value: bytes, path: tuple[int, ...], contents: Iterable[bytes | int]) -> bytes:
@@ -107,7 +107,7 @@ def replace_protobuf_fields(message: bytes, path: tuple[int, ...], contents: Ite
     """Return a message that has these fields at a path. It must have no fixed-size numbers, and Kubernetes' have none."""
     number = path[0]
     if path[1:]:
-        contents = [replace_protobuf_fields(next(find_protobuf_fields(message, number), b""), path[1:], contents)]
+        contents = [replace_protobuf_fields(next(_find_protobuf_fields(message, number), b""), path[1:], contents)]
     parts: list[tuple[int, bytes | int]] = [(number, content) for content in contents]
     for each in protobuf.iter_fields(message):
         if each.number != number:

@@ -22,13 +22,13 @@ _WRITES_TO_DEPLOY = 2
 
 def is_release_record(key: bytes) -> bool:
     """Return whether a key is a release record."""
-    return RECORD.fullmatch(key) is not None
+    return _RECORD.fullmatch(key) is not None
 
 
 def newest_release_record(history: KeyHistory, key: bytes, value: bytes, at: int) -> KeyWrite | None:
     """Return the newest record, at a revision, of the release to which an object or another record belongs."""
     marks = objects.labels_and_annotations(value)
-    if own := RECORD.fullmatch(key):
+    if own := _RECORD.fullmatch(key):
         prefixes = [own[1]]
     elif release := marks.get("meta.helm.sh/release-name"):
         name = f"{marks.get('meta.helm.sh/release-namespace')}/sh.helm.release.v1.{release}.v"
@@ -38,7 +38,7 @@ def newest_release_record(history: KeyHistory, key: bytes, value: bytes, at: int
     records = {}
     for prefix in prefixes:
         for write in history.keys_with_prefix(prefix, at):
-            if (found := RECORD.fullmatch(write.key)) and found[1] == prefix:
+            if (found := _RECORD.fullmatch(write.key)) and found[1] == prefix:
                 records[int(found[2])] = write
     return records[max(records)] if records else None
 
@@ -112,12 +112,12 @@ def _release_status(record: bytes) -> str:
 
 # What the keys and labels of objects say about their Helm release.
 
-RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
+_RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
 
 
 def split_helm_record_key(key: bytes) -> tuple[bytes, int]:
     """Return the prefix that the records of a release share, and this record's number. Any other key has neither."""
-    found = RECORD.fullmatch(key)
+    found = _RECORD.fullmatch(key)
     return (found[1], int(found[2])) if found else (b"", 0)
 
 

@@ -41,7 +41,7 @@ DERIVED = ("replicasets", "controllerrevisions", "pods", "endpointslices", "endp
 _API_SERVICES = b"/registry/apiregistration.k8s.io/apiservices/"
 _AUTOMANAGED = "kube-aggregator.kubernetes.io/automanaged"
 _OWN_SERVICE = SERVICES + b"default/kubernetes"
-SHORT_NAMES = {
+_SHORT_NAMES = {
     "cm": "configmaps",
     "cj": "cronjobs",
     "ds": "daemonsets",
@@ -72,7 +72,7 @@ SHORT_NAMES = {
 
 
 """The short names that kubectl has for kinds."""
-COMMON_KINDS = frozenset({*SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
+COMMON_KINDS = frozenset({*_SHORT_NAMES.values(), *WORKLOADS, *DERIVED, "secrets", "roles", "rolebindings"})
 
 _SUBSETS = 2
 _RANGE, _BITMAP = 2, 3
@@ -126,7 +126,7 @@ class ObjectName:
             requested_name.kind.lower().partition("."),
             self.kind.partition("."),
         )
-        forms = (SHORT_NAMES.get(word), word, f"{word}s", f"{word}es", f"{word[:-1]}ies")
+        forms = (_SHORT_NAMES.get(word), word, f"{word}s", f"{word}es", f"{word[:-1]}ies")
         same_group = group == own_group or not (group and own_group)
         return (
             (self.namespace, self.name) == (requested_name.namespace, requested_name.name)
@@ -439,4 +439,4 @@ def with_ports_reserved(allocation: bytes, ports: Iterable[str]) -> bytes:
 def kubectl_short_name(kind: str) -> str:
     """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
     plural = kind.partition(".")[0]
-    return next((short for short, each in SHORT_NAMES.items() if each == plural), plural)
+    return next((short for short, each in _SHORT_NAMES.items() if each == plural), plural)

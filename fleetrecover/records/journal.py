@@ -193,10 +193,10 @@ def find_journal_path(run: str, directory: Path | None = None) -> Path:
     root = directory or state_directory()
     paths = {path.stem: path for path in root.glob("*/*.jsonl")}
     path = paths[match_run_id(run, paths, where="on this workstation")]
-    return paths.get(read_first_run_id(path), path)
+    return paths.get(_read_first_run_id(path), path)
 
 
-def read_first_run_id(journal: Path) -> str:
+def _read_first_run_id(journal: Path) -> str:
     """Return the run with which a journal's command began. That is another one if the command fell back after a failure."""
     try:
         events = read_events(journal)
@@ -229,12 +229,12 @@ def summarize_journal(path: Path) -> PastRun:
 def list_continuation_runs(cluster: str, run: str) -> list[str]:
     """Return the runs that a run's command has started after it, latest first."""
     journals = sorted((state_directory() / cluster).glob("*.jsonl"), reverse=True)
-    return [path.stem for path in journals if path.stem != run and read_first_run_id(path) == run]
+    return [path.stem for path in journals if path.stem != run and _read_first_run_id(path) == run]
 
 
 def find_original_run(cluster: str, run: str) -> str:
     """Return the run that this one continues, or else this one."""
-    return read_first_run_id(state_directory() / cluster / f"{run}.jsonl")
+    return _read_first_run_id(state_directory() / cluster / f"{run}.jsonl")
 
 
 # How many members a journaled run has ended with.

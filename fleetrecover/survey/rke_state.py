@@ -125,7 +125,7 @@ def try_stored_certificates(
 
     A source is read only while a host still lacks them.
     """
-    lacking = {name: each for name, each in instances.items() if lacks_only_rke_files(survey.node(name))}
+    lacking = {name: each for name, each in instances.items() if _lacks_only_rke_files(survey.node(name))}
     problems: dict[str, list[str]] = {name: [] for name in lacking}
     judged: dict[str, NodeFacts] = {}
     for source in sources if lacking else ():
@@ -153,7 +153,7 @@ def cached_rke_certificates(host: Host, source: str) -> Bundle | None:
     return _checked.get((host, source))
 
 
-def lacks_only_rke_files(node: NodeFacts) -> bool:
+def _lacks_only_rke_files(node: NodeFacts) -> bool:
     """Return whether the node lacks certificates, and RKE's state would have them all."""
     faults = [fault for each in node.certificates for fault in each.faults]
     names = (posixpath.basename(fault.path) for fault in faults)

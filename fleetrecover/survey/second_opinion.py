@@ -34,21 +34,21 @@ _UNGREETED = (NO_GREETING, Unreachable.kind, None)
 # --- whom to ask about ---
 
 
-def list_unseen_member_targets(survey: Survey, *, only_doubtful: bool) -> list[Sighting]:
+def _list_unseen_member_targets(survey: Survey, *, only_doubtful: bool) -> list[Sighting]:
     """Return the hosts that have sent no SSH banner, or none yet, and the voters that are on no host.
 
     With `only_doubtful`, return only the hosts for which something accepted the connection.
     """
     kinds = (NO_GREETING,) if only_doubtful else _UNGREETED
     hosts = [node.name for node in survey.nodes if not node.reachable and _problem_kind(node) in kinds]
-    return [*probe_targets_of_hosts(survey, hosts), *(() if only_doubtful else _targets_of_hostless_voters(survey))]
+    return [*_probe_targets_of_hosts(survey, hosts), *(() if only_doubtful else _targets_of_hostless_voters(survey))]
 
 
 def _problem_kind(node: NodeFacts) -> str | None:
     return node.problem.kind if node.problem is not None else None
 
 
-def probe_targets_of_hosts(survey: Survey, names: Sequence[str]) -> Iterator[Sighting]:
+def _probe_targets_of_hosts(survey: Survey, names: Sequence[str]) -> Iterator[Sighting]:
     """Yield the address and ports to probe for each host. An address that would lead a node to another machine is left out."""
     members = {host: member for member, host in _list_voters_with_hosts(survey)}
     for host in map(survey.fleet.host, names):
@@ -209,8 +209,8 @@ def _is_signed_by_our_ca(theirs: bytes, ours: CertificateBytes) -> bool | None:
 def probe_unseen_members(
     survey: Survey, transport: Transport, cache: ReadCache, *, only_doubtful: bool
 ) -> list[Sighting]:
-    """Ask about the `list_unseen_member_targets`. A command waits for a silent address only once: see `start_reprobing_silent`."""
-    places = list_unseen_member_targets(survey, only_doubtful=only_doubtful)
+    """Ask about the `_list_unseen_member_targets`. A command waits for a silent address only once: see `start_reprobing_silent`."""
+    places = _list_unseen_member_targets(survey, only_doubtful=only_doubtful)
     known = [cache.silent[each.probe_key] for each in places if each.probe_key in cache.silent]
     found = probe_targets_from_nodes(survey, transport, [each for each in places if each.probe_key not in cache.silent])
     cache.silent |= {each.probe_key: each for each in found if each.is_silent}
@@ -246,7 +246,7 @@ def with_peer_sightings(survey: Survey, sightings: Sequence[Sighting]) -> Survey
 def probe_inaccessible_hosts(survey: Survey, transport: Transport) -> Survey:
     """Add sightings of the hosts that have answered us, but on which etcd cannot be stopped."""
     hosts = [node.name for node in survey.nodes if not node.is_accessible and _problem_kind(node) != Unreachable.kind]
-    places = probe_targets_of_hosts(survey, [name for name in hosts if find_host_sighting(survey, name) is None])
+    places = _probe_targets_of_hosts(survey, [name for name in hosts if find_host_sighting(survey, name) is None])
     return replace(
         survey, sightings=(*survey.sightings, *probe_targets_from_nodes(survey, transport, list(places), limits.PORT))
     )

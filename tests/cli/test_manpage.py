@@ -7,11 +7,11 @@ import shutil
 import subprocess
 
 import pytest
-from fleetrecover.planning.methods.registry import METHODS
 
 from fleetrecover.cli import manpage, root
 from fleetrecover.cli.group import EXAMPLES
 from fleetrecover.cli.root import build_click_group
+from fleetrecover.planning.recovery.methods.registry import METHODS
 
 
 def test_every_command_option_and_example_is_in_the_page() -> None:

@@ -13,8 +13,8 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import Problem
 from fleetrecover.language.message import join_paragraphs
-from fleetrecover.planning.undelete import UndeletePlan
 from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
+from fleetrecover.planning.undelete.planner import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from tests.cli.builders import CONFIRM, DEAD, LOGIN, flat, type_on_terminal

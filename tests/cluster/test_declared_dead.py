@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.declared_dead import dead_argument_for, find_responding_dead_hosts, resolve_dead_arguments
 from fleetrecover.cluster.leaders import is_reported_leader_stopped
@@ -16,6 +15,7 @@ from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_res
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.facts import LiveMember, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Host
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.survivor.accounting import find_unaccounted_voters
 from tests.cluster.builders import with_member_name
 from tests.fakes.logs import log

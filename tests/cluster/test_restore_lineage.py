@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from fleetrecover.planning.clean import AcceptedLoss
 
 from fleetrecover.cluster.lineage import (
     compare_across_restores,
@@ -17,7 +16,7 @@ from fleetrecover.cluster.lineage import (
 from fleetrecover.cluster.replica import Order
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Restored, RunDir, RunManifest, Survey
-from fleetrecover.planning.undo.clean import refuse_unaccepted_loss
+from fleetrecover.planning.undo.clean import AcceptedLoss, refuse_unaccepted_loss
 from tests.fakes import surveys
 from tests.fakes.surveys import members, survey
 

@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.returned import ReturnedMember
-
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.removed_members import (
+    ReturnedMember,
     find_returned_members,
     find_split_brain_sides,
     hosts_able_to_form_old_quorum,

@@ -7,7 +7,6 @@ from dataclasses import asdict, replace
 from typing import Any, cast
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
 
 from fleetrecover.cluster.declared_dead import dead_argument_for, resolve_dead_arguments
 from fleetrecover.cluster.members import ClusterMember, live_members
@@ -22,6 +21,7 @@ from fleetrecover.errors import Degraded, InputError
 from fleetrecover.facts import Container, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.planning.conclusion import conclude_from_diagnosis, diagnose_and_verify
 from fleetrecover.planning.ending import declare_dead_advice
 from fleetrecover.steps import RemoveMember

@@ -5,12 +5,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Survey
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import FreeSpace
 from tests.diagnosis.builders import healthy_survey, with_node_facts

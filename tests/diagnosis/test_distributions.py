@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.methods.reseed_preflight import WAL_SEGMENT, ReseedSpec
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -14,7 +12,13 @@ from fleetrecover.diagnosis.rules.distributions import etcd_binaries_findings
 from fleetrecover.etcd.output import find_fatal_error
 from fleetrecover.facts import Binaries, Server
 from fleetrecover.planning.recovery.join import why_cannot_be_added
-from fleetrecover.planning.recovery.methods.reseed_preflight import build_reseed_spec, max_seed_bytes
+from fleetrecover.planning.recovery.methods.reseed_preflight import (
+    WAL_SEGMENT,
+    ReseedSpec,
+    build_reseed_spec,
+    max_seed_bytes,
+)
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import AdoptSeed
 from fleetrecover.survey.binaries import read_binaries
 from tests.planning.builders import (

@@ -6,7 +6,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.instances import derive_member_definition
 from fleetrecover.cluster.options import RecoverOptions
@@ -17,6 +16,7 @@ from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Certificate, FileFault, Launcher, PodSetup
 from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import RemoveMember
 from tests.fakes import surveys
 from tests.fakes.logs import log

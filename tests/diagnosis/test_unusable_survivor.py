@@ -5,13 +5,13 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Problem, RunDir, RunManifest, Survey
+from fleetrecover.planning.recovery.planner import make_plan
 from tests.diagnosis.builders import DOWN, unreachable_node
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from fleetrecover.flows.single_step import TASKS
+from fleetrecover.flows.recovery.single_step import TASKS
 
 PAGE = Path(__file__).parents[2] / "docs" / "runbook.md"
 

@@ -9,8 +9,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
-from fleetrecover.flows.recover import recover
 
 from fleetrecover import limits
 from fleetrecover.apply import isolation, reseed
@@ -20,6 +18,8 @@ from fleetrecover.apply.isolation import build_isolated_health_poll
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.errors import CheckFailed
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.records.results import RecoveryReport

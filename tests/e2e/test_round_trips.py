@@ -7,10 +7,10 @@ from itertools import groupby
 from pathlib import Path
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
-from fleetrecover.flows.recover import recover
 
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.remote import open_transport
 from tests.e2e.conftest import Fleet

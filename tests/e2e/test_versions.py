@@ -8,13 +8,13 @@ from contextlib import closing
 from typing import Any
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
-from fleetrecover.flows.recover import recover
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.log import Log
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab
 from fleetrecover.remote import open_transport

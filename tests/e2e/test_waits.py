@@ -8,9 +8,9 @@ from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
-from fleetrecover.cluster.run_ids import run_paths
 
 from fleetrecover import steps as s
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.flows.session import lock_nodes
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab.system import wait_until

@@ -15,9 +15,9 @@ from types import SimpleNamespace
 from typing import IO, Any
 
 import pytest
-from fleetrecover.flows.recover_run import RecoveryRun
 
 from fleetrecover.apply import waiting
+from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import fanout
 

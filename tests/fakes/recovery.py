@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.units import HOLD
 from fleetrecover.steps import Step
 from tests.fakes.nodes import FakeFleet

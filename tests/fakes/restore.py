@@ -6,11 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 from typing import Self
 
-from fleetrecover.planning.restore_inputs import RestorePlan
-
 from fleetrecover import steps as s
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
+from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.undo import planner as u
 from tests.fakes.nodes import Effect, FakeFleet, Node, make_container, make_log
 from tests.fakes.undo import UndoFleet

@@ -11,7 +11,6 @@ from types import SimpleNamespace
 from typing import Any
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
@@ -20,6 +19,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, Survey
 from fleetrecover.flows import leave_out, session
 from fleetrecover.flows.recovery import observe, run as recover_run, single_step
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.model import Command, Fleet, Host, Result, SshSettings
 from fleetrecover.records.results import StepResult
 from tests.etcd.writers import WalWriter, conf_change, etcd_db, put

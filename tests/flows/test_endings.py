@@ -6,8 +6,6 @@ from functools import cache
 from types import SimpleNamespace
 
 import pytest
-from fleetrecover.flows.recover import recover
-from fleetrecover.flows.recover_run import RecoveryRun
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
@@ -15,6 +13,8 @@ from fleetrecover.commands.units import MADE_ANEW
 from fleetrecover.errors import CommandFailed, FleetRecoverError, OutcomeUnknown, Unreachable
 from fleetrecover.flows import session
 from fleetrecover.flows.recovery import flow as recover_flow
+from fleetrecover.flows.recovery.flow import recover
+from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore import flow as restore, run as restore_run
 from fleetrecover.flows.undo.flow import delete_run_backups, undo_run
 from fleetrecover.steps.labels import list_step_classes

@@ -4,17 +4,17 @@ from contextlib import closing
 from dataclasses import replace
 
 import pytest
-from fleetrecover.flows.recover import recover
-from fleetrecover.planning.fingerprint import fingerprint
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.errors import CommandFailed, StoppedPartWay, Unreachable
 from fleetrecover.facts import Sighting
+from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import survey_and_plan
 from fleetrecover.flows.undo import flow as undo
 from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.planning.failed_hosts import Guard, Stakes, find_reason_not_to_continue, has_every_acknowledged_write
+from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import build_consequence_rows

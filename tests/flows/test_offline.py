@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -20,6 +19,7 @@ from fleetrecover.facts import EtcdStatus, Launcher, Survey
 from fleetrecover.flows import offline
 from fleetrecover.flows.offline import SavedSurvey
 from fleetrecover.flows.recovery.observe import merge_dead_hosts
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records import redact
 from fleetrecover.records.documents import diagnosis_document, plan_document, survey_document
 from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState

@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
@@ -21,6 +20,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Host
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import Adopt, CopyData, Quarantine

@@ -18,7 +18,6 @@ from pathlib import Path
 from tempfile import mkdtemp
 
 import pytest
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec
 
 from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.options import RecoverOptions
@@ -38,6 +37,7 @@ from fleetrecover.flows.salvage import assemble_database_and_wal, check_files_an
 from fleetrecover.lab.damage import tear_database, tear_wal
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Fleet, Host
+from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, iter_strings, redact_survey
 from fleetrecover.report.losses import loss_rows_for_prompt
 from fleetrecover.steps import AssemblePair

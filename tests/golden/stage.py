@@ -14,9 +14,6 @@ from functools import partial
 from typing import Any
 from unittest import mock
 
-from fleetrecover.cluster.losses import Effect, Losses
-from fleetrecover.planning.restore_inputs import ChosenSnapshot
-
 import fleetrecover.cli.subcommands.snapshot
 import fleetrecover.flows.check
 import fleetrecover.flows.losses
@@ -38,8 +35,9 @@ from fleetrecover.cli.context import settings
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.facts import Survey, WorkDir
-from fleetrecover.kubernetes.losses import summarize_losses
+from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.planning.conclusion import Conclusion
+from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import Catalogue
 

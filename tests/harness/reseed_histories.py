@@ -28,14 +28,13 @@ from functools import partial
 from pathlib import Path
 from typing import Any
 
-from fleetrecover.planning.methods.reseed_preflight import ReseedSpec, SeedTarget
-
 from fleetrecover.cluster.members import ClusterMember, logs_needed_for_all_writes
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.local import inspect_path
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members
 from fleetrecover.lab.rke import parse_version_tuple
+from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec, SeedTarget
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.etcd import binaries

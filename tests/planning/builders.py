@@ -7,9 +7,6 @@ from dataclasses import replace
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
-from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.restore_inputs import ChosenSnapshot, RestoreInputs, RestorePlan
-
 from fleetrecover import steps as s
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -33,7 +30,9 @@ from fleetrecover.facts import (
 )
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.restore import planner as r
+from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan
 from fleetrecover.planning.undo import planner as u
 from tests.fakes.nodes import DATA, FakeFleet, Unit, fleeting, make_container, make_log
 from tests.fakes.recovery import RUN, all_steps, assert_whole, finish, planned

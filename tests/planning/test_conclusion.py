@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import Any, cast
 
 import pytest
-from fleetrecover.flows.observe import RecoverEnvironment
 
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -18,7 +17,7 @@ from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
 from fleetrecover.flows.recovery import flow, observe
-from fleetrecover.flows.recovery.observe import check_and_conclude
+from fleetrecover.flows.recovery.observe import RecoverEnvironment, check_and_conclude
 from fleetrecover.planning.conclusion import (
     Conclusion,
     conclude_from_diagnosis,

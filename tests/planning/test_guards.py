@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -13,6 +12,7 @@ from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.planning.guards import check_plan_invariants
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery import planner as module
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import AddMember, CopyData, Join, OpenRun, Quarantine, Stage, StartOriginal, Step
 from tests.diagnosis.builders import unreachable_node
 from tests.fakes.nodes import FakeFleet

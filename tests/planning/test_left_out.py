@@ -3,7 +3,6 @@
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idle_unwritable_host
@@ -14,6 +13,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
 from fleetrecover.flows.recovery.replan import with_confirmed_choices
 from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import status

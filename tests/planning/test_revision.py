@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.fingerprint import fingerprint
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import BUMP
@@ -14,6 +12,8 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
+from fleetrecover.planning.recovery.fingerprint import fingerprint
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo.planner import make_undo_plan
 from fleetrecover.records.documents import plan_document
 from fleetrecover.records.saved_plan import format_plan_file, read_plan

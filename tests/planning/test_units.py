@@ -5,8 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
-from fleetrecover.planning.undo_start_order import StartOrder
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -25,7 +23,9 @@ from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import build_fingerprint_basis, describe_basis_changes
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.undo import planner as u
+from fleetrecover.planning.undo.start_order import StartOrder
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING, Units, find_unblocked_units
 from fleetrecover.runtime import recreates_container
 from fleetrecover.steps.labels import headline_and_explanation, step_time_limit

@@ -3,10 +3,10 @@
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.report.confirmation import build_consequence_rows, print_summary
 from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
 from fleetrecover.survivor.choice import CONDITION, ProofKind

@@ -9,7 +9,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -19,6 +18,7 @@ from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Problem, Survey
 from fleetrecover.language import _
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.journal import PastRun
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report import console, diagnosis as judging, runs, timeline

@@ -5,19 +5,18 @@ import json
 from datetime import UTC, datetime
 
 import pytest
-from fleetrecover.cluster.deletions import Scope
 from rich.console import Console
 
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.kubernetes.deletions import list_deletions_in_scope
+from fleetrecover.kubernetes.deletions import Scope, list_deletions_in_scope
 from fleetrecover.kubernetes.object_lookup import list_object_versions
 from fleetrecover.kubernetes.overwrites import find_overwrites
 from fleetrecover.report.history import history_document, print_history, print_versions, versions_document
 from tests import schemas
 from tests.fakes.history import WIDGETS, key_of, nested, printed
-from tests.planning.test_history_listing import Cluster
-from tests.planning.test_undelete_rules import ENCRYPTED, volume_spec
+from tests.planning.undelete.test_history_listing import Cluster
+from tests.planning.undelete.test_rules import ENCRYPTED, volume_spec
 
 WEB = "deployments/shop/web"
 

@@ -4,7 +4,6 @@ import re
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -16,6 +15,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from fleetrecover.planning.ending import missing_hosts_advice
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import report_document
 from fleetrecover.report.console import print_recovery_report, print_verification
 from fleetrecover.report.diagnosis import print_plan_for_confirmation

@@ -8,11 +8,11 @@ import tarfile
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cli import root
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.records.documents import diagnosis_document, plan_document
 from fleetrecover.records.journal import Journal
 from fleetrecover.report.support import build_support_files

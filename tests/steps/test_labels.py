@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import limits
 from fleetrecover.cluster.options import RecoverOptions
@@ -16,6 +15,7 @@ from fleetrecover.facts import Problem, RunDir, RunManifest
 from fleetrecover.flows.recovery import single_step
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
 from fleetrecover.steps.labels import list_step_classes, step_display_name, step_time_limit

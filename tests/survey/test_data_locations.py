@@ -12,7 +12,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.commands import probes
@@ -23,6 +22,7 @@ from fleetrecover.etcd.config_file import MOST_BYTES
 from fleetrecover.facts import Container, Survey
 from fleetrecover.flows.run_config import read_run_config
 from fleetrecover.model import Command, Fleet, Host
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.runtime.container_facts import parse_container_facts
 from fleetrecover.survey.collect import take_survey
 from tests.commands.shells import EACH_SHELL

@@ -6,13 +6,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.etcd.log import V2Left
 from fleetrecover.facts import Certificate, FileFault, Problem, Survey
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import AddMember, SeedData, Stage, Step
 from fleetrecover.survey.verify import needs_full_final_survey
 from tests.fakes.nodes import FakeFleet

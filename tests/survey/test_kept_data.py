@@ -8,7 +8,6 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.clean import AcceptedLoss
 
 from fleetrecover.cluster.lineage import compare_backups_with_cluster
 from fleetrecover.commands.history import StoredKey
@@ -16,7 +15,7 @@ from fleetrecover.errors import FleetRecoverError, OddAnswer, Refused
 from fleetrecover.etcd.history import encode_key_value_row
 from fleetrecover.facts import KeptData, NodeFacts, RunDir, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.planning.undo.clean import refuse_unaccepted_loss
+from fleetrecover.planning.undo.clean import AcceptedLoss, refuse_unaccepted_loss
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.live import RunningMember
 from tests.etcd.writers import DbWriter, revision

@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from fleetrecover.cluster.run_ids import run_paths
 
 from fleetrecover.apply.lease import LeaseHolder, NodeLease
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.commands import actions
 from fleetrecover.commands.probes import read_machine_identity
 from fleetrecover.errors import FormatError, OddAnswer, RemoteError, TooMuch, Undetermined

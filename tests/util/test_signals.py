@@ -11,11 +11,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from fleetrecover.cluster.run_ids import run_paths
 
 from fleetrecover.apply.lease import LeaseHolder, NodeLease
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
+from fleetrecover.cluster.runs import run_paths
 from fleetrecover.util import signals
 from fleetrecover.util.signals import HEEDED, Terminated, install_signal_handlers, scratch_directory
 from tests.fakes.surveys import node

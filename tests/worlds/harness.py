@@ -14,8 +14,6 @@ from types import SimpleNamespace
 from typing import Any
 from unittest import mock
 
-from fleetrecover.planning.clean import AcceptedLoss
-
 import fleetrecover.apply.driver
 import fleetrecover.facts
 import fleetrecover.flows.last_checks
@@ -41,6 +39,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import RESEED, NodeFacts, Problem, Proof, Survey
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.reader import ReadCache

@@ -8,13 +8,13 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from fleetrecover.flows.recover_run import RecoveryRun
 
 import fleetrecover.diagnosis.diagnose as diagnosis_module
 import fleetrecover.survivor.evidence as chosen_module
 from fleetrecover.diagnosis.quorum_lost import diagnose_without_quorum
 from fleetrecover.errors import Refused
 from fleetrecover.flows.recovery import replan
+from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.planning.failed_hosts import Attempt
 from fleetrecover.survivor.candidates import Candidate
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor

@@ -24,7 +24,7 @@ from fleetrecover.planning.failed_hosts import (
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.records.results import StepResult
 
-Following = tuple[Attempt, RecoverOptions]
+_Following = tuple[Attempt, RecoverOptions]
 """The plan with which a run continues, and the options for the plans after it."""
 
 
@@ -48,7 +48,7 @@ class Replanner:
     confirm_replacement: Callable[[Survey, Diagnosis, Plan], None]
     _retried: set[str] = field(default_factory=set)
 
-    def plan_after_failures(self, current: Attempt, options: RecoverOptions, failures: Failures) -> Following | None:
+    def plan_after_failures(self, current: Attempt, options: RecoverOptions, failures: Failures) -> _Following | None:
         """Return the plan with which the run continues after these failures; None if it must not do so unasked."""
         latest_survey, own = self.left_out.survey_all_hosts(), regroup_errors_by_causing_host(failures)
         # A start has no survivor, so members that run and elect nobody are all alike.
@@ -75,7 +75,7 @@ class Replanner:
 
     def _plan_without_failed_hosts(
         self, current: Attempt, options: RecoverOptions, latest_survey: Survey, failed: Failures
-    ) -> Following | None:
+    ) -> _Following | None:
         """Plan as `recover --dead` would for the `failed` hosts, and leave them out if that is safe."""
         if not self._may_continue_without(current, latest_survey, failed):  # the stop may have failed on one of them
             return None

@@ -12,7 +12,7 @@
 4. The controllers run again without us: each host ends its own pause (`apply/controllers.py`).
 5. Nothing of the accident stays away unseen: the rest of its rows is named, with a command (`flows/undelete/selection.py`).
 
-tests/planning/test_undelete_rules.py checks all but the fourth on drawn accidents.
+tests/planning/undelete/test_rules.py checks all but the fourth on drawn accidents.
 """
 
 from __future__ import annotations

@@ -3,12 +3,12 @@
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.facts import Certificate, Launcher, PeerPort, PodSetup, Problem
+from fleetrecover.planning.recovery.planner import make_plan
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet, make_log
 

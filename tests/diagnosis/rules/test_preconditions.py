@@ -6,7 +6,6 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import ActiveRun
@@ -18,6 +17,7 @@ from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RunDir, Supervisor, Survey
 from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import Fence
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet, Unit, fleeting, make_container

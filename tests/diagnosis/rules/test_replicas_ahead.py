@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.histories import group_nodes_by_history
 from fleetrecover.cluster.logs import has_extra_uncommitted_writes
@@ -20,6 +19,7 @@ from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import ConfChange
 from fleetrecover.etcd.seed import MARGIN
 from fleetrecover.facts import RESEED, RESET, ROLE_LABEL, RUN_LABEL, NodeFacts, Role, RunDir, RunManifest
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import OpenRun
 from fleetrecover.survivor.choice import Choice, ProofKind, choose_survivor
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, SECOND_RUN, finished_run_dir

@@ -9,7 +9,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, parse_and_check_certificate
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -22,6 +21,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, Survey
 from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
 from fleetrecover.model import Result
+from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import StartOriginal
 from tests.fakes.nodes import FakeFleet, make_log
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from fleetrecover.planning.planner import make_plan
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -19,6 +18,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, Problem, Role, Supervisor, SupervisorKind
 from fleetrecover.planning.guards import blocking_finding
+from fleetrecover.planning.recovery.planner import make_plan
 from tests.diagnosis.builders import CRON_SUPERVISOR
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet

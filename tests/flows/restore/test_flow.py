@@ -1,0 +1,92 @@
+"""A restore that fails before the fence releases its units, and one that fails later keeps them held."""
+
+from __future__ import annotations
+
+from typing import Any
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.errors import StoppedPartWay
+from fleetrecover.flows.restore.run import RestoreRun
+from fleetrecover.planning.restore.inputs import RestorePlan
+from fleetrecover.planning.units import HOLD
+from tests.planning.builders import RECREATING_UNIT, restore_fleet_with_units
+
+
+class Recorder:
+    """An applier that writes down what it is given; the stage called `fails` does."""
+
+    def __init__(self, fails: str = "") -> None:
+        self.fails, self.survey = fails, None
+        self.stages: list[str] = []
+        self.let_go: list[str] = []
+
+    def run_stage(self, stage: s.Stage) -> dict[str, Any]:
+        self.stages.append(stage.name)
+        if stage.name == self.fails:
+            raise StoppedPartWay("n2: no")
+        return {}
+
+    def run_step(self, step: s.Step) -> None:
+        assert isinstance(step, s.ReleaseUnit) and not step.starts
+        self.let_go.append(step.node)
+
+
+class Looker:
+    def __init__(self, plan: RestorePlan) -> None:
+        self.plan = plan
+
+    def survey_and_plan(self, run: str, token: str) -> tuple[Any, RestorePlan]:
+        assert (run, token) == (self.plan.run, self.plan.token)
+        return "seen", self.plan
+
+
+def working(then: RestorePlan) -> Any:
+    return RestoreRun(env=None, planner=Looker(then), handle=None)  # type: ignore[arg-type]
+
+
+def held_and_then() -> tuple[RestorePlan, s.Stage, RestorePlan]:
+    """The plan, what it holds, and the plan once that is held."""
+    fleet = restore_fleet_with_units(RECREATING_UNIT)
+    plan = fleet.plan(())
+    held = plan.find_stage(HOLD)
+    assert held is not None
+    fleet.do(held.steps)
+    return plan, held, fleet.plan(())
+
+
+def test_after_holding_the_units_a_restore_repeats_the_survey_and_proceeds() -> None:
+    plan, held, then = held_and_then()
+    applier: Any = Recorder()
+    assert working(then).block_units_and_replan(applier, held, plan) == ("seen", then)
+    assert then.find_stage(HOLD) is None
+    assert (applier.stages, applier.let_go) == ([HOLD], [])
+
+
+@pytest.mark.parametrize("why", ["the hold fails", "held by none", "other targets"])
+def test_a_failed_hold_or_a_changed_plan_stops_the_restore_and_releases_the_units(why: str) -> None:
+    plan, held, then = held_and_then()
+    if why == "held by none":
+        then = plan
+    elif why == "other targets":
+        then = restore_fleet_with_units(RECREATING_UNIT, wiped=0).plan(("n3",))
+    applier: Any = Recorder(HOLD if why == "the hold fails" else "")
+    with pytest.raises(StoppedPartWay):
+        working(then).block_units_and_replan(applier, held, plan)
+    assert applier.let_go == ["n1", "n2", "n3"]
+
+
+@pytest.mark.parametrize(
+    ("fails", "let_go"), [("open", True), ("prove", True), ("prepare", True), ("fence", False), ("start", False)]
+)
+def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: bool) -> None:
+    _, held, then = held_and_then()
+    applier: Any = Recorder(fails)
+    with pytest.raises(StoppedPartWay):
+        working(then).run_stages(applier, then, held)
+    assert applier.let_go == (["n1", "n2", "n3"] if let_go else [])
+    again: Any = Recorder(fails)
+    with pytest.raises(StoppedPartWay):
+        working(then).run_stages(again, then, None)
+    assert again.let_go == [], "of an earlier command's hold nothing is known here"

@@ -1,0 +1,72 @@
+"""Which way bulk data travels, and how that and the bastion's link decide the method."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.planning.recovery.methods import routes
+from fleetrecover.planning.recovery.methods.estimates import Link
+from fleetrecover.planning.recovery.planner import make_plan
+from tests.fakes.nodes import FakeFleet
+
+MB = 1_000_000
+VPN = 2_500_000
+
+
+@pytest.fixture(autouse=True)
+def peer_tls(monkeypatch):
+    """The fake hosts have no certificates."""
+    files = CertificateFiles("/c", "/k", "/ca")
+    monkeypatch.setattr(routes, "peer_url_and_tls_files", lambda _, node: (f"https://{node.host.address}:2380", files))
+
+
+def plan_for(megabytes, link, **options):
+    fleet = FakeFleet.broken(3, 2, 0)
+    fleet.databases = True
+    survey = fleet.survey()
+    first, *others = (replace(node, data=replace(node.data, free=10**12)) for node in survey.nodes)
+    survey = replace(survey, nodes=(replace(first, db=replace(first.db, size=megabytes * MB)), *others))
+    wish = RecoverOptions(**options)
+    return make_plan(survey, diagnose(survey, wish), wish, run="r", started="", link=link)
+
+
+def direct(plan):
+    return [step.node for step in plan.steps if isinstance(step, s.SeedData) and step.route is not None]
+
+
+def test_little_data_passes_through_the_bastion_without_a_note():
+    plan = plan_for(1, Link(VPN))
+    assert (plan.method.name, direct(plan)) == ("reseed", [])
+    assert not any("this machine" in note for note in plan.notes)
+
+
+def test_bulk_data_goes_from_host_to_host_on_any_link():
+    assert plan_for(4000, Link(VPN)).method.name == "reset"
+    plan = plan_for(4000, Link(VPN), method="reseed")
+    assert (plan.method.name, direct(plan)) == ("reseed", ["n2", "n3"])
+    assert not any("through this machine" in note for note in plan.notes)
+
+
+def test_a_host_without_openssl_is_served_through_a_fast_link():
+    plan = plan_for(100, Link(without_openssl=frozenset({"n3"})))
+    assert (plan.method.name, direct(plan)) == ("reseed", ["n2"])
+    assert "102 MB, before compression, will pass through this machine" in plan.notes
+
+
+@pytest.mark.parametrize("lacking", ["n1", "n3"])
+def test_a_slow_link_that_cannot_be_avoided_means_a_reset(lacking):
+    plan = plan_for(100, Link(VPN, frozenset({lacking})))
+    assert plan.method.name == "reset"
+    assert not any("through this machine" in note for note in plan.notes)
+
+
+def test_a_member_that_follows_a_running_quorum_is_served_through_the_bastion():
+    plan = plan_for(100, Link(), writable_first=True)
+    assert direct(plan) == ["n2"]
+    assert "102 MB, before compression, will pass through this machine" in plan.notes
