@@ -258,5 +258,5 @@ def _add_table(body: Element, names: Sequence[str], rows: Sequence[Sequence[Any]
     for cells in rows:
         row = SubElement(table, "tr")
         for cell in cells:
-            style = {"ok": "ok", "BAD": "bad", "error": "bad", "warning": "doubt", "unknown": "doubt"}.get(str(cell))
+            style = {"ok": "ok", "FAIL": "bad", "error": "bad", "warning": "doubt", "unknown": "doubt"}.get(str(cell))
             SubElement(row, "td", {"class": style} if style else {}).text = "" if cell is None else str(cell)

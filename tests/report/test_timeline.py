@@ -187,6 +187,12 @@ def test_a_recovery_of_one_member_of_three_is_not_green() -> None:
     assert "| unknown | no force flag |" in markdown.render_markdown(story)
 
 
+def test_a_failed_check_is_red() -> None:
+    report = {"members": ["etcd1"], "checks": [{"name": "healthy", "ok": False, "detail": "no read on etcd1"}]}
+    story = build_timeline("r1", "prod", [begin(), event("end", outcome="check-failed", report=report)])
+    assert '<td class="bad">FAIL</td>' in render_html(story)
+
+
 def test_a_restore_is_summarised_by_its_snapshot_and_lists_only_backups() -> None:
     start = begin(command="snapshot restore", survivor=None, snapshot="nightly", taken=86400.0, revision=77, bump=1000)
     steps = [
