@@ -318,9 +318,9 @@ def untrusted_host_key_error(
             hint=_(
                 "if the node was reinstalled, compare the new fingerprint on its console (`ssh-keygen -lf "
                 "/etc/ssh/ssh_host_ed25519_key.pub`) and then remove the old one: `ssh-keygen -R {name} -f "
-                "{commands}`. Otherwise suspect a man-in-the-middle attack",
+                "{path}`. Otherwise suspect a man-in-the-middle attack",
                 name=shlex.quote(name),
-                commands=_quote_path_for_shell(files),
+                path=_quote_path_for_shell(files),
             ),
         )
     return _unlisted_host_key_error(target, key, trust)
@@ -340,9 +340,9 @@ def _unlisted_host_key_error(target: Target, key: ShownKey, trust: Trust) -> Hos
         _("its host key {key} is not in {files}{authority}", key=key, files=files, authority=authority),
         hint=_(
             "log in once and compare the fingerprint with the one on the node's console: `ssh -o "
-            "UserKnownHostsFile={commands} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
+            "UserKnownHostsFile={path} {route}`, or collect it with `ssh-keyscan -p {port} {address}` over a "
             "network that you trust",
-            commands=_quote_path_for_ssh_option(files),
+            path=_quote_path_for_ssh_option(files),
             route=format_ssh_arguments(replace(target, own_known_hosts=False)),
             port=target.port,
             address=target.address,
@@ -356,12 +356,12 @@ def _other_key_type_error(target: Target, key: ShownKey, trust: Trust, offered: 
     kind = key.kind.removeprefix("ssh-").split("-")[0]
     compare = _(
         "compare {fingerprint} with `ssh-keygen -lf /etc/ssh/ssh_host_{kind}_key.pub` on its console, and add that "
-        "key: `ssh-keyscan -t {kind} -p {port} {address} >>{commands}`",
+        "key: `ssh-keyscan -t {kind} -p {port} {address} >>{path}`",
         fingerprint=key.fingerprint,
         kind=kind,
         port=target.port,
         address=target.address,
-        commands=_quote_path_for_shell(_first_known_hosts_file(target)),
+        path=_quote_path_for_shell(_first_known_hosts_file(target)),
     )
     if "ssh-rsa" in trust.key_types and "ssh-rsa" in offered and not any("rsa-sha2" in each for each in offered):
         return HostKeyProblem(
@@ -572,9 +572,9 @@ def unusable_key_error(target: Target, path: Path, why: str) -> LoginFailed:
     """Return the error for an unusable private key."""
     if os.path.lexists(path):
         other_way = _(
-            "Give a key's passphrase on a terminal or in ${variable}, or run `ssh-add {commands}`",
+            "Give a key's passphrase on a terminal or in ${variable}, or run `ssh-add {path}`",
             variable=SecretKind.PASSPHRASE.value,
-            commands=_quote_path_for_shell(str(path)),
+            path=_quote_path_for_shell(str(path)),
         )
     else:
         other_way = _("For a password login, use a terminal or set ${variable}", variable=target.account.kind.value)
