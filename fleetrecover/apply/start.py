@@ -1,4 +1,4 @@
-"""Handlers for the steps that start etcd, its unit and the containers that depend on it."""
+"""Handlers for the steps that start or restart etcd, its unit and the containers that depend on it."""
 
 from __future__ import annotations
 
@@ -97,6 +97,25 @@ def restart_if_client_port_closed(driver: Driver, step: s.Reopen) -> str:
     driver.run_action(step, step.restart_action(driver.runtime_for(step.node)))
     wait_healthy(driver, step.node, step.name)
     return _("{instance}, restarted", instance=step.name)
+
+
+def restart_hung_member(driver: Driver, step: RestartHung) -> str:
+    """Restart a member that neither answers nor works. A restart would begin the loading of its data again."""
+    if _may_be_loading_data(driver, step):
+        return _("not restarted, because it may be loading data")
+    if driver.try_run_probe(step.node, driver.etcdctl_for(step.node).query_status()) is not None:
+        return _("not restarted, because it answers now")
+    driver.run_action(step, driver.runtime_for(step.node).restart(step.name))
+    return _("{instance}, restarted", instance=step.name)
+
+
+def _may_be_loading_data(driver: Driver, step: RestartHung) -> bool:
+    """Return whether etcd computes, reads its database or receives a snapshot. What could not be observed may be so."""
+    received = activity.read_disk_usage(f"{step.data}/member/snap")
+    before = driver.try_run_probe(step.node, received)
+    is_working = driver.try_run_probe(step.node, activity.probe_etcd_activity())
+    after = driver.try_run_probe(step.node, received)
+    return is_working is not False or before is None or before != after
 
 
 def await_quorum(driver: Driver, step: s.AwaitQuorum) -> str:
@@ -255,25 +274,3 @@ def unblock_held_units(driver: Driver, hold_stage: s.Stage) -> None:
         if isinstance(step, s.HoldUnit):
             where = (step.node, step.paths, step.data, step.unit)
             driver.run_step(s.ReleaseUnit(*where, "", starts=False, remakes=False, waits=False))
-
-
-# Restart a member that hangs.
-
-
-def restart_hung_member(driver: Driver, step: RestartHung) -> str:
-    """Restart a member that neither answers nor works. A restart would begin the loading of its data again."""
-    if _may_be_loading_data(driver, step):
-        return _("not restarted, because it may be loading data")
-    if driver.try_run_probe(step.node, driver.etcdctl_for(step.node).query_status()) is not None:
-        return _("not restarted, because it answers now")
-    driver.run_action(step, driver.runtime_for(step.node).restart(step.name))
-    return _("{instance}, restarted", instance=step.name)
-
-
-def _may_be_loading_data(driver: Driver, step: RestartHung) -> bool:
-    """Return whether etcd computes, reads its database or receives a snapshot. What could not be observed may be so."""
-    received = activity.read_disk_usage(f"{step.data}/member/snap")
-    before = driver.try_run_probe(step.node, received)
-    is_working = driver.try_run_probe(step.node, activity.probe_etcd_activity())
-    after = driver.try_run_probe(step.node, received)
-    return is_working is not False or before is None or before != after

@@ -1,4 +1,4 @@
-"""Decide how long a run waits for a host that it has lost, and tell the operator meanwhile."""
+"""Hosts that a run cannot reach: wait for one that it has lost, and check that those declared dead still are."""
 
 from __future__ import annotations
 
@@ -14,6 +14,13 @@ from fleetrecover.language import _, join_text
 from fleetrecover.model import Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.survey.second_opinion import start_reprobing_silent
+
+
+class DeadMemberResponds(RemoteError):
+    """A member that was declared dead is alive. `host` is its host's name, or its address if the inventory lacks it."""
+
+    def __init__(self, host: str) -> None:
+        super().__init__(host, _("it was declared dead, but responds now, so no member was started"))
 
 
 @dataclass
@@ -77,18 +84,11 @@ def _describe_lost_host(error: RemoteError, *, serving: bool | None, seconds_lef
     return join_text(" ", (lost, cluster, waiting, way_out))
 
 
-# Probe the dead members once more before a rebuilt cluster starts. They could be serving their own data by now.
-
-
-class DeadMemberResponds(RemoteError):
-    """A member that was declared dead is alive. `host` is its host's name, or its address if the inventory lacks it."""
-
-    def __init__(self, host: str) -> None:
-        super().__init__(host, _("it was declared dead, but responds now, so no member was started"))
-
-
 def require_hosts_still_dead(survey: Survey, transport: Transport, dead: Collection[str]) -> None:
-    """Raise DeadMemberResponds unless the `dead` hosts, and the voters outside the inventory, are still dead."""
+    """Raise DeadMemberResponds unless the `dead` hosts, and the voters outside the inventory, are still dead.
+
+    They are probed once more before a rebuilt cluster starts, because they could be serving their own data by now.
+    """
     hosts = [host for host in survey.fleet.hosts if host.name in dead]
     outsiders = [each for each in survey.sightings if not each.host and not each.has_open_etcd_port]
     from_nodes = start_reprobing_silent(

@@ -133,28 +133,8 @@ def wait_healthy(driver: Driver, node: str, container: str) -> None:
     )
 
 
-def build_start_failure_poll(driver: Driver, node: str, container: str) -> Callable[[], bool]:
-    """Return a poll function that says whether a newly started etcd has exited for good, is crash-looping or is lost."""
-    watch = StartWatch(driver, node, container)
-    return lambda: watch.poll_for_failure() is not None
-
-
-def build_start_failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
-    """Return a check for each round of a wait. It raises WaitTimeout once that etcd `build_start_failure_poll`."""
-    watch = StartWatch(driver, node, container)
-
-    def raise_if_failed() -> None:
-        if (failure := watch.poll_for_failure()) is not None:
-            raise failure
-
-    return raise_if_failed
-
-
-# Watch a newly started etcd, so that a wait for it ends as soon as it has failed.
-
-
 class StartWatch:
-    """Polls one instance.
+    """Watches a newly started etcd, so that a wait for it ends as soon as it has failed.
 
     One probe is not enough: a unit or kubelet starts etcd with a delay, and until then the state and log are the old ones.
     """
@@ -211,3 +191,20 @@ class StartWatch:
             _("etcd keeps exiting: {instance}", instance=instance),
             hint=_("fix the cause (`{logs}` shows the log), then run the same command again", logs=logs),
         )
+
+
+def build_start_failure_poll(driver: Driver, node: str, container: str) -> Callable[[], bool]:
+    """Return a poll function that says whether a newly started etcd has exited for good, is crash-looping or is lost."""
+    watch = StartWatch(driver, node, container)
+    return lambda: watch.poll_for_failure() is not None
+
+
+def build_start_failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
+    """Return a check for each round of a wait. It raises WaitTimeout once that etcd `build_start_failure_poll`."""
+    watch = StartWatch(driver, node, container)
+
+    def raise_if_failed() -> None:
+        if (failure := watch.poll_for_failure()) is not None:
+            raise failure
+
+    return raise_if_failed

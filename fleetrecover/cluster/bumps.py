@@ -20,6 +20,9 @@ _FIRST_RATE = 10_000_000
 MAX_LUA_REVISION = 10**14 - 1
 """LuaJIT and lua-cjson write 14 significant digits, so above this a client such as APISIX watches the wrong revision."""
 
+BUMP = 1_000_000_000
+"""The unit of a bump that no clock decides. etcd's documentation suggests it: it covers a week of 1,500 writes a second."""
+
 
 def calculate_revision_bump(survey: Survey, revision: int, run: str = "", *, journaled: int = 0) -> int:
     """Return the bump that takes data at `revision` (0 if unknown) far beyond every revision that a client has seen.
@@ -87,12 +90,6 @@ def count_skipped_revisions(nodes: Sequence[NodeFacts], cluster: int | None, low
     """Return how many of the revisions above `low` and up to `high` a cluster has skipped by recorded bumps."""
     between = (proof for proof in bump_proofs_in_effect(nodes, cluster) if low < proof.served_revision <= high)
     return sum(proof.served_revision - max(proof.revision, low) for proof in between)
-
-
-# Count the revisions between two points of a history, across the bumps of recoveries.
-
-BUMP = 1_000_000_000
-"""The unit of a bump that no clock decides. etcd's documentation suggests it: it covers a week of 1,500 writes a second."""
 
 
 def subtract_guessed_bumps(difference: int) -> int:

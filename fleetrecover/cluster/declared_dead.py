@@ -1,4 +1,4 @@
-"""Resolves the arguments of `--dead` to hosts, or to members that have no host.
+"""Resolve the arguments of `--dead` to hosts or to members without a host, and decide whether those are alive.
 
 `--dead` is for hosts that are switched off for good. A host that responds can be stopped and read, so its log counts.
 Trusting the flag over the host could discard the best log.
@@ -19,6 +19,18 @@ from fleetrecover.facts import NodeFacts, Sighting, Survey
 
 SSH_RESPONDED = frozenset({"host-key", "login", "sudo", "no-program", "not-ready", "unknown"})
 """Kinds of problems that prove a host is switched on, because it answered. `remote.reach` decides on "not-ready"."""
+
+NO_GREETING = "no-greeting"
+"""The kind of a problem: something on the way to the host accepted the connection or sent data, but no SSH server greeted."""
+
+
+class Contact(Enum):
+    """What the workstation has got from a member's host."""
+
+    ANSWER = auto()  # an SSH greeting, or a refusal from the host's own address
+    NO_GREETING = auto()
+    SILENCE = auto()
+    NOT_LISTED = auto()  # the inventory lacks the host, so another machine may have its address by now
 
 
 def resolve_dead_arguments(survey: Survey, options: RecoverOptions) -> RecoverOptions:
@@ -154,35 +166,6 @@ def _list_memberships_by_trust(survey: Survey) -> Iterator[tuple[ClusterMember, 
         yield members_of_configuration(survey, log.configuration)
 
 
-def ssh_responds(node: NodeFacts) -> bool:
-    """Return whether the host is alive, even if no command could be run there. The survey has applied `is_alive`."""
-    return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
-
-
-def find_responding_dead_hosts(survey: Survey, options: RecoverOptions) -> tuple[NodeFacts, ...]:
-    """Return the hosts that were declared dead but respond."""
-    dead = resolve_dead_arguments(survey, options).dead
-    return tuple(node for node in survey.nodes if node.name in dead and ssh_responds(node))
-
-
-# Decide whether a member that we cannot log in to is alive. Only one that is not may be declared dead. The
-# workstation's view can be wrong both ways: a tunnel accepts a connection for a host that is gone, and a firewall
-# hides a host whose etcd still serves. So the reachable nodes try the member's address too. docs/ssh.md has the
-# table.
-
-NO_GREETING = "no-greeting"
-"""The kind of a problem: something on the way to the host accepted the connection or sent data, but no SSH server greeted."""
-
-
-class Contact(Enum):
-    """What the workstation has got from a member's host."""
-
-    ANSWER = auto()  # an SSH greeting, or a refusal from the host's own address
-    NO_GREETING = auto()
-    SILENCE = auto()
-    NOT_LISTED = auto()  # the inventory lacks the host, so another machine may have its address by now
-
-
 def classify_ssh_contact(problem_kind: str) -> Contact:
     """Return what a connection that failed with this kind of problem has shown."""
     if problem_kind in SSH_RESPONDED:
@@ -191,7 +174,12 @@ def classify_ssh_contact(problem_kind: str) -> Contact:
 
 
 def is_member_alive(contact: Contact, sighting: Sighting | None) -> bool:
-    """Return whether the member counts as alive. `sighting` is None if no node could be asked."""
+    """Return whether the member counts as alive. `sighting` is None if no node could be asked.
+
+    Only a member that is not alive may be declared dead. The workstation's view can be wrong both ways: a tunnel
+    accepts a connection for a host that is gone, and a firewall hides a host whose etcd still serves. So the reachable
+    nodes try the member's address too. docs/ssh.md has the table.
+    """
     # A node that is cut off finds every address silent, so it cannot overrule an answer.
     if contact is Contact.ANSWER:
         return True
@@ -208,6 +196,17 @@ def is_member_alive(contact: Contact, sighting: Sighting | None) -> bool:
 def find_host_sighting(survey: Survey, host: str) -> Sighting | None:
     """Return what a node got from an inventory host; None if none was asked."""
     return next((each for each in survey.sightings if each.host == host), None)
+
+
+def ssh_responds(node: NodeFacts) -> bool:
+    """Return whether the host is alive, even if no command could be run there. The survey has applied `is_alive`."""
+    return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
+
+
+def find_responding_dead_hosts(survey: Survey, options: RecoverOptions) -> tuple[NodeFacts, ...]:
+    """Return the hosts that were declared dead but respond."""
+    dead = resolve_dead_arguments(survey, options).dead
+    return tuple(node for node in survey.nodes if node.name in dead and ssh_responds(node))
 
 
 def live_members_outside_inventory(survey: Survey) -> dict[int, Sighting]:

@@ -1,6 +1,6 @@
-"""What a recovery must know about a k3s or RKE2 server besides its etcd data.
+"""What a recovery must know about a k3s or RKE2 server, or a control plane node of kubeadm, besides its etcd data.
 
-A first server whose disk was lost bootstraps a new cluster as soon as its unit starts, with new certificate
+A first k3s or RKE2 server whose disk was lost bootstraps a new cluster as soon as its unit starts, with new certificate
 authorities. Given the old data, it exits at every start because `server/tls` and `server/cred` are "newer than
 datastore". Without those files it restores them from the datastore, which it decrypts with the cluster's token (k3s
 `pkg/cluster/bootstrap.go`).
@@ -67,16 +67,16 @@ def missing_token_advice(survey: Survey, node: NodeFacts, survivor: NodeFacts) -
     )
 
 
-# Recognizes a stacked control plane of kubeadm, and the hosts that only `kubeadm join` can bring into it.
-
-
 def is_stacked_control_plane(survey: Survey) -> bool:
     """Return whether etcd runs as a static pod on control plane nodes of kubeadm."""
     return any(node.is_control_plane for node in survey.nodes)
 
 
 def needs_kubeadm_join(survey: Survey, node: NodeFacts) -> bool:
-    """Return whether a host of such a cluster was reinstalled or reset: it has no etcd, no data, and is not a node."""
+    """Return whether a host of such a cluster was reinstalled or reset: it has no etcd, no data, and is not a node.
+
+    Only `kubeadm join` can bring it into the control plane.
+    """
     if not is_stacked_control_plane(survey) or runtime_name_of(survey.fleet, node.host) != "static-pod":
         return False
     is_empty = node.data is not None and node.data.absent is None and not node.has_member_data

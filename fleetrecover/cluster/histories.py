@@ -34,6 +34,12 @@ from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.util.timestamps import format_utc_timestamp
 
+FOLLOWER_SLACK = 5000
+"""Entries or revisions by which a follower may be ahead of what its cluster reported a moment earlier."""
+_COMMITTED_DATA = By.COMMIT | By.REVISION
+GIVEN_UP = "given-up"
+"""The problem kind for data that `--survivor` gives up, and the suffix of data that the operator moved for that reason."""
+
 
 @dataclass(frozen=True)
 class SeenRevision:
@@ -63,12 +69,6 @@ def highest_revision(nodes: list[NodeFacts]) -> SeenRevision | None:
     found = [(revision, node.name) for node in nodes if (revision := Replica.from_node(node).revision) is not None]
     best = max(found, key=lambda pair: pair[0], default=None)
     return SeenRevision(*best) if best is not None else None
-
-
-FOLLOWER_SLACK = 5000
-"""Entries or revisions by which a follower may be ahead of what its cluster reported a moment earlier."""
-
-_COMMITTED_DATA = By.COMMIT | By.REVISION
 
 
 @dataclass(frozen=True)
@@ -275,6 +275,42 @@ def is_empty_but_diverged(survey: Survey, node: NodeFacts) -> bool:
     return lead.is_ahead or any(have_diverged(node, other) for other in live)
 
 
+def may_have_started_empty(node: NodeFacts) -> bool:
+    """Return whether a healthy member may have started on an empty directory, and not from a restore or a bump.
+
+    Each revision takes a log entry, so more revisions than entries were inherited. A restore also starts the log with a
+    snapshot, at the index of its last member.
+
+    Such a cluster is rarely at revision 1, because Kubernetes fills it with its defaults at once.
+    """
+    if node.status_if_healthy is None or node.status_if_healthy.revision > node.status_if_healthy.commit:
+        return False
+    return node.log is None or not 0 < node.log.snapshot.index <= len(node.log.configuration.voters)
+
+
+def is_database_ahead_of_cluster(node: NodeFacts, revision: int, members: Iterable[Member]) -> bool:
+    """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
+    live = node.members or ()
+    ids = {each.id for each in live}
+    endpoints = {peer_endpoint(url) for each in live for url in each.peer_urls}
+    # A directory that etcdutl restored without flags lists only its default URL, and was still meant for this host.
+    endpoints.add(peer_endpoint("http://localhost:2380"))
+    ours = any(each.id in ids or endpoints.intersection(map(peer_endpoint, each.peer_urls)) for each in members)
+    return ours and node.status_if_healthy is not None and revision > node.status_if_healthy.revision
+
+
+def is_cluster_result_of_run(survey: Survey) -> bool:
+    """Return whether the available cluster is the result of one of our runs, which has shown what it gave up."""
+    clusters = {status.cluster_id for status in survey.healthy_statuses}
+    if any(each.cluster in clusters for each in list_restore_records(survey)):
+        return True
+    last, revision = (
+        last_recovery_run_dir(survey),
+        max((status.revision for status in survey.healthy_statuses), default=0),
+    )
+    return last is not None and last.proof is not None and revision >= last.proof.served_revision
+
+
 def serving_nodes(survey: Survey) -> tuple[NodeFacts, ...]:
     """Return the healthy nodes, without any log or database that was read from a backup."""
     return tuple(
@@ -459,10 +495,6 @@ def _hosts_in_membership(survey: Survey, side: History) -> set[str | None]:
     return claimed
 
 
-GIVEN_UP = "given-up"
-"""The problem kind for data that `--survivor` gives up, and the suffix of data that the operator moved for that reason."""
-
-
 def is_data_given_up(node: NodeFacts) -> bool:
     """Return whether `hide_data_of_hosts` has hidden the node's data."""
     return node.log_problem is not None and node.log_problem.kind == GIVEN_UP
@@ -483,41 +515,3 @@ def hide_data_of_hosts(survey: Survey, hosts: Collection[str]) -> Survey:
         nodes=tuple(hide_node_data(node) if node.name in hosts else node for node in survey.nodes),
         decided={name: at for name, at in survey.decided.items() if name not in hosts},
     )
-
-
-# Decide whether an available cluster has started again from nothing, and which data is from before that. Such a
-# cluster is rarely at revision 1, because Kubernetes fills it with its defaults at once.
-
-
-def may_have_started_empty(node: NodeFacts) -> bool:
-    """Return whether a healthy member may have started on an empty directory, and not from a restore or a bump.
-
-    Each revision takes a log entry, so more revisions than entries were inherited. A restore also starts the log with a
-    snapshot, at the index of its last member.
-    """
-    if node.status_if_healthy is None or node.status_if_healthy.revision > node.status_if_healthy.commit:
-        return False
-    return node.log is None or not 0 < node.log.snapshot.index <= len(node.log.configuration.voters)
-
-
-def is_database_ahead_of_cluster(node: NodeFacts, revision: int, members: Iterable[Member]) -> bool:
-    """Return whether a database with this revision and these members is ahead of a healthy member's cluster."""
-    live = node.members or ()
-    ids = {each.id for each in live}
-    endpoints = {peer_endpoint(url) for each in live for url in each.peer_urls}
-    # A directory that etcdutl restored without flags lists only its default URL, and was still meant for this host.
-    endpoints.add(peer_endpoint("http://localhost:2380"))
-    ours = any(each.id in ids or endpoints.intersection(map(peer_endpoint, each.peer_urls)) for each in members)
-    return ours and node.status_if_healthy is not None and revision > node.status_if_healthy.revision
-
-
-def is_cluster_result_of_run(survey: Survey) -> bool:
-    """Return whether the available cluster is the result of one of our runs, which has shown what it gave up."""
-    clusters = {status.cluster_id for status in survey.healthy_statuses}
-    if any(each.cluster in clusters for each in list_restore_records(survey)):
-        return True
-    last, revision = (
-        last_recovery_run_dir(survey),
-        max((status.revision for status in survey.healthy_statuses), default=0),
-    )
-    return last is not None and last.proof is not None and revision >= last.proof.served_revision

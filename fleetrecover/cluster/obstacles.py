@@ -25,6 +25,9 @@ _EMPTY_REVISION = 1
 _BRINGS_ETCD = ("etcd", "compose", "kubelet", "k3s", "rke2")
 """The words in a unit or cron line that may start an etcd."""
 
+_FOR_DATA = frozenset({"chown", "cp", "diff", "ln", "mkfifo", "mktemp", "tar", "truncate"})
+"""The required programs without which a host can still be locked, fenced and started."""
+
 
 def is_data_dir_read_only(node: NodeFacts) -> bool:
     """Return whether even root cannot write in the data directory."""
@@ -74,6 +77,61 @@ def has_run_without_mount(node: NodeFacts, instance: Container | None) -> bool:
     if started is None:
         return not data.absent.at_boot
     return data.absent.written >= started  # etcd writes at each start, so it has not run on older files
+
+
+def can_ignore_absent_mount(node: NodeFacts, instance: Container | None) -> bool:
+    """Return whether a host may be started and written to, although fstab or a mount unit lists a disk that is absent.
+
+    etcd starts on whatever is below a mount point, so having run there does not make those files the cluster's data. A
+    disk that should come at boot stays unknown until the operator gives it up.
+    """
+    data = node.data
+    if data is None or data.absent is None or data.absent.is_link:
+        return False
+    if data.absent.at_boot:
+        return not data.wal and _is_disk_given_up_by_run(node, runs_root_for_absent_disk(data.path))
+    # A disk that is mounted by hand is missing after each reboot. A directory without data then says nothing about it.
+    is_empty = data.absent.written is None or (node.db is not None and node.db.revision == _EMPTY_REVISION)
+    return (is_empty and data.absent.attached is False) or has_run_without_mount(node, instance)
+
+
+def _is_disk_given_up_by_run(node: NodeFacts, spare_root_path: str) -> bool:
+    """Return whether an open run rebuilds the member below the mount point. One that only fenced it has decided nothing."""
+    beside = (run_dir for run_dir in node.open_run_dirs() if not run_dir.path.startswith(spare_root_path))
+    return any(
+        each.has_moved_data or each.no_data or (each.manifest and each.manifest.kind == Remedy.RESET) for each in beside
+    )
+
+
+def give_up_absent_disks(survey: Survey) -> Survey:
+    """Return the survey as `--survivor` decides it: where etcd last ran below an absent mount, those files are the data."""
+    nodes = tuple(map(_give_up_absent_disk, survey.nodes))
+    return (
+        survey
+        if all(new is old for new, old in zip(nodes, survey.nodes, strict=True))
+        else replace(survey, nodes=nodes)
+    )
+
+
+def _give_up_absent_disk(node: NodeFacts) -> NodeFacts:
+    data = node.data
+    if data is None or data.absent is None or not data.absent.bypassed:
+        return node
+    backup_root = (
+        posixpath.join(data.real, BACKUP_SUFFIX) if data.mount_point else data.real.rstrip("/") + BACKUP_SUFFIX
+    )
+    disk = replace(data.absent, bypassed=False)
+    return replace(node, data=replace(data, absent=None, unused_mount=disk, keep_root=backup_root))
+
+
+def find_unread_absent_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | None:
+    """Return the absent disk that may have newer data than the WAL which was read on this host."""
+    disk = (node.data.absent or node.data.unused_mount) if node.data is not None else None
+    if disk is None or disk.at_boot or node.log is None:
+        return disk
+    # A disk that is mounted by hand is missing after each reboot, and etcd then starts on whatever is below it.
+    committed = max(other.log.commit for other in survey.nodes if other.log is not None)
+    return disk if node.log.last.index < committed else None
 
 
 def cannot_run_etcd(node: NodeFacts) -> bool:
@@ -127,10 +185,6 @@ def trusts_other_ca(node: NodeFacts, peer: NodeFacts) -> bool:
     if own is None or theirs is None or not own.authorities or not theirs.authorities:
         return False
     return set(own.authorities).isdisjoint(theirs.authorities)
-
-
-_FOR_DATA = frozenset({"chown", "cp", "diff", "ln", "mkfifo", "mktemp", "tar", "truncate"})
-"""The required programs without which a host can still be locked, fenced and started."""
 
 
 def list_missing_required_programs(survey: Survey, node: NodeFacts, *, survivor: bool = False) -> tuple[str, ...]:
@@ -198,59 +252,3 @@ def is_error_cause_fixed(node: NodeFacts, error: str) -> bool:
 def unresolved_exit_error(node: NodeFacts) -> str:
     """Return the error with which the node's etcd has exited, or "" if its cause has been removed since."""
     return "" if is_error_cause_fixed(node, node.last_error) else node.last_error
-
-
-# Decide whether the files below an absent mount may stand for the member's data. etcd starts on whatever is below a
-# mount point, so having run there does not make those files the cluster's data. A disk that should come at boot stays
-# unknown until the operator gives it up.
-
-
-def can_ignore_absent_mount(node: NodeFacts, instance: Container | None) -> bool:
-    """Return whether a host may be started and written to, although fstab or a mount unit lists a disk that is absent."""
-    data = node.data
-    if data is None or data.absent is None or data.absent.is_link:
-        return False
-    if data.absent.at_boot:
-        return not data.wal and _is_disk_given_up_by_run(node, runs_root_for_absent_disk(data.path))
-    # A disk that is mounted by hand is missing after each reboot. A directory without data then says nothing about it.
-    is_empty = data.absent.written is None or (node.db is not None and node.db.revision == _EMPTY_REVISION)
-    return (is_empty and data.absent.attached is False) or has_run_without_mount(node, instance)
-
-
-def _is_disk_given_up_by_run(node: NodeFacts, spare_root_path: str) -> bool:
-    """Return whether an open run rebuilds the member below the mount point. One that only fenced it has decided nothing."""
-    beside = (run_dir for run_dir in node.open_run_dirs() if not run_dir.path.startswith(spare_root_path))
-    return any(
-        each.has_moved_data or each.no_data or (each.manifest and each.manifest.kind == Remedy.RESET) for each in beside
-    )
-
-
-def give_up_absent_disks(survey: Survey) -> Survey:
-    """Return the survey as `--survivor` decides it: where etcd last ran below an absent mount, those files are the data."""
-    nodes = tuple(map(_give_up_absent_disk, survey.nodes))
-    return (
-        survey
-        if all(new is old for new, old in zip(nodes, survey.nodes, strict=True))
-        else replace(survey, nodes=nodes)
-    )
-
-
-def _give_up_absent_disk(node: NodeFacts) -> NodeFacts:
-    data = node.data
-    if data is None or data.absent is None or not data.absent.bypassed:
-        return node
-    backup_root = (
-        posixpath.join(data.real, BACKUP_SUFFIX) if data.mount_point else data.real.rstrip("/") + BACKUP_SUFFIX
-    )
-    disk = replace(data.absent, bypassed=False)
-    return replace(node, data=replace(data, absent=None, unused_mount=disk, keep_root=backup_root))
-
-
-def find_unread_absent_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | None:
-    """Return the absent disk that may have newer data than the WAL which was read on this host."""
-    disk = (node.data.absent or node.data.unused_mount) if node.data is not None else None
-    if disk is None or disk.at_boot or node.log is None:
-        return disk
-    # A disk that is mounted by hand is missing after each reboot, and etcd then starts on whatever is below it.
-    committed = max(other.log.commit for other in survey.nodes if other.log is not None)
-    return disk if node.log.last.index < committed else None

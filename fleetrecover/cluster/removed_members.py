@@ -70,10 +70,6 @@ def find_split_brain_sides(survey: Survey) -> tuple[tuple[str, ...], ...]:
     return tuple(tuple(names) for names in groups.values()) if len(groups) > 1 and disjoint else ()
 
 
-# Find the members that were removed from the cluster while they were down, so that their own WALs do not show it.
-# Such members agree with each other and can elect a leader, but lack every write since their removal.
-
-
 def has_logged_removal(node: NodeFacts) -> bool:
     """Return whether the node's etcd was told that it is no member. A fence can delete that log, so the run records it."""
     if node.symptoms is not None and node.symptoms.removed:
@@ -83,7 +79,11 @@ def has_logged_removal(node: NodeFacts) -> bool:
 
 
 def describe_missed_removal(survey: Survey, survivor: NodeFacts) -> str:
-    """Say which removal the chosen WAL does not have, and so why it is outdated; "" if none is known."""
+    """Say which removal the chosen WAL does not have, and so why it is outdated; "" if none is known.
+
+    Members that were removed while they were down do not have that in their own WALs. They agree with each other and
+    can elect a leader, but lack every write since their removal.
+    """
     if survivor.log is None:
         return ""
     members = survivor.log.configuration_at_end

@@ -1,4 +1,4 @@
-"""A run as all nodes show it: its kind, its state, and which run is still open."""
+"""A run as all nodes show it: its kind, its state, its files, and which run is still open."""
 
 from __future__ import annotations
 
@@ -15,6 +15,8 @@ from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.util.run_names import LAST, match_run_id
+
+NODES = _("on any node that can be reached")
 
 
 class RunState(Enum):
@@ -169,6 +171,11 @@ def run_by_id(survey: Survey, run_id: str) -> Run:
     return next((run for run in list_runs(survey) if run.id == run_id), Run(run_id))
 
 
+def run_paths(node: NodeFacts, run: str) -> RunPaths:
+    """Return the paths of a run's files on the node."""
+    return RunPaths.from_data_dir(node.data, run)
+
+
 def last_recovery_run_dir(survey: Survey) -> RunDir | None:
     """Return a directory of the latest reset or restore that finished and was not undone; the one with the proof, if any."""
     for run in reversed(list_runs(survey)):
@@ -229,9 +236,6 @@ def closed_run_ids(survey: Survey) -> tuple[str, ...]:
     )
 
 
-NODES = _("on any node that can be reached")
-
-
 def run_kind_of(run_dirs: Iterable[RunDir]) -> str:
     """Return a run's kind: restore or reset if it became one on any node, else start or repair.
 
@@ -273,11 +277,3 @@ class ActiveRun:
     def has_moved_data(self) -> bool:
         """Whether the run has moved data on any node, which fixes its survivor."""
         return self.pinned
-
-
-# Locates a run's files on a node.
-
-
-def run_paths(node: NodeFacts, run: str) -> RunPaths:
-    """Return the paths of a run's files on the node."""
-    return RunPaths.from_data_dir(node.data, run)

@@ -1,4 +1,7 @@
-"""Decide when a member's symptoms show a cause that no recovery fixes. A busy member that serves has none."""
+"""What the members' logs, metrics and alarms show, and when that is a cause which no recovery fixes.
+
+A busy member that serves has no such cause.
+"""
 
 from __future__ import annotations
 
@@ -14,6 +17,16 @@ _LOGGED_FLUSH = 1.0
 """The seconds from which etcd logs a flush as a stall."""
 SEVERAL_STOPS = 3
 FREQUENT_ELECTIONS = 5
+
+LOG_UNKNOWN = "recent-log"
+"""The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
+NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
+DEFAULT_QUOTA = 2 * 1024**3
+
+
+def has_unreadable_etcd_log(node: NodeFacts) -> bool:
+    """Return whether the node's recent log could not be read."""
+    return any(problem.kind == LOG_UNKNOWN for problem in node.unknown)
 
 
 def has_slow_disk(node: NodeFacts) -> bool:
@@ -44,23 +57,6 @@ def has_fault_outlasting_recovery(node: NodeFacts) -> bool:
     if node.damage or node.log is None:
         return False
     return is_impaired_by_slow_disk(node) or was_stopped_repeatedly(node) or bool(node.foreign_files)
-
-
-# A member whose log could not be read, so that its symptoms are unknown.
-
-LOG_UNKNOWN = "recent-log"
-"""The kind, in `NodeFacts.unknown`, of a log that could not be read. The absence of symptoms then means nothing."""
-
-
-def has_unreadable_etcd_log(node: NodeFacts) -> bool:
-    """Return whether the node's recent log could not be read."""
-    return any(problem.kind == LOG_UNKNOWN for problem in node.unknown)
-
-
-# The alarms that a cluster has raised.
-
-NOSPACE, CORRUPT = "NOSPACE", "CORRUPT"
-DEFAULT_QUOTA = 2 * 1024**3
 
 
 def raised_alarm_kinds(nodes: Iterable[NodeFacts]) -> frozenset[str]:

@@ -1,4 +1,4 @@
-"""Reads of what etcd depends on: the kubelet or container engine that starts it, and kubeadm's certificates."""
+"""Reads of what etcd depends on: the kubelet or engine that starts it, kubeadm's certificates, its user and its address."""
 
 from __future__ import annotations
 
@@ -53,6 +53,9 @@ _STARTED = f"""{FIND_PROCESS}started() {{
 }}
 """
 """`started NAME` prints when a process started, in epoch seconds and never too early; nothing if there is none."""
+
+_DYNAMIC_USER = re.compile(r"^\s*DynamicUser\s*=\s*(yes|true|on|1)\b", re.MULTILINE | re.IGNORECASE)
+"""systemd then creates the user at each start."""
 
 
 def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Probe[Launcher | None]:
@@ -162,12 +165,6 @@ def _parse_certificates(result: Result) -> KubeadmCertificates:
         if name in started and started[name] < modified <= now and name not in outdated:
             outdated.append(name)
     return KubeadmCertificates(tuple(files), tuple(outdated))
-
-
-# Reads of what etcd's definition takes for granted on a host: its user, and its advertised address.
-
-_DYNAMIC_USER = re.compile(r"^\s*DynamicUser\s*=\s*(yes|true|on|1)\b", re.MULTILINE | re.IGNORECASE)
-"""systemd then creates the user at each start."""
 
 
 def find_missing_user(instance: Container) -> Probe[str] | None:

@@ -159,11 +159,11 @@ echo "@0:$metas"
     return Probe(Command("root-pages", script, timeout=limits.PEEK, most=bounds.MIB), parse)
 
 
-# List a database's leased keys on its host, so that the file need not be copied during an outage.
-
-
 def list_leased_keys(path: str, page_size: int, size: int) -> Probe[LeasedKeys | None]:
-    """Read the leased keys of a database of `size` bytes. None if the host has no 64-bit perl, or a page is damaged."""
+    """Read the leased keys of a database of `size` bytes. None if the host has no 64-bit perl, or a page is damaged.
+
+    They are listed on the host, so that the file need not be copied during an outage.
+    """
     numbers = map(str, (page_size, MAX_DEPTH, MAX_NODE))
     script = f"LC_ALL=C {join(['perl', '-e', load_node_script('leased-keys.pl'), '--', path, *numbers])} 2>/dev/null || true\n"
 

@@ -1,4 +1,4 @@
-"""Reads of how a member is doing: its recent log, its flush times, what stops it, and files that its user does not own."""
+"""Reads of how a member is doing: its recent log, its flush times, why it stops, and files that its user does not own."""
 
 from __future__ import annotations
 
@@ -46,6 +46,25 @@ _FILTER = (
 
 # The start of process 1, which /proc gives in hundredths of a second after the kernel's.
 _BOOT_TIME = '$1 == "btime" { kernel = $2 } sub(/^1 .*[)] /, "") { printf "@%d %s\\n", kernel + $20 / 100, text }'
+
+# No list of fatal lines is complete, so this takes the last error of etcd, klog or logrus before systemd's remark.
+_LAST_EXIT = """awk '
+  /"level":"(error|fatal|panic)"| [CE] [|] |^[EF][0-9]+ [0-9]+:|level=(error|fatal)|^panic: / { error = substr($0, 1, 1000) }
+  /: [Mm]ain process exited, code=/ {
+    ended = ""
+    if (sub(/.*code=exited, status=/, "")) ended = ($0 + 0) " " error
+    error = ""
+  }
+  END { print ended }'
+"""
+
+
+@dataclass(frozen=True)
+class PodStops:
+    """Whether the kubelet has replaced the sandbox of etcd's pod. `drivers` are (file, cgroup driver), if the two differ."""
+
+    replaced: bool
+    drivers: tuple[tuple[str, str], ...]
 
 
 def read_log_and_file(log: Command, path: str, lines: int) -> Probe[str]:
@@ -111,34 +130,6 @@ def find_what_stops_etcd() -> Probe[tuple[str, ...]]:
     )
 
 
-def find_files_not_owned_by(user: str, directories: Sequence[str], files: Sequence[str]) -> Probe[tuple[str, ...]]:
-    """Find the directories in which `user` does not own everything that etcd writes, and the files that it does not own."""
-    others = f"! -user {quote(user)} ! -perm -g+w"
-    lines = [f'foreign() {{ [ -z "$(find -H "$@" {others} -print | head -n 1)" ] || printf \'%s\\n\' "$1"; }}']
-    lines += [f"foreign {quote(path)} -name .fleetrecover -prune -o -name lost+found -prune -o" for path in directories]
-    lines += [f"foreign {quote(path)}" for path in files]
-    wanted = (*directories, *files)
-
-    def parse(result: Result) -> tuple[str, ...]:
-        return tuple(path for path in wanted if path in result.text.splitlines())
-
-    return Probe(Command("foreign-files", "\n".join([*lines, ""]), timeout=limits.PEEK), parse)
-
-
-# Reads of how an etcd that keeps stopping has ended: by its own exit under systemd, or with its pod's sandbox.
-
-# No list of fatal lines is complete, so this takes the last error of etcd, klog or logrus before systemd's remark.
-_LAST_EXIT = """awk '
-  /"level":"(error|fatal|panic)"| [CE] [|] |^[EF][0-9]+ [0-9]+:|level=(error|fatal)|^panic: / { error = substr($0, 1, 1000) }
-  /: [Mm]ain process exited, code=/ {
-    ended = ""
-    if (sub(/.*code=exited, status=/, "")) ended = ($0 + 0) " " error
-    error = ""
-  }
-  END { print ended }'
-"""
-
-
 def read_last_unit_exit(unit: str) -> Probe[tuple[int, str]]:
     """Read the code with which a service last exited, and its last error before that; (0, "") if it was killed or stopped."""
 
@@ -148,14 +139,6 @@ def read_last_unit_exit(unit: str) -> Probe[tuple[int, str]]:
 
     journal = f"journalctl --quiet --no-pager --output cat --since '{int(WINDOW)} seconds ago' --unit {quote(unit)}"
     return Probe(Command("last-exit", f"{journal} | {_LAST_EXIT}", timeout=limits.PEEK), parse)
-
-
-@dataclass(frozen=True)
-class PodStops:
-    """Whether the kubelet has replaced the sandbox of etcd's pod. `drivers` are (file, cgroup driver), if the two differ."""
-
-    replaced: bool
-    drivers: tuple[tuple[str, str], ...]
 
 
 def read_pod_stop_causes() -> Probe[PodStops]:
@@ -174,3 +157,17 @@ def read_pod_stop_causes() -> Probe[PodStops]:
 
     script = DIRECTORIES + ENGINE + load_node_script("pod-stops.sh", FR_SETTINGS=SETTINGS)
     return Probe(Command("pod-stops", script, timeout=limits.PEEK), parse)
+
+
+def find_files_not_owned_by(user: str, directories: Sequence[str], files: Sequence[str]) -> Probe[tuple[str, ...]]:
+    """Find the directories in which `user` does not own everything that etcd writes, and the files that it does not own."""
+    others = f"! -user {quote(user)} ! -perm -g+w"
+    lines = [f'foreign() {{ [ -z "$(find -H "$@" {others} -print | head -n 1)" ] || printf \'%s\\n\' "$1"; }}']
+    lines += [f"foreign {quote(path)} -name .fleetrecover -prune -o -name lost+found -prune -o" for path in directories]
+    lines += [f"foreign {quote(path)}" for path in files]
+    wanted = (*directories, *files)
+
+    def parse(result: Result) -> tuple[str, ...]:
+        return tuple(path for path in wanted if path in result.text.splitlines())
+
+    return Probe(Command("foreign-files", "\n".join([*lines, ""]), timeout=limits.PEEK), parse)

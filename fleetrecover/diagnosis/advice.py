@@ -1,4 +1,4 @@
-"""Advice that several rules share: missing containers, alarms, commands to run on a host, and permissions."""
+"""Advice that several rules share: on missing containers, alarms, commands for a host, permissions and the inventory."""
 
 from __future__ import annotations
 
@@ -27,6 +27,10 @@ from fleetrecover.facts import Container, DataDir, NodeFacts, Sighting, Supervis
 from fleetrecover.language import _, format_text, join_text, ngettext
 from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
+
+_ANY = "0.0.0.0"
+"""The placeholder for a host's address while lines are compared."""
+_HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 
 def missing_instance_advice(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
@@ -119,10 +123,6 @@ def _single_alarm_advice(survey: Survey, node: NodeFacts, kind: str) -> str:
 def format_ssh_line(fleet: Fleet, host: Host, command: str) -> str:
     """Return the `ssh` line that runs a command as root on a host. See `OnHost`."""
     return str(OnHost(fleet, host, command))
-
-
-_ANY = "0.0.0.0"
-"""The placeholder for a host's address while lines are compared."""
 
 
 def format_ssh_lines(fleet: Fleet, commands: Iterable[tuple[Host, str]]) -> list[str]:
@@ -323,11 +323,6 @@ def systemd_inventory_advice(node: NodeFacts, starter: Supervisor) -> str:
         starter=starter.name,
         node=node.name,
     )
-
-
-# The words for members that are alive on hosts which the inventory lacks.
-
-_HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
 
 def members_outside_inventory(survey: Survey) -> list[ClusterMember]:

@@ -18,6 +18,8 @@ _WRAPPER_FATAL = re.compile(r" level=fatal msg=|\[FATAL\] |^F\d{4} [\d:.]+ +\d+ 
 """The marks of a fatal error of k3s or RKE2, of Rancher, and of the Kubernetes components inside them."""
 FATAL = re.compile(r'"level":"(?:fatal|panic)"|(?:^|\s)C \||\bpanic:|\bfatal error:|' + _WRAPPER_FATAL.pattern)
 """The marks of a fatal error in JSON logs (3.4 and later), in capnslog (before 3.5), from the Go runtime, and of a wrapper."""
+FORGOTTEN = "is out of range [lastIndex("
+"""Part of etcd's panic when the leader remembers more of its log than it has."""
 _RECEIVED = re.compile(r"(?:@(\d{1,11}(?:\.\d+)?)|\S+ std(?:out|err) [FP]|\d{4}-\d\d-\d\dT\S+)(?: |$)")
 """The time before a line: seconds since 1970 from our own scripts, or the prefix of Docker or of a pod's log file."""
 _TIME = re.compile(r"(\d{4})[-/](\d\d)[-/](\d\d)[T ](\d\d:\d\d:\d\d(?:\.\d+)?)(Z|[+-]\d\d:?\d\d)?")
@@ -111,6 +113,18 @@ def extract_log_message(line: str) -> str:
     return truncate_middle((": ".join(parts) or line).strip(), 600)
 
 
+def truncate_middle(text: str, max_length: int) -> str:
+    """Cut the middle out of a long text. Go wraps errors, so the cause comes last.
+
+    >>> truncate_middle("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
+    'error validating peerURLs … member count is unequal'
+    """
+    if len(text) <= max_length:
+        return text
+    half = (max_length - 3) // 2
+    return f"{text[:half].rstrip()} … {text[-half:].lstrip(' :')}"
+
+
 def is_downgrade_error(error: str) -> bool:
     """Return whether a fatal error is that of an etcd which is older than its data."""
     return "downgrade" in error
@@ -149,22 +163,3 @@ def _find_fatal_records(output: str, *, restarted: bool) -> list[LogRecord]:
 def _rank_fatal_record(record: LogRecord) -> tuple[bool, bool]:
     """Rank the fatal records of one exit. A panic is logged twice, and Rancher only adds that its child has exited."""
     return _JSON_FIELD.search(record.text) is not None, "[FATAL]" not in record.text
-
-
-# Lines of etcd's log: one that decides a repair, and how any is shortened for a message.
-
-
-def truncate_middle(text: str, max_length: int) -> str:
-    """Cut the middle out of a long text. Go wraps errors, so the cause comes last.
-
-    >>> truncate_middle("error validating peerURLs {ClusterID:1 Members:[…]}: member count is unequal", 53)
-    'error validating peerURLs … member count is unequal'
-    """
-    if len(text) <= max_length:
-        return text
-    half = (max_length - 3) // 2
-    return f"{text[:half].rstrip()} … {text[-half:].lstrip(' :')}"
-
-
-FORGOTTEN = "is out of range [lastIndex("
-"""Part of etcd's panic when the leader remembers more of its log than it has."""

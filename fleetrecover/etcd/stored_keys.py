@@ -1,4 +1,4 @@
-"""One version of a key, as a database stores it."""
+"""The versions of keys that a database stores in its bucket `key`."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ from fleetrecover.etcd import protobuf
 from fleetrecover.etcd.bbolt import iter_key_revisions
 from fleetrecover.etcd.pages import ReadPages, count_key_rows, plan_key_rows_read, run_read_plan
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+
+Element = tuple[int, bytes, bytes]
+"""Flags, key and value of a leaf's element."""
 
 
 @dataclass(frozen=True)
@@ -24,8 +27,13 @@ class KeyVersion:
     lease: int = 0
 
 
-Element = tuple[int, bytes, bytes]
-"""Flags, key and value of a leaf's element."""
+@dataclass(frozen=True)
+class Write:
+    """One stored version of a key. `value` is None for its deletion."""
+
+    key: bytes
+    revision: int
+    value: bytes | None
 
 
 def parse_key_version(row: Element) -> KeyVersion:
@@ -39,7 +47,20 @@ def parse_key_version(row: Element) -> KeyVersion:
     )
 
 
-# The writes that a database's key bucket holds.
+def parse_write_row(position: bytes, row: bytes, source: str) -> Write:
+    """Parse a row of the bucket `key`, which is mvccpb.KeyValue {1 key, 5 value, …}."""
+    found = {field.number: field for field in protobuf.iter_fields(row, source=source)}
+    value = None if len(position) == 18 else protobuf.bytes_in_field(found, 5)
+    return Write(protobuf.bytes_in_field(found, 1), int.from_bytes(position[:8], "big"), value)
+
+
+def iter_writes_newest_first(read: ReadPages, source: str) -> Iterator[list[Write]]:
+    """Yield all stored writes, the latest first, a few pages at a time. Raises FormatError."""
+    last = b"\xff"
+    while rows := run_read_plan(plan_key_rows_read(source, b"", last), read):
+        yield [parse_write_row(position, row, source) for position, row in reversed(rows)]
+        earliest = int.from_bytes(rows[0][0][:17], "big")
+        last = (earliest - 1).to_bytes(17, "big")
 
 
 def count_existing_keys(read: ReadPages, source: str) -> int | None:
@@ -58,28 +79,3 @@ def count_existing_keys(read: ReadPages, source: str) -> int | None:
         count_key_rows(read, source)  # reads the pages, but not their records
         return None
     return len(existing)
-
-
-@dataclass(frozen=True)
-class Write:
-    """One stored version of a key. `value` is None for its deletion."""
-
-    key: bytes
-    revision: int
-    value: bytes | None
-
-
-def iter_writes_newest_first(read: ReadPages, source: str) -> Iterator[list[Write]]:
-    """Yield all stored writes, the latest first, a few pages at a time. Raises FormatError."""
-    last = b"\xff"
-    while rows := run_read_plan(plan_key_rows_read(source, b"", last), read):
-        yield [parse_write_row(position, row, source) for position, row in reversed(rows)]
-        earliest = int.from_bytes(rows[0][0][:17], "big")
-        last = (earliest - 1).to_bytes(17, "big")
-
-
-def parse_write_row(position: bytes, row: bytes, source: str) -> Write:
-    """Parse a row of the bucket `key`, which is mvccpb.KeyValue {1 key, 5 value, …}."""
-    found = {field.number: field for field in protobuf.iter_fields(row, source=source)}
-    value = None if len(position) == 18 else protobuf.bytes_in_field(found, 5)
-    return Write(protobuf.bytes_in_field(found, 1), int.from_bytes(position[:8], "big"), value)

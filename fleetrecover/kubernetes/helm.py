@@ -13,11 +13,23 @@ from fleetrecover.etcd.clock import RevisionClock
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.kubernetes import objects
 
+_RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
 _STORES = (objects.SECRETS, objects.CONFIG_MAPS)
 _TIMEOUT = 300.0
 """Helm's default for how long it waits, in seconds."""
 _WRITES_TO_DEPLOY = 2
 """Helm creates a record as pending, and then sets it to deployed."""
+
+
+def split_helm_record_key(key: bytes) -> tuple[bytes, int]:
+    """Return the prefix that the records of a release share, and this record's number. Any other key has neither."""
+    found = _RECORD.fullmatch(key)
+    return (found[1], int(found[2])) if found else (b"", 0)
+
+
+def is_managed_by_helm(value: bytes) -> bool:
+    """Return whether an object belongs to a release."""
+    return "meta.helm.sh/release-name" in objects.labels_and_annotations(value)
 
 
 def is_release_record(key: bytes) -> bool:
@@ -108,19 +120,3 @@ def _was_deleted_with_namespace(history: KeyHistory, end: KeyWrite) -> bool:
 
 def _release_status(record: bytes) -> str:
     return objects.labels_and_annotations(record).get("status", "")
-
-
-# What the keys and labels of objects say about their Helm release.
-
-_RECORD = re.compile(rb"(/registry/(?:secrets|configmaps)/[^/]+/sh\.helm\.release\.v1\.[^/]+\.v)(\d{1,9})")
-
-
-def split_helm_record_key(key: bytes) -> tuple[bytes, int]:
-    """Return the prefix that the records of a release share, and this record's number. Any other key has neither."""
-    found = _RECORD.fullmatch(key)
-    return (found[1], int(found[2])) if found else (b"", 0)
-
-
-def is_managed_by_helm(value: bytes) -> bool:
-    """Return whether an object belongs to a release."""
-    return "meta.helm.sh/release-name" in objects.labels_and_annotations(value)

@@ -147,6 +147,12 @@ def object_kind_of(key: bytes) -> str:
     return name.kind if name else ""
 
 
+def kubectl_short_name(kind: str) -> str:
+    """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
+    plural = kind.partition(".")[0]
+    return next((short for short, each in _SHORT_NAMES.items() if each == plural), plural)
+
+
 def namespace_of(key: bytes) -> str:
     """Return the namespace that a key's object is in, or is itself; else empty."""
     name = object_name_of(key)
@@ -434,9 +440,3 @@ def with_ports_reserved(allocation: bytes, ports: Iterable[str]) -> bytes:
         if port.isdecimal() and first <= int(port) <= last:
             bits |= 1 << (int(port) - first)
     return replace_object_fields(allocation, (_BITMAP,), [bits.to_bytes((bits.bit_length() + 7) // 8, "big")])
-
-
-def kubectl_short_name(kind: str) -> str:
-    """Return a kind as `--object` also takes it: kubectl's short name, or the plural without its group."""
-    plural = kind.partition(".")[0]
-    return next((short for short, each in _SHORT_NAMES.items() if each == plural), plural)

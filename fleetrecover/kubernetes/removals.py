@@ -30,6 +30,11 @@ HOLDERS = (NAMESPACES, DEFINITIONS, CLAIMS, VOLUMES)
 _IRREPLACEABLE = (CLAIMS, SECRETS)
 """A controller can make a new claim or key, but not the old one."""
 
+ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
+"""Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
+SLOW_TICK = 15.0
+"""Seconds by which one renewal can advance the clock: a kubelet renews its Lease every 10."""
+
 
 @dataclass(eq=False)
 class Removal:
@@ -71,6 +76,34 @@ def list_unfinished_removals(history: KeyHistory) -> Iterator[Removal]:
         was_updated = write.version > 1 and write.revision > history.first
         if (was_updated or write.key.startswith(HOLDERS)) and objects.is_terminating(history.read_value(write)):
             yield Removal(write, terminating_since_revision(history, write), history.last, finished=False)
+
+
+def was_volume_erased(history: KeyHistory, key: bytes, claim_uid: str) -> bool:
+    """Return whether a volume ever went after this claim under the policy Delete. `undelete` does not change the answer."""
+    for end in history.iter_key_versions(key):
+        final = history.value_at(key, end.revision - 1) if end.is_deletion else b""
+        if claim_uid and objects.bound_claim_uid(final) == claim_uid and objects.is_erased_with_claim(final):
+            claim = history.value_at(objects.bound_claim_key(final), end.revision - 1)
+            if not claim or objects.parse_metadata_or_empty(claim).uid not in (claim_uid, ""):
+                return True
+    return False
+
+
+def find_erased_volume_key(history: KeyHistory, write: KeyWrite) -> bytes:
+    """Return the key of the volume of this version of a claim or volume, if that was erased; else empty."""
+    if not write.key.startswith((CLAIMS, VOLUMES)):
+        return b""
+    value = history.read_value(write)
+    if write.key.startswith(CLAIMS):
+        key, claim_uid = VOLUMES + objects.bound_volume_name(value).encode(), objects.parse_metadata_or_empty(value).uid
+    else:
+        key, claim_uid = write.key, objects.bound_claim_uid(value)
+    return key if was_volume_erased(history, key, claim_uid) else b""
+
+
+def is_heartbeat_key(key: bytes) -> bool:
+    """Return whether a key is Kubernetes' own, and no object that a user would miss."""
+    return key.startswith(REGISTRY.encode()) and object_name_of(key) is None
 
 
 def was_obsolete_when_deleted(history: KeyHistory, write: KeyWrite) -> bool:
@@ -235,44 +268,3 @@ class _Causes:
             if container is not None and removal.began <= container.ended:
                 return container
         return None
-
-
-# What Kubernetes does by itself, and how coarsely a history dates it.
-
-ROUTINE_KINDS = frozenset({"ipaddresses", "certificatesigningrequests", "volumeattachments", "csinodes"})
-"""Kinds that Kubernetes creates and deletes by itself, without an owner that shows it."""
-
-
-SLOW_TICK = 15.0
-"""Seconds by which one renewal can advance the clock: a kubelet renews its Lease every 10."""
-
-
-def is_heartbeat_key(key: bytes) -> bool:
-    """Return whether a key is Kubernetes' own, and no object that a user would miss."""
-    return key.startswith(REGISTRY.encode()) and object_name_of(key) is None
-
-
-# Volumes whose data went with their deletion.
-
-
-def was_volume_erased(history: KeyHistory, key: bytes, claim_uid: str) -> bool:
-    """Return whether a volume ever went after this claim under the policy Delete. `undelete` does not change the answer."""
-    for end in history.iter_key_versions(key):
-        final = history.value_at(key, end.revision - 1) if end.is_deletion else b""
-        if claim_uid and objects.bound_claim_uid(final) == claim_uid and objects.is_erased_with_claim(final):
-            claim = history.value_at(objects.bound_claim_key(final), end.revision - 1)
-            if not claim or objects.parse_metadata_or_empty(claim).uid not in (claim_uid, ""):
-                return True
-    return False
-
-
-def find_erased_volume_key(history: KeyHistory, write: KeyWrite) -> bytes:
-    """Return the key of the volume of this version of a claim or volume, if that was erased; else empty."""
-    if not write.key.startswith((CLAIMS, VOLUMES)):
-        return b""
-    value = history.read_value(write)
-    if write.key.startswith(CLAIMS):
-        key, claim_uid = VOLUMES + objects.bound_volume_name(value).encode(), objects.parse_metadata_or_empty(value).uid
-    else:
-        key, claim_uid = write.key, objects.bound_claim_uid(value)
-    return key if was_volume_erased(history, key, claim_uid) else b""

@@ -1,4 +1,4 @@
-"""Keep the hosts that a plan leaves out from coming back as a second cluster.
+"""Keep the hosts that a plan leaves out from coming back as a second cluster, and advise how to bring them back.
 
 A fence does not last: an installer creates etcd's container again wherever it finds none. So their data is moved to the
 backup. Enough of them can still found an empty cluster, and a dead host keeps its data, so the operator is warned too.
@@ -64,9 +64,6 @@ def second_cluster_warning(names: Sequence[str]) -> str:
     return _("{hosts} can form a second cluster if a boot or an installer starts etcd there", hosts=", ".join(names))
 
 
-# The advice, shared by all commands, on how to return a cluster that lacks some hosts to its full size.
-
-
 def return_hosts_advice(
     absent_hosts: Sequence[str],
     *,
@@ -75,7 +72,7 @@ def return_hosts_advice(
     first_steps: Sequence[str] = (),
     recover: Rerun = RECOVER,
 ) -> str:
-    """Return the steps that bring the `absent_hosts` hosts back, after the `first_steps` steps.
+    """Return the steps that bring the `absent_hosts` back, after the `first_steps`. All commands share this advice.
 
     `second_cluster` are the hosts that could form a quorum of their own. `installer` is advice on using the installer.
     """

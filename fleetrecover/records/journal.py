@@ -196,6 +196,20 @@ def find_journal_path(run: str, directory: Path | None = None) -> Path:
     return paths.get(_read_first_run_id(path), path)
 
 
+def list_continuation_runs(cluster: str, run: str) -> list[str]:
+    """Return the runs that a run's command has started after it, latest first.
+
+    A command starts another run to rebuild the cluster without a host that has failed.
+    """
+    journals = sorted((state_directory() / cluster).glob("*.jsonl"), reverse=True)
+    return [path.stem for path in journals if path.stem != run and _read_first_run_id(path) == run]
+
+
+def find_original_run(cluster: str, run: str) -> str:
+    """Return the run that this one continues, or else this one."""
+    return _read_first_run_id(state_directory() / cluster / f"{run}.jsonl")
+
+
 def _read_first_run_id(journal: Path) -> str:
     """Return the run with which a journal's command began. That is another one if the command fell back after a failure."""
     try:
@@ -221,23 +235,6 @@ def summarize_journal(path: Path) -> PastRun:
         path=path,
         members=count_actual_and_expected(ended.get("report")),
     )
-
-
-# Runs that one command has started after its first, to rebuild the cluster without a host that had failed.
-
-
-def list_continuation_runs(cluster: str, run: str) -> list[str]:
-    """Return the runs that a run's command has started after it, latest first."""
-    journals = sorted((state_directory() / cluster).glob("*.jsonl"), reverse=True)
-    return [path.stem for path in journals if path.stem != run and _read_first_run_id(path) == run]
-
-
-def find_original_run(cluster: str, run: str) -> str:
-    """Return the run that this one continues, or else this one."""
-    return _read_first_run_id(state_directory() / cluster / f"{run}.jsonl")
-
-
-# How many members a journaled run has ended with.
 
 
 def count_actual_and_expected(report: Any) -> tuple[int, int] | None:

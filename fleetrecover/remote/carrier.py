@@ -1,18 +1,19 @@
-"""The parts that both SSH transports share: batches, uploads, downloads, and relays between nodes."""
+"""The parts that both SSH transports share: the server's greeting, batches, uploads, downloads, and relays between nodes."""
 
 from __future__ import annotations
 
 import os
+import re
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from dataclasses import replace
-from typing import IO, TYPE_CHECKING, Any, TypeVar
+from typing import IO, Any, TypeVar
 
 from fleetrecover import bounds
 from fleetrecover.commands.login_shell import LoginShell
-from fleetrecover.errors import FleetRecoverError, SudoFailed
+from fleetrecover.errors import FleetRecoverError, SudoFailed, Unreachable
 from fleetrecover.language import _
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.remote import failures, sockets
@@ -26,15 +27,10 @@ from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.remote.sockets import QuickSocket, connect_tcp
 from fleetrecover.util.parsing import wrap_internal_error
 
-if TYPE_CHECKING:
-    from fleetrecover.remote.config.settings import Target
-import re
-
-from fleetrecover.errors import Unreachable
-from fleetrecover.remote.config.settings import Target
 
 WIRE_LOG = "fleetrecover.remote.wire"
 """The logger of the SSH clients. Each server has a child of it."""
+_NOT_NOW = "Not allowed at this time"
 
 C = TypeVar("C", bound="Carrier")
 _T = TypeVar("_T")
@@ -213,6 +209,32 @@ class Carrier(ABC):
         """Run one command with its streams; `bulk`: they may be large."""
 
 
+def connect_to(target: Target) -> QuickSocket:
+    """Connect directly to a server, with its settings. Raises OSError."""
+    return connect_tcp(
+        target.address, target.port, target.connect_timeout, family=target.family, source=target.bind_address
+    )
+
+
+def sshd_penalty_error(target: Target, greeting: str) -> Unreachable | None:
+    """Return the error for an sshd that refuses this address for now, as OpenSSH 9.8 and later do; else None."""
+    if _NOT_NOW not in greeting:
+        return None
+    return Unreachable(
+        target.label,
+        _('{address} turns this address away for now. It says: "{banner}"', address=target.address, banner=_NOT_NOW),
+        hint=_(
+            "sshd does that after failed logins (PerSourcePenalties, by default for up to 10 minutes), and when it has "
+            "too many new connections (MaxStartups). Wait, then run the same command again"
+        ),
+    )
+
+
+def parse_pre_version_banner(log: str) -> str:
+    """Return what a server has sent in place of its version, from ssh's log; empty if it went on to send that."""
+    return "" if "Remote protocol version" in log else "\n".join(re.findall(r"banner line \d+: (.*)", log))
+
+
 def _sends_ssh_banner(sock: Any) -> bool:
     """Return whether an SSH server greets. Whatever else comes through a tunnel may be the tunnel's own error."""
     heard = b""
@@ -236,37 +258,3 @@ def _count_remaining_bytes(source: IO[bytes]) -> int:
     except (OSError, AttributeError, ValueError):
         return SMALL
     return end - here
-
-
-# Open the TCP connection to a target.
-
-
-def connect_to(target: Target) -> QuickSocket:
-    """Connect directly to a server, with its settings. Raises OSError."""
-    return connect_tcp(
-        target.address, target.port, target.connect_timeout, family=target.family, source=target.bind_address
-    )
-
-
-# What an SSH server sends before the login.
-
-_NOT_NOW = "Not allowed at this time"
-
-
-def sshd_penalty_error(target: Target, greeting: str) -> Unreachable | None:
-    """Return the error for an sshd that refuses this address for now, as OpenSSH 9.8 and later do; else None."""
-    if _NOT_NOW not in greeting:
-        return None
-    return Unreachable(
-        target.label,
-        _('{address} turns this address away for now. It says: "{banner}"', address=target.address, banner=_NOT_NOW),
-        hint=_(
-            "sshd does that after failed logins (PerSourcePenalties, by default for up to 10 minutes), and when it has "
-            "too many new connections (MaxStartups). Wait, then run the same command again"
-        ),
-    )
-
-
-def parse_pre_version_banner(log: str) -> str:
-    """Return what a server has sent in place of its version, from ssh's log; empty if it went on to send that."""
-    return "" if "Remote protocol version" in log else "\n".join(re.findall(r"banner line \d+: (.*)", log))

@@ -1,4 +1,7 @@
-"""Losses in the terms of Kubernetes, as text. It is made from the JSON document, which the journal has too."""
+"""What a run gives up, as text: objects in the terms of Kubernetes, and locks that may go back to their earlier holders.
+
+The text about objects is made from the JSON document, which the journal has too.
+"""
 
 from __future__ import annotations
 
@@ -27,6 +30,9 @@ _PRECIOUS = ("secrets", "namespaces", "persistentvolumes", "persistentvolumeclai
 COLUMNS = (_("effect"), _("kind"), _("namespace or prefix"), _("names"))
 
 Document = Mapping[str, Any]
+
+_NAMED = 4
+"""The number of leased keys that the summary names."""
 
 
 def loss_summary_rows(losses: Document) -> list[tuple[str, str]]:
@@ -166,12 +172,6 @@ def _format_kind_count(count: int, kind: str) -> str:
         else plural.removesuffix("s")
     )
     return f"1 {singular}{dot}{group}"
-
-
-# Say which locks a run may hand back to their earlier holders.
-
-_NAMED = 4
-"""The number of keys that the summary names."""
 
 
 def leased_key_warning_rows(leased: LeasedKeys | None) -> list[tuple[str, str]]:

@@ -1,4 +1,7 @@
-"""Select a host's runtime from the inventory, where it is set for the whole cluster or per host."""
+"""Select a host's runtime, and answer the questions that depend on its kind but are not part of `Runtime`.
+
+The inventory sets the runtime for the whole cluster or per host.
+"""
 
 from __future__ import annotations
 
@@ -76,15 +79,20 @@ def runtime_of(fleet: Fleet, host: Host | str | None = None) -> Runtime:
     return KINDS.get(runtime_name_of(fleet, found), _build_container_runtime)(fleet, found)
 
 
+def with_grace(rt: Runtime, grace: int) -> Runtime:
+    """Return the runtime that sends SIGKILL `grace` seconds after SIGTERM. One that a program has added stays as it is.
+
+    This is how long it waits for an instance that it fences or removes.
+    """
+    return replace(rt, grace=grace) if isinstance(rt, Containers | Systemd | StaticPods) else rt
+
+
 def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
     """Return the commands to suggest for a surveyed host. A static pod's depend on the engine that the survey found."""
     rt = runtime_of(fleet, node.host)
     if isinstance(rt, StaticPods):
         return PodManualCommands(on_docker=(node.cli_version or "").startswith(pods.DOCKER))
     return rt.hand
-
-
-# The internal part of the runtime interface: a definition's user and passwords, and a host's etcds of any cluster.
 
 
 def passwords_of_definition(definition: Definition) -> set[str]:
@@ -107,11 +115,3 @@ def list_all_etcd_containers(runtime: Runtime, read: Read) -> tuple[Container, .
     if not isinstance(runtime, Containers):
         return ()
     return read_etcd_containers(runtime.cli, read(runtime.listing("etcd")).rows, read)
-
-
-# Choose how long a runtime waits for an instance that it fences or removes.
-
-
-def with_grace(rt: Runtime, grace: int) -> Runtime:
-    """Return the runtime that sends SIGKILL `grace` seconds after SIGTERM. One that a program has added stays as it is."""
-    return replace(rt, grace=grace) if isinstance(rt, Containers | Systemd | StaticPods) else rt

@@ -214,6 +214,35 @@ def _name_taken_error(name: str) -> Refused:
     )
 
 
+def warn_of_unsaved_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:
+    """Warn that a snapshot lacks the v2 store, if a running member's WAL has clients' keys in it. A failure stops no snapshot."""
+    if node.status is None or parse_version_numbers(node.status.version, 2) >= (3, 6):  # it does not start with any
+        return
+    try:
+        if node.data is None or not node.has_member_data:
+            raise FormatError(_("its data directory cannot be read"))
+        log = read_remote_log(NodeReader(node.host, transport), query_member_files(node, transport))
+    except (FormatError, RemoteError) as error:
+        if _is_v2_api_enabled(survey, node):
+            unknown = _(
+                "{node} serves the v2 API, whose keys are in no snapshot. Whether it has any is unknown: {reason}",
+                node=node.name,
+                reason=error.reason,
+            )
+            events.note(unknown)
+        return
+    if log.has_v2_keys:
+        events.note(V2_KEYS_UNSAVED.build_finding(None).message)
+
+
+def _is_v2_api_enabled(survey: Survey, node: NodeFacts) -> bool:
+    """The API is on by default up to 3.3."""
+    own = own_container(survey, node)
+    if own is not None and own.config is not None and "enable-v2" in own.config.given:
+        return parse_bool_flag(own.config.given["enable-v2"])
+    return node.status is not None and parse_version_numbers(node.status.version, 2) < (3, 4)
+
+
 def upload_to_bucket(
     fleet: Fleet,
     transport: Transport,
@@ -329,35 +358,3 @@ __all__ = [
     "take_and_download_snapshot",
     "upload_to_nodes",
 ]
-
-
-# Say that a snapshot lacks the keys of etcd's v2 store, if clients have any.
-
-
-def warn_of_unsaved_v2_keys(survey: Survey, transport: Transport, events: Events, node: NodeFacts) -> None:
-    """Read a running member's WAL, and report its clients' v2 keys. A failure stops no snapshot."""
-    if node.status is None or parse_version_numbers(node.status.version, 2) >= (3, 6):  # it does not start with any
-        return
-    try:
-        if node.data is None or not node.has_member_data:
-            raise FormatError(_("its data directory cannot be read"))
-        log = read_remote_log(NodeReader(node.host, transport), query_member_files(node, transport))
-    except (FormatError, RemoteError) as error:
-        if _is_v2_api_enabled(survey, node):
-            unknown = _(
-                "{node} serves the v2 API, whose keys are in no snapshot. Whether it has any is unknown: {reason}",
-                node=node.name,
-                reason=error.reason,
-            )
-            events.note(unknown)
-        return
-    if log.has_v2_keys:
-        events.note(V2_KEYS_UNSAVED.build_finding(None).message)
-
-
-def _is_v2_api_enabled(survey: Survey, node: NodeFacts) -> bool:
-    """The API is on by default up to 3.3."""
-    own = own_container(survey, node)
-    if own is not None and own.config is not None and "enable-v2" in own.config.given:
-        return parse_bool_flag(own.config.given["enable-v2"])
-    return node.status is not None and parse_version_numbers(node.status.version, 2) < (3, 4)

@@ -491,9 +491,6 @@ class RemoveKept(ActionStep):
         return ", ".join(name for _, name in self.containers)
 
 
-# The step for a member that runs and does not answer.
-
-
 @dataclass(frozen=True)
 class RestartHung(Step):
     """Restart the instance `name`, unless it answers by now or is loading data. A start would leave it as it is."""

@@ -1,4 +1,7 @@
-"""Findings about a disk that is not mounted, worded once for all the hosts that lack it."""
+"""Findings about the disk of etcd's data: one that is not mounted, or was mounted over the files of a running etcd.
+
+An absent disk is worded once for all the hosts that lack it.
+"""
 
 from __future__ import annotations
 
@@ -50,6 +53,7 @@ def group_nodes_by_absent_disk(
 def build_disk_finding(
     finding_type: FindingType, disk: AbsentDisk, nodes: Sequence[NodeFacts], commands: str = ""
 ) -> Finding:
+    """Return one finding for all the `nodes` that lack this disk."""
     revision = max(Replica.from_node(node).revision or 0 for node in nodes)
     return finding_type.build_finding(
         nodes[0].name if len(nodes) == 1 else None,
@@ -70,8 +74,6 @@ def _describe_device(nodes: Sequence[NodeFacts]) -> str:
         return _(", and its device is missing on {hosts}", hosts=", ".join(detached))
     return _(", but its device is attached") if attached and all(attached.values()) else ""
 
-
-# The finding for a disk that was mounted over the files of a running etcd.
 
 HIDDEN_BY_MOUNT = FindingType(
     "hidden-by-mount",

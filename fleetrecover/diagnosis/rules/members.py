@@ -288,8 +288,6 @@ def _alarm_findings(survey: Survey, known: Sequence[ClusterMember]) -> list[Find
     ]
 
 
-# The finding for members that have the same name.
-
 _SAME_NAME = FindingType(
     "same-name",
     Severity.WARNING,

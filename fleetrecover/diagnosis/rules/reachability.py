@@ -1,4 +1,4 @@
-"""Findings about voters that cannot be reached, and the checks of `--dead`.
+"""Findings about voters that cannot be reached or have lost their advertised address, and the checks of `--dead`.
 
 Advice suggests `--dead` only for a host that does not respond at all, and never for all hosts at once. If no host
 responds, the fault is most likely on the workstation's side (network, gateway, DNS, key), and declaring all of them dead
@@ -673,8 +673,6 @@ def _responding_dead_host_advice(survey: Survey, node: NodeFacts) -> str:
         return _("{node} will be stopped and added as a new member, with or without its data", node=node.name)
     return _("{node}'s etcd will be stopped like the others, and its WAL counts as evidence", node=node.name)
 
-
-# Findings about hosts that have lost an address which etcd advertises.
 
 ADDRESS_GONE = FindingType(
     "address-gone",

@@ -12,6 +12,8 @@ from fleetrecover.language import _
 
 _Values = Callable[[Iterable[bytes]], Mapping[bytes, bytes]]
 
+MAYBE_TOKEN = _("encrypted, so it may be a token")
+
 
 def lost_volume_data_warnings(
     history: KeyHistory, writes: Sequence[KeyWrite], values: _Values, *, others: Iterable[KeyWrite] = ()
@@ -60,6 +62,15 @@ def lost_volume_data_warnings(
             )
 
 
+def erased_volume_warning(volume: bytes) -> str:
+    """Return the warning for a volume whose data went with its claim."""
+    return _(
+        "{volume} was erased when its claim was deleted, because it had the reclaim policy Delete. Its data is gone, also "
+        "if the claim is Bound. Restore the disk from a backup, or delete the claim and the volume and start with new ones",
+        volume=object_name_of(volume),
+    )
+
+
 def replacement_warnings(keys: Iterable[bytes], encrypted: Sequence[bytes]) -> Iterator[str]:
     """Yield a warning for each definition among the replaced objects, and one for those that are encrypted."""
     for key in keys:
@@ -74,6 +85,23 @@ def replacement_warnings(keys: Iterable[bytes], encrypted: Sequence[bytes]) -> I
             "encrypted, and therefore written whole: {names}. If Kubernetes deletes one, its live version is put back",
             names=", ".join(str(object_name_of(key)) for key in encrypted),
         )
+
+
+def missing_resources_warnings(
+    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], wanted: Container[bytes]
+) -> Iterator[str]:
+    """Yield a warning for each definition among these versions that had resources at its moment which are not wanted."""
+    for write, moment in versions:
+        if not write.key.startswith(DEFINITIONS):
+            continue
+        plural, __, group = write.key.removeprefix(DEFINITIONS).partition(b".")
+        resources = history.keys_with_prefix(b"/registry/%s/%s/" % (group, plural), moment)
+        if any(each.key not in wanted and not history.get(each.key) for each in resources):
+            yield _(
+                "{name} comes back without its resources. Repeat the command that left them out, or bring back their "
+                "row of `fleetrecover history`",
+                name=object_name_of(write.key),
+            )
 
 
 def _value_before_deletion(history: KeyHistory, write: KeyWrite) -> bytes:
@@ -96,35 +124,3 @@ def service_address_warnings(
             yield _("Services are encrypted, so it is unknown whether another has the address of {name}", name=name)
         if objects.is_load_balancer(value):
             yield _("{name} gets a new load balancer, whose external address may differ", name=name)
-
-
-# Cautions about erased volumes and replaced definitions.
-
-
-def erased_volume_warning(volume: bytes) -> str:
-    """Return the warning for a volume whose data went with its claim."""
-    return _(
-        "{volume} was erased when its claim was deleted, because it had the reclaim policy Delete. Its data is gone, also "
-        "if the claim is Bound. Restore the disk from a backup, or delete the claim and the volume and start with new ones",
-        volume=object_name_of(volume),
-    )
-
-
-def missing_resources_warnings(
-    history: KeyHistory, versions: Iterable[tuple[KeyWrite, int]], wanted: Container[bytes]
-) -> Iterator[str]:
-    """Yield a warning for each definition among these versions that had resources at its moment which are not wanted."""
-    for write, moment in versions:
-        if not write.key.startswith(DEFINITIONS):
-            continue
-        plural, __, group = write.key.removeprefix(DEFINITIONS).partition(b".")
-        resources = history.keys_with_prefix(b"/registry/%s/%s/" % (group, plural), moment)
-        if any(each.key not in wanted and not history.get(each.key) for each in resources):
-            yield _(
-                "{name} comes back without its resources. Repeat the command that left them out, or bring back their "
-                "row of `fleetrecover history`",
-                name=object_name_of(write.key),
-            )
-
-
-MAYBE_TOKEN = _("encrypted, so it may be a token")
