@@ -27,7 +27,7 @@ from fleetrecover.remote.fab import (
     read_prompted_secrets,
     set_task_list_order,
 )
-from fleetrecover.report.tables import add_inventory_option
+from fleetrecover.report.advice import add_inventory_option
 
 Text = str | None
 

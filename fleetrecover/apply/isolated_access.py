@@ -34,7 +34,7 @@ def etcdctl_for_isolated(driver: Driver, node: str, name: str) -> Etcdctl:
 def launch_isolated(
     driver: Driver, step: s.Step, name: str, definition: Definition, first_actions: Sequence[Action] = ()
 ) -> None:
-    """Start an isolated instance like `launch_instance`, with a certificate for root if the cluster has authentication enabled."""
+    """Start an isolated instance like `launch_instance`, with a certificate for root if authentication is enabled."""
     if any(node.db is not None and node.db.auth_enabled for node in driver.survey.nodes):
         rt = driver.runtime_for(step.node)
         rt.check_isolated(definition)

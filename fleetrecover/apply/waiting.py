@@ -200,7 +200,7 @@ def build_start_failure_poll(driver: Driver, node: str, container: str) -> Calla
 
 
 def build_start_failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
-    """Return a check for each round of a wait. It raises WaitTimeout once that etcd `build_start_failure_poll`."""
+    """Return a check for each round of a wait. It raises WaitTimeout once that etcd has failed (`build_start_failure_poll`)."""
     watch = StartWatch(driver, node, container)
 
     def raise_if_failed() -> None:

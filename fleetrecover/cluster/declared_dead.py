@@ -199,7 +199,7 @@ def find_host_sighting(survey: Survey, host: str) -> Sighting | None:
 
 
 def ssh_responds(node: NodeFacts) -> bool:
-    """Return whether the host is alive, even if no command could be run there. The survey has applied `is_alive`."""
+    """Return whether the host is alive, even if no command could be run there. The survey has applied `is_member_alive`."""
     return node.reachable or (node.problem is not None and node.problem.kind in SSH_RESPONDED)
 
 

@@ -207,7 +207,7 @@ def plan_peer_url_changes(
 def can_elect_leader(
     survey: Survey, members: Sequence[ClusterMember], ready_hosts: Sequence[str], *, sure: bool = False
 ) -> bool:
-    """Return whether the voters on the `ready_hosts` hosts could elect a leader once started. For `sure`, see `find_misplaced_members`.
+    """Return whether the voters on the `ready_hosts` could elect a leader once started. `sure`: see `find_misplaced_members`.
 
     A misplaced member can reach only the correctly placed members that its committed configuration lists. A vote goes
     only to a log that is at least as long as the voter's.

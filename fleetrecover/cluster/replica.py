@@ -1,6 +1,6 @@
 """One copy of the cluster's data, and the comparison of two copies.
 
-A question about one copy is a property of `Replica`. "Does A have data that B lacks?" is `compare(a, b, by=...)`, where `by`
+A question about one copy is a property of `Replica`. "Does A have data that B lacks?" is `compare_replicas(a, b, by=...)`, where `by`
 names the evidence that the caller accepts. Across a reset or a restore, positions are comparable only up to the fork point:
 `lineage` supplies the replica to compare with there.
 """

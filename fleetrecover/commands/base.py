@@ -145,7 +145,7 @@ def parse_blocking_action(result: Result) -> Busy | None:
 def action_with_default_umask(
     name: str, lines: Sequence[str], *, timeout: float = limits.CHANGE, undo: str = "", shown: str = ""
 ) -> Action:
-    """Build an Action like `Action.from_lines`, but with the node's umask, so that systemd and cron can read a schedule's files."""
+    """Like `Action.from_lines`, but with the node's umask, so that systemd and cron can read a schedule's files."""
     return Action(
         Command(name, "\n".join(["set -eu", *lines, ""]), timeout=timeout, shown=shown or "\n".join(lines)), undo=undo
     )

@@ -33,7 +33,7 @@ OF_LISTING = -3
 PAGE_BYTES = 64 * bounds.MIB
 """The share of a database whose keys are listed at once. etcd needs about as much memory for it."""
 PAGE = 50_000
-"""Keys in one page of `hash_unleased_keys`. Each page costs a process and a walk over etcd's whole index, so there should be few."""
+"""Keys in one page of `hash_unleased_keys`. Pages should be few: each costs a process and a walk over etcd's whole index."""
 
 # Pages are read as in `Etcdctl.hash_keys`, but all records go through one hash (descriptor 3), without the repeated first key of
 # each page. The result then does not depend on where the pages end, which changes when a lease expires.

@@ -223,8 +223,8 @@ def record_containers(cli: str, paths: RunPaths, container_ids: Sequence[str], d
             "umask 077",
             f"[ ! -s {target} ] || exit 0",
             f"{inspect} > {temporary}",
-            f"if {wal_dir.data_exists_condition(paths, posixpath.join(data, 'member'))}; then rm -f {quote(paths.no_data_marker)};"
-            f" else : > {quote(paths.no_data_marker)}; fi",
+            f"if {wal_dir.data_exists_condition(paths, posixpath.join(data, 'member'))};"
+            f" then rm -f {quote(paths.no_data_marker)}; else : > {quote(paths.no_data_marker)}; fi",
             f"mv {temporary} {target}",
             flush_path(paths.root),
         ],

@@ -37,11 +37,12 @@ ETCDCTL_BY_CURL = load_node_script("etcdctl-by-curl.sh")
 def install_etcd_binaries(directory: str, minor_version: str) -> Command:
     """Unpack the workstation's binaries from standard input, unless they cannot run here or are not of that minor version."""
     work = quote(f"{directory}/.fleetrecover-new") + ".$$"
+    minor = quote(minor_version)
     script = f"""set -eu; umask 022
 mkdir -p {work}; trap {quote(f"rm -rf -- {work}")} EXIT
 tar -xf - -C {work}
 found=$(env -i {work}/etcd --version | sed -n 's/^etcd Version: //p')
-case $found in {quote(minor_version)}.*) ;; *) echo "etcd reports the version '$found'", not {quote(minor_version)} >&2; exit 1 ;; esac
+case $found in {minor}.*) ;; *) echo "etcd reports the version '$found'", not {minor} >&2; exit 1 ;; esac
 {flush_tree(work)}
 for f in {work}/*; do [ -e {quote(directory)}/"${{f##*/}}" ] || mv "$f" {quote(directory)}/; done
 """

@@ -245,7 +245,8 @@ class Etcdctl:
         first = f"said=$({asked.script.strip()}) || exit 1\n"
         if not insist:
             soon = self._build_status_query(limits.LET_IN)
-            first = f"said=$({soon.script.strip()}) || {{\n  {_test_port_accepts_clients(self.endpoint)} || exit {NOT_ACCEPTING}\n  {first}}}\n"
+            accepts = _test_port_accepts_clients(self.endpoint)
+            first = f"said=$({soon.script.strip()}) || {{\n  {accepts} || exit {NOT_ACCEPTING}\n  {first}}}\n"
         script = (
             f"{first}printf '%s\\n' \"$said\"\ncase $said in *'\"leader\":'[1-9]*) ;; *) exit {LEADERLESS} ;; esac\n"
         )

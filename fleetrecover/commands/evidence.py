@@ -22,7 +22,7 @@ MAX_CERTIFICATE = 65536
 
 
 def read_last_write_times(member_dir: str, wal: str = "") -> Probe[tuple[LastWrite, ...]]:
-    """Read the modification times of the files in a `member_dir` directory. `wal` is its separate WAL directory, if any."""
+    """Read the modification times of the files in a `member` directory. `wal` is its separate WAL directory, if any."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
     script = (
         f"cd {quote(member_dir)} 2>/dev/null || exit 0\n"
@@ -43,7 +43,7 @@ def read_last_write_times(member_dir: str, wal: str = "") -> Probe[tuple[LastWri
 
 
 def list_backup_files(member_dir: str, wal_link: str = "") -> Probe[tuple[WalFile, ...] | None]:
-    """List the files of a backed-up `member_dir` directory, or None if it does not exist.
+    """List the files of a backed-up `member` directory, or None if it does not exist.
 
     `wal_link` is the link to its separate WAL directory, if any.
     """

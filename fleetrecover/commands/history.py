@@ -1,4 +1,7 @@
-"""Read and create keys with `etcdctl txn`. Keys and values go to its standard input, never on a command line."""
+"""Commands for a cluster's keys: read and create them with `etcdctl txn`, and read the files that store them.
+
+Keys and values go to etcdctl's standard input, never on a command line.
+"""
 
 from __future__ import annotations
 

@@ -56,7 +56,8 @@ def receive_from_peer(paths: RunPaths, part: str, size: int, route: PeerRoute) -
     file, idle, errors = (quote(bundle + suffix) for suffix in ("", ".stdin", ".errors"))
     # On RKE, each kubelet has a certificate from the same CA, but none that names an etcd host.
     only_sender = f" {_format_verify_host_flag(route.origin)}" if route.origin else ""
-    listen = f'openssl s_server {_format_openssl_tls_flags(route.receiver)} -Verify 9{only_sender} -naccept 1 -accept "$at"{route.port}'
+    tls = _format_openssl_tls_flags(route.receiver)
+    listen = f'openssl s_server {tls} -Verify 9{only_sender} -naccept 1 -accept "$at"{route.port}'
     is_local = f"grep -qsx -e {quote(f'.*-- {route.host}')} /proc/net/fib_trie"
     lines = [
         # It listens on the peer address alone, unless that is behind NAT, or OpenSSL 1.0.2 takes only a port.
@@ -87,7 +88,8 @@ def receive_from_peer(paths: RunPaths, part: str, size: int, route: PeerRoute) -
 def send_to_peer(source: str, ranges: Sequence[seed.Range], route: PeerRoute) -> Probe[str]:
     """Send ranges of the data at `source` once the receiver listens. The value is openssl's last error, if any."""
     address = quote(f"[{route.host}]:{route.port}" if ":" in route.host else f"{route.host}:{route.port}")
-    connect = f"openssl s_client {_format_openssl_tls_flags(route.sender)} {_format_verify_host_flag(route.host)} -connect {address}"
+    tls = _format_openssl_tls_flags(route.sender)
+    connect = f"openssl s_client {tls} {_format_verify_host_flag(route.host)} -connect {address}"
     content = seed.send_ranges(source, ranges)
     script = "\n".join(
         [

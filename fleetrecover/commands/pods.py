@@ -134,7 +134,7 @@ fi
 def list_manifests(name: str | None = None) -> Probe[tuple[Mapping[str, Any], ...]]:
     """List every active or fenced manifest that may be etcd's, or only the one called `name`, with its text and state.
 
-    A row has `file`, `list_active_static_pods` (in the kubelet's directory), `id`, `changed` (epoch seconds) and `running` (a temporary
+    A row has `file`, `placed` (in the kubelet's directory), `id`, `changed` (epoch seconds) and `running` (a temporary
     container of that name is running). It also has the node's `engine`, `pods` (the kubelet's etcd is running) and
     `kubelet` (the kubelet is running).
     """
@@ -301,7 +301,8 @@ def fence_pod(manifest_id: str, name: str, backup_name: str, *, grace: int = lim
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
         undo=_("the manifest {file} is moved back", file=manifest_file_name(name)),
-        shown=f"mv {_THERE.format(manifest_file_name(name))} {_ASIDE.format(manifest_file_name(backup_name))}   (and on Docker, or if etcd runs on: "
+        shown=f"mv {_THERE.format(manifest_file_name(name))} {_ASIDE.format(manifest_file_name(backup_name))}"
+        "   (and on Docker, or if etcd runs on: "
         "systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)",
     )
 

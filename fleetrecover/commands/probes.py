@@ -666,7 +666,7 @@ def list_member_files_script(wal: str) -> str:
 
 
 def read_file_stamps(member_dir: str, wal: str = "") -> Probe[bytes]:
-    """Read the inode numbers, sizes and nanosecond times of the files in a `member_dir` directory, to detect changes.
+    """Read the inode numbers, sizes and nanosecond times of the files in a `member` directory, to detect changes.
 
     The result is empty if a file was written in the last two seconds, because it may change again within one clock
     tick.
@@ -683,7 +683,7 @@ def read_file_stamps(member_dir: str, wal: str = "") -> Probe[bytes]:
 
 
 def list_member_files(member_dir: str, wal: str = "") -> Probe[tuple[WalFile, ...]]:
-    """List the WAL segments, snapshots and database of a `member_dir` directory. `wal` is its separate WAL directory."""
+    """List the WAL segments, snapshots and database of a `member` directory. `wal` is its separate WAL directory."""
     script = f"cd {quote(member_dir)} || exit 1\n{list_member_files_script(wal)}"
     return Probe(
         Command("member-files", script, timeout=limits.PEEK),

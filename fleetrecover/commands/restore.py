@@ -59,7 +59,8 @@ def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
         f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
         for tool in ("etcdutl", "etcdctl")
     ]
-    version = f"{_format_tool_command(cli, image, 'etcd', '--version')} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
+    print_version = _format_tool_command(cli, image, "etcd", "--version")
+    version = f"{print_version} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
     script = "\n".join([version, *lines, 'echo "$text" >&2; exit 1', ""])
 
     def parse(result: Result) -> RestoreTool:

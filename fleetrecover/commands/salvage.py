@@ -27,7 +27,7 @@ _UNDO = _("only the copy is changed")
 def verify_tree_and_read_rows(
     path: str, meta: MetaPage, floor: int, wanted: Set[bytes]
 ) -> Probe[list[tuple[bytes, bytes]] | None]:
-    """Walk a database on its host by the rules of `integrity.verify_page_tree`, and return the rows for `integrity.build_intact_tree`.
+    """Walk a database on its host as `integrity.verify_page_tree` does, and return rows for `integrity.build_intact_tree`.
 
     The result is None if a rule is broken, a revision above `floor` is missing, or the host has no 64-bit perl. So this can only
     pass a database: `integrity.verify_page_tree` judges every other one. tests/flows/test_salvage.py compares the two on random damage.

@@ -164,7 +164,7 @@ def build_timer_unit_files(paths: SchedulePaths, tick: int) -> Mapping[str, str]
 def install_schedule(
     paths: SchedulePaths, script: str, scheduler_name: str, tick: int, members: bytes = b"", login: bool = False
 ) -> Action:
-    """Install the script, and have the scheduler `scheduler_name` run it at least once a minute. It saves only when a snapshot is due."""
+    """Install the script, and have `scheduler_name` run it at least once a minute. It saves only when a snapshot is due."""
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",

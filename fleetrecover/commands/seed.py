@@ -27,7 +27,7 @@ DATABASE = f"{SNAP}/db"
 
 
 def create_staging_dirs(paths: RunPaths, part: str, stale_parts: Sequence[str], *, need: int) -> Action:
-    """Create the directories for new data, after removing the parts `stale_parts` of an earlier attempt. `need` is in bytes."""
+    """Create the directories for new data, after removing the `stale_parts` of an earlier attempt. `need` is in bytes."""
     made = " ".join(quote(posixpath.join(paths.path_of(part), each)) for each in (SNAP, WAL))
     away = " ".join(quote(paths.path_of(each)) for each in stale_parts)
     lines = [f"rm -rf -- {away}", *require_free_space(paths.root, need), f"mkdir -p {made}"]

@@ -86,7 +86,8 @@ def block_unit_start(paths: RunPaths, unit: str) -> Action:
             "umask 077",
             f"was=$({was} {quote(target)} 2>/dev/null || true)",
             "case $was in active|stopped) ;; *)",
-            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;; *) was={STOPPED} ;; esac ;;",
+            f"  case {_active_state_expression(unit)} in active|activating|reloading|refreshing) was={ACTIVE} ;;"
+            f" *) was={STOPPED} ;; esac ;;",
             "esac",
             f"mkdir -p {quote(paths.root)}",
             f"chmod 700 {quote(paths.backup_root)} {quote(paths.root)}",

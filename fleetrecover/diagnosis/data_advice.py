@@ -179,7 +179,7 @@ def choose_side_advice(
     level: bool = False,
     move_manually: bool = False,
 ) -> str:
-    """Return the way to continue from each side in `offered_sides`. The one that is ahead comes first, unless they count as `level`.
+    """Return the way on from each of `offered_sides`. The one that is ahead comes first, unless they count as `level`.
 
     With `move_manually`, the operator has to move the other sides away, because they may be the same machine.
     """

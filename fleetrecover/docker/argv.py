@@ -1,7 +1,7 @@
 """`ContainerSpec` ↔ the words of a `docker run`, its text for a terminal, and its JSON.
 
 Every option is written `--long=value`, one per word, in a fixed order, and only if it is set, so equal
-specs give equal commands, and `from_argv(to_argv(spec))` is the spec again. `parse_docker_run_argv` reads every spelling that the
+specs give equal commands, and `parse_docker_run_argv(build_docker_run_argv(spec))` is the spec again. `parse_docker_run_argv` reads every spelling that the
 client reads: `-e K=V`, `-eK=V`, `--env K=V`, `--env=K=V`, `-dit`.
 
 Two things a spec can hold do not fit on a command line, or would be visible there to every user of the node:
@@ -95,7 +95,7 @@ def build_docker_run_argv(
     """Return the command line that creates this container.
 
     `detach` None keeps the way it was started (`spec.attach`); `create` never detaches. With `env_file` the environment
-    stays off the command line: feed it `env_file_lines(spec)`, and give the client `env_inherited(spec)` in its own
+    stays off the command line: feed it `env_file_lines(spec)`, and give the client `env_passed_by_name(spec)` in its own
     environment. Raises Unsupported for a setting that the command line cannot express.
     """
     detached = verb == "run" and (spec.attach == () if detach is None else detach)
@@ -326,7 +326,7 @@ def list_spec_secrets(spec: ContainerSpec) -> tuple[str, ...]:
 def format_docker_run(spec: ContainerSpec, *, cli: str = "docker", verb: Literal["run", "create"] = "run") -> str:
     """The command as text, one option a line, quoted for sh, ready to paste; ends with a newline.
 
-    Values are shown as they are: pass `masked(spec)` for a log. A seccomp profile comes first, as a here-document.
+    Values are shown as they are: pass `mask_spec_secrets(spec)` for a log. A seccomp profile comes first, as a here-document.
     """
     profile, path = seccomp_profile(spec), f"./{spec.name or 'container'}-seccomp.json"
     quoted = [_quote_shell_word(word) for word in build_docker_run_argv(spec, cli=cli, verb=verb, seccomp_file=path)]

@@ -236,7 +236,10 @@ class KeyHistory:
         return True
 
     def first_differing_revision(self, digests: Mapping[bytes, bytes]) -> int | None:
-        """Return the first revision at which another database differs, given its `bbolt.plan_write_digests_read`; None if there is none."""
+        """Return the first revision at which another database differs, or None.
+
+        `digests` is the result of `bbolt.plan_write_digests_read` for that database.
+        """
         shared = {key: value for key, value in digests.items() if key < encode_revision_key(self.last + 1)}
         if not shared:
             return None

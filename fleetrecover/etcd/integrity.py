@@ -1,9 +1,9 @@
 """Check every page of a bbolt database, and find other trees in a damaged file. The format is described in `bbolt.py`.
 
 bbolt has no checksums on its pages, and a stale page can be a valid smaller subtree, on which etcd starts without a warning.
-So the check goes beyond the structure: above the compaction no revision may be missing. `requests.find_unapplied_write` compares the
-last writes with the WAL, and `commits` the last transaction with the one before. Changed bytes inside a value, and a leaf below
-the compaction that an earlier transaction lost, can pass all of these.
+So the check goes beyond the structure: above the compaction no revision may be missing. `requests.find_unapplied_write`
+compares the last writes with the WAL, and `commits` the last transaction with the one before. Changed bytes inside a
+value, and a leaf below the compaction that an earlier transaction lost, can pass all of these.
 
 Memory is one bit for each page, plus the state of the keys that the caller asks for.
 `commands.salvage.verify_tree_and_read_rows` applies the same rules on a host, so a new rule belongs in both.

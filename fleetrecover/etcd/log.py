@@ -139,7 +139,8 @@ class Log:
       name or version that etcd itself publishes. None if they were not counted. `last_write`: the index of the last of them,
       0 where there is none.
     - `by_record`: the base is a snapshot record of the WAL, and no .snap file goes with it: only 3.7 and later start so.
-      It has the ids of voters and learners; `stores.complete_members_from_db` takes the names from the database. The removed ids are unknown.
+      It has the ids of voters and learners; `stores.complete_members_from_db` takes the names from the database. The
+      removed ids are unknown.
     - `grafted`: the first index at which a term begins with an entry of a client, 0 for none. A leader opens its term with
       an empty entry, before all others (raft.becomeLeader), and a forced reset with changes of membership: so the entry that
       was before it when it was written is not the one that is there now.

@@ -3,7 +3,8 @@
 Like etcd, this keeps two views: the *members* (names and URLs; server/etcdserver/api/membership, v3.5.16), and Raft's
 configuration, the *voters* and *learners* (raftpb.ConfState). A conf change that etcd's ValidateConfigurationChange
 rejects changes neither. One of its rules is a setting that no file records: the number of learners, by default one.
-A further learner therefore counts only if a later entry shows that it joined, or if the database lists it (`stores.complete_members_from_db`).
+A further learner therefore counts only if a later entry shows that it joined, or if the database lists it
+(`stores.complete_members_from_db`).
 
 3.6 restarts with the members in its database instead (`bbolt.DbFacts.members`), and writes them to its .snap for
 downgrades. Raft's configuration still comes from the snapshot and log. 3.7 takes that from the database too

@@ -387,6 +387,7 @@ def run_read_plan(plan: Plan[T], read: ReadPages) -> T:
 
 
 def count_key_rows(read: ReadPages, source: str) -> int:
+    """Count the rows of the bucket `key` from its leaf pages, without parsing them. Raises FormatError."""
     tree = PageTree(read_meta(read, source), source)
     for __, name, value in run_read_plan(tree.read_small_bucket(Bucket(tree.meta.root)), read):
         if name == b"key":
@@ -414,6 +415,7 @@ def read_meta(read: ReadPages, source: str = "db") -> MetaPage:
 
 
 def encode_leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
+    """Return a leaf page that holds these keys and values, without padding."""
     elements, body = b"", b""
     for position, (key, value) in enumerate(sorted(pairs.items())):
         start = (len(pairs) - position) * LEAF_ELEMENT.size + len(body)  # relative to the element
@@ -423,6 +425,7 @@ def encode_leaf_page(page_id: int, pairs: Mapping[bytes, bytes]) -> bytes:
 
 
 def read_valid_meta_pages(read: ReadPages) -> list[MetaPage]:
+    """Return the valid meta pages. The page size is not known yet, so the second is looked for at each possible one."""
     offsets, found = (0, *PAGE_SIZES), []
     for offset, data in zip(offsets, read([(offset, 80) for offset in offsets]), strict=True):
         with suppress(FormatError):

@@ -128,7 +128,7 @@ def has_served_since_panic(log: str) -> bool:
 
 
 def log_predates_start(log: str, start_time: float, now: float, utc_offset: int) -> bool:
-    """Return whether a log has no line since etcd was `start_time`, so that it cannot be that of the running process."""
+    """Return whether a log has no line since etcd's `start_time`, so that it cannot be that of the running process."""
     ages = [
         age
         for aged_records in _parse_records_with_ages(log, now, utc_offset)

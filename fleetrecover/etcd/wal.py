@@ -11,8 +11,8 @@ Format (server/wal of v3.5.16; the same in v3.3.25, v3.4.23 and server/storage/w
 - An entry with an index that was there before replaces it and everything after it.
 
 A *torn* tail of the last segment does not invalidate the log: it was never flushed, and etcd repairs it. Any other
-invalid record is corruption. etcd would not start on such a log, and it cannot be used as evidence. `frames.classify_torn_or_corrupt`
-distinguishes the two.
+invalid record is corruption. etcd would not start on such a log, and it cannot be used as evidence.
+`frames.classify_torn_or_corrupt` distinguishes the two.
 """
 
 from __future__ import annotations

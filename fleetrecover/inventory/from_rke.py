@@ -1,7 +1,7 @@
 """An inventory from RKE's cluster.yml or cluster.rkestate, or from Rancher's YAML of a cluster.
 
 RKE: `nodes` with `role: [etcd]`, `address`, `internal_address`, `hostname_override`, `user`, `port`, `ssh_key_path` …,
-`bastion_host`, `ssh_agent_auth`, `sanitize_cluster_name` (rancher/rke v1.4, types/rke_types.go; in cluster.rkestate the same, in
+`bastion_host`, `ssh_agent_auth`, `cluster_name` (rancher/rke v1.4, types/rke_types.go; in cluster.rkestate the same, in
 camel case, below `currentState.rkeConfig`). Rancher's clusters have the same below `rancher_kubernetes_engine_config`, but
 `nodes` only where they were imported from RKE.
 """

@@ -58,7 +58,10 @@ _TYPE_NAMES = {str: "a string", int: _("a whole number"), float: "a number", boo
 
 
 def find_inventory_file(path: Path | None) -> Path:
-    """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `default_inventory_paths`. InputError if it does not exist."""
+    """Return the argument, else $FLEETRECOVER_INVENTORY, else the first of `default_inventory_paths`.
+
+    Raises InputError if it does not exist.
+    """
     hint = _("create one from any etcd node with `fleetrecover init --from HOST`, or copy hosts.example.toml")
     if path is not None:
         origin = "--inventory"

@@ -14,8 +14,12 @@ NEAR, VERY_NEAR = 0.7, 0.8
 def find_closest_word(word: str, candidates: Iterable[str], *, least: float = NEAR) -> str | None:
     """The word of `candidates` that was probably meant; capitals, hyphens and underscores do not matter.
 
-    >>> find_closest_word("adress", ["user", "address"]), find_closest_word("SSH-Key-Path", ["ssh_key_path"]), find_closest_word("rack", ["user"])
-    ('address', 'ssh_key_path', None)
+    >>> find_closest_word("adress", ["user", "address"])
+    'address'
+    >>> find_closest_word("SSH-Key-Path", ["ssh_key_path"])
+    'ssh_key_path'
+    >>> find_closest_word("rack", ["user"]) is None
+    True
     """
     plain: dict[str, str] = {}
     for each in candidates:

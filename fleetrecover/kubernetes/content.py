@@ -1,8 +1,8 @@
 """An object's content: all that a user sets, without its identity, its status and what the cluster assigns to it.
 
-The same rules compare two versions (`list_changed_parts`) and write an earlier one over a live object (`build_rollback_update`). An object
-therefore has the wanted content once it is written, apart from the live values that stay (`_kept.py`). `kind` is the plural,
-and empty for a key that is not Kubernetes'.
+The same rules compare two versions (`list_changed_parts`) and write an earlier one over a live object
+(`build_rollback_update`). An object therefore has the wanted content once it is written, apart from the live values
+that stay (`live_fields.py`). `kind` is the plural, and empty for a key that is not Kubernetes'.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""A mock kubelet for the lab. It only runs static pods, through containerd's `run_ctr`.
+"""A mock kubelet for the lab. It only runs static pods, through containerd's `ctr`.
 
 It runs on a lab host as `python3 kubelet.py MANIFESTS`. Like the real kubelet:
 
@@ -49,7 +49,7 @@ class Pod:
 
 
 def run_ctr(*words: str, check: bool = True) -> str:
-    """Run `run_ctr`."""
+    """Run `ctr`."""
     done = subprocess.run(["ctr", "--namespace", "k8s.io", *words], capture_output=True, text=True, check=False)
     if check and done.returncode != 0:
         raise RuntimeError(f"ctr {' '.join(words)}: {done.stderr.strip()}")

@@ -1,4 +1,6 @@
-"""Kubespray's shape of etcd on a host: a unit that reads `/etc/etcd.env`, programs in /usr/local/bin. Pure, but for `fetch_etcd_binaries`.
+"""Kubespray's shape of etcd on a host: a unit that reads `/etc/etcd.env`, programs in /usr/local/bin.
+
+Pure, but for `fetch_etcd_binaries`.
 
 This follows Kubespray's templates `etcd-host.service.j2` and `etcd.env.j2` with their default values.
 """

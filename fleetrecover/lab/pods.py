@@ -323,7 +323,7 @@ class StaticPod:
         lab.shell(spec.name, end)
 
     def once(self, name: str, paths: Sequence[str], words: str) -> tuple[str, str]:
-        """Return the commands that run an image as the container `bootstrap_cluster` on the host's network, and that remove it."""
+        """Return the commands that run an image as the container `begin` on the host's network, and that remove it."""
         ctr = "ctr --namespace k8s.io"
         mounts = " ".join(f"--mount type=bind,src={path},dst={path},options=rbind:rw" for path in paths)
         return (

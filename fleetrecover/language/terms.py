@@ -28,4 +28,4 @@ COUNTS = (
     NN_("{count:,} note", "{count:,} notes"),
     NN_("{count:,} warning", "{count:,} warnings"),
 )
-"""The nouns that reach `counted` only through a variable."""
+"""The nouns that reach `pluralize` only through a variable."""

@@ -246,7 +246,7 @@ def missing_hosts_advice(
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
     `missing` are the hosts, and the former members without a host, that are not members. `unable` has the obstacle of each
-    host that has one. It is read from the `first_survey` survey, since the `last_survey` may have read only etcd's state. `recover` is
+    host that has one. It is read from `first_survey`, since `last_survey` may have read only etcd's state. `recover` is
     the command that adds a host which returns with its old data. `failed` has the error of each host that the run has left out.
     """
     hosts = [node.name for node in last_survey.nodes]

@@ -60,7 +60,7 @@ def blocking_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
 
 
 def _forbidding_findings(survey: Survey, node: NodeFacts, unblocked_units: frozenset[str]) -> Iterator[Finding]:
-    """Yield the findings that forbid touching the node's etcd. `unblocked_units` are the units that could start it during the run."""
+    """Yield the findings that forbid touching the node's etcd. `unblocked_units` could start it during the run."""
     yield from wrong_runtime_findings(survey, node)
     for container, manager in find_supervised_instances(node):
         if manager.starter is None or manager.starter.name in unblocked_units:

@@ -86,7 +86,7 @@ def survivor_without_instance(survey: Survey, diagnosis: Diagnosis) -> NodeFacts
 
 
 def with_survivor_instance(survey: Survey, diagnosis: Diagnosis, run: str) -> Survey:
-    """Return the survey with the instance that `with_create_instance_steps` gives a survivor without one, as if it were fenced."""
+    """Return the survey with the instance that `with_create_instance_steps` gives a survivor without one, as if fenced."""
     node = survivor_without_instance(survey, diagnosis)
     if node is None:
         return survey

@@ -44,7 +44,7 @@ FIRST_FORMAT = frozenset(
 
 
 def plan_digest(document: Mapping[str, Any]) -> str:
-    """Return the SHA-256 of a plan document without its `plan_digest` key."""
+    """Return the SHA-256 of a plan document without its `digest` key."""
     rest = {key: value for key, value in document.items() if key != "digest"}
     return hashlib.sha256(json.dumps(rest, sort_keys=True, ensure_ascii=True).encode()).hexdigest()
 

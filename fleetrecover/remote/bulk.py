@@ -126,7 +126,7 @@ def _quote_config_path(path: Path) -> str:
 class ProcessWire:
     """The pipes of an `ssh` process as a `Wire`. BulkUnavailable if it does not come up within `timeout` seconds.
 
-    `used`: its `sh` has run a batch, and waits for the next. Without `await_shell`, the caller waits for the shell itself.
+    `used`: its `sh` has run a batch, and waits for the next. Without `greet`, the caller waits for the shell itself.
     """
 
     used = False

@@ -27,7 +27,6 @@ from fleetrecover.remote.silence import SilentHosts
 from fleetrecover.remote.sockets import QuickSocket, connect_tcp
 from fleetrecover.util.parsing import wrap_internal_error
 
-
 WIRE_LOG = "fleetrecover.remote.wire"
 """The logger of the SSH clients. Each server has a child of it."""
 _NOT_NOW = "Not allowed at this time"

@@ -221,9 +221,9 @@ class Credentials:
 class Dialogue:
     """The questions and answers of one attempt to log in, or to start sudo.
 
-    After `obtain_secret`, the caller reports the outcome with `mark_accepted`, `mark_refused` or `mark_unsent`. Other attempts wait for
-    that. `answered` says whether any answer was given. Timeouts count from `elapsed_seconds`, so that nobody has to type fast.
-    `banner` returns the messages that the server has shown so far.
+    After `obtain_secret`, the caller reports the outcome with `mark_accepted`, `mark_refused` or `mark_unsent`. Other
+    attempts wait for that. `answered` says whether any answer was given. Timeouts count from `elapsed_seconds`, so that
+    nobody has to type fast. `banner` returns the messages that the server has shown so far.
     """
 
     def __init__(self, credentials: Credentials, prompt: Prompt | None) -> None:

@@ -44,7 +44,7 @@ _S = TypeVar("_S", bound=_Session)
 def start_ssh_shell(
     argv: list[str], shell: LoginShell, target: Target, credentials: Credentials, timeout: float
 ) -> ProcessWire:
-    """Run an ssh(1) that starts `shell`, and return it when the shell waits for a script. Raises like `start_sudo_with_password`."""
+    """Run an ssh(1) that starts `shell`, and return it once that waits for a script. Raises like `start_sudo_with_password`."""
     if shell != SUDO_WITH_PASSWORD:
         return ProcessWire(argv, timeout)
 

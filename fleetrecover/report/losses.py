@@ -158,8 +158,14 @@ def summarize_object_groups(groups: Sequence[Document]) -> str:
 def _format_kind_count(count: int, kind: str) -> str:
     """Count objects by the plural name of their kind.
 
-    >>> _format_kind_count(1, "networkpolicies"), _format_kind_count(1, "ingresses"), _format_kind_count(1, "widgets.lab.test"), _format_kind_count(2, "secrets")
-    ('1 networkpolicy', '1 ingress', '1 widget.lab.test', '2 secrets')
+    >>> _format_kind_count(1, "networkpolicies")
+    '1 networkpolicy'
+    >>> _format_kind_count(1, "ingresses")
+    '1 ingress'
+    >>> _format_kind_count(1, "widgets.lab.test")
+    '1 widget.lab.test'
+    >>> _format_kind_count(2, "secrets")
+    '2 secrets'
     """
     plural, dot, group = kind.partition(".")
     if count != 1 or kind in ("endpoints", OTHER):

@@ -48,7 +48,7 @@ LABEL = 12
 
 
 def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
-    """Print the cluster's name, the verdict and its reason, unless that is a `find_overlong_reason`."""
+    """Print the cluster's name, the verdict and its reason, unless `find_overlong_reason` finds that too long."""
     reason = "" if find_overlong_reason(out, survey, diagnosis) else _summarize_verdict_reason(survey, diagnosis)
     print_wrapped(
         out, _format_verdict_line(survey, diagnosis, reason), then="  ", style=f"bold {COLOURS[diagnosis.verdict]}"

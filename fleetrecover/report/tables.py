@@ -10,8 +10,6 @@ import re
 import textwrap
 from collections.abc import Sequence
 from dataclasses import dataclass, field
-from pathlib import Path
-from shlex import quote
 
 from rich.cells import cell_len
 from rich.console import Console
@@ -20,6 +18,7 @@ from rich.markup import escape
 from fleetrecover.language import Translated, format_text, join_text, translate
 from fleetrecover.language.layout import has_wide_chars, translate_table, wrap_wide_text
 from fleetrecover.language.message import expand_line_breaks
+from fleetrecover.report.advice import add_inventory_option
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.util.text import escape_control_chars
 
@@ -27,6 +26,14 @@ GAP = "  "
 INDENT = "    "
 HELD = "\x00"
 """A placeholder for a non-breaking space. Displayed text never contains this character."""
+
+_LIST_MARKER = re.compile(r"- |\d+\. ")
+_TO_PASTE = re.compile(r"`([a-z][^` ]*(?: [^` ]+){3,})`[.,;。，；]? *")
+"""Matches a command of four words or more, and the punctuation after it. A shorter one is typed from memory."""
+_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|[^ ])+""")
+"""Matches a shell word. A quoted string is one word."""
+_FOR_A_HOST = re.compile(r"(?:'[^']*'|[^ ])+")
+"""Matches a word of an `ssh` command line, whose double-quoted remote command may also be continued with a backslash."""
 
 
 @dataclass(frozen=True)
@@ -137,11 +144,6 @@ def print_wrapped(
         out.print(Translated(shown), soft_wrap=True)
 
 
-_LIST_MARKER = re.compile(r"- |\d+\. ")
-_TO_PASTE = re.compile(r"`([a-z][^` ]*(?: [^` ]+){3,})`[.,;。，；]? *")
-"""Matches a command of four words or more, and the punctuation after it. A shorter one is typed from memory."""
-
-
 def wrap_for_terminal(text: str, width: int, first: str, then: str) -> list[str]:
     """Return the lines of a message on a terminal. Each item of a list, and each command to paste, begins a line.
 
@@ -192,12 +194,6 @@ def wrap_words(text: str, width: int, first: str, then: str) -> list[str]:
     return [line.replace(HELD, " ") for line in lines] or [first]
 
 
-_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|[^ ])+""")
-"""Matches a shell word. A quoted string is one word."""
-_FOR_A_HOST = re.compile(r"(?:'[^']*'|[^ ])+")
-"""Matches a word of an `ssh` command line, whose double-quoted remote command may also be continued with a backslash."""
-
-
 def _break_with_backslashes(command: str, room: int) -> str:
     r"""Keep a command on one line, or continue it with shell backslashes if it does not fit."""
     lines, line = [], ""
@@ -209,30 +205,3 @@ def _break_with_backslashes(command: str, room: int) -> str:
         else:
             line = f"{line}{HELD}{word}" if line else word
     return "\n".join([*lines, line])
-
-
-# Repeat the operator's `--inventory` in the commands that a message advises. Without it, a pasted command would read
-# the default inventory, which may be that of another cluster. The option is added where a message is shown, so that
-# journals and JSON documents do not depend on the path.
-
-_ON_A_CLUSTER = "check|clean|diagnose|history|hosts|plan|recover|run-config|snapshot|step|survey|undelete|undo|verify"
-# A space and one shell word. Inside quotes, a backquote or semicolon does not end the command.
-_ARGUMENT = r"""(?: (?:'[^']*'|"[^"]*"|[^\s`'";；])++)"""
-_IN_BACKQUOTES = rf"(?<=`)(?:fleetrecover (?:{_ON_A_CLUSTER})|fab [a-z][a-z-]*){_ARGUMENT}*(?=`)"
-# As in "make a new plan: fleetrecover plan", with English or Chinese punctuation.
-_BARE_IN_A_HINT = rf"(?:^|(?<=: )|(?<=：))fleetrecover (?:{_ON_A_CLUSTER}){_ARGUMENT}*(?=$|[;；])"
-_COMMAND = re.compile(f"{_IN_BACKQUOTES}|{_BARE_IN_A_HINT}")
-
-
-def add_inventory_option(text: str, inventory: Path | str | None) -> str:
-    """Add `--inventory` to each command in a translated text that reads an inventory and names none."""
-    if not inventory:
-        return text
-
-    def add_option(found: re.Match[str]) -> str:
-        command = found[0]
-        if {"--inventory", "--help"} & set(command.split()):
-            return command
-        return f"{command} --inventory {quote(str(inventory))}"
-
-    return _COMMAND.sub(add_option, text)

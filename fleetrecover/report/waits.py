@@ -107,7 +107,7 @@ class View(Protocol):
 
 
 class Waits:
-    """The registry of open waits. Thread-safe. `report_slow_waits` reports them to `say` as whole lines; `clock` is in seconds."""
+    """The open waits. Thread-safe. `report_slow_waits` reports them to `say` as whole lines; `clock` is in seconds."""
 
     def __init__(self, say: Callable[[str], None], clock: Callable[[], float] = time.monotonic) -> None:
         self._say = say

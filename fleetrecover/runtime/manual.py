@@ -63,7 +63,7 @@ def stop_and_rename_command(manual_commands: ManualCommands, name: str, to: str)
 
 
 def remove_instance_command(manual_commands: ManualCommands, name: str, *, has_autostart: bool = False) -> str:
-    """Remove a stopped instance. One that is `has_autostart` first loses its restart policy."""
+    """Remove a stopped instance. With `has_autostart`, it first loses its restart policy."""
     return _chain_commands(manual_commands.no_autostart(name) if has_autostart else "", manual_commands.remove(name))
 
 

@@ -68,7 +68,7 @@ def select_expired_snapshots(
     period: int = PERIOD,
     revision: int | None = None,
 ) -> Pruning:
-    """Select the intact snapshots that are beyond the `retain_count` latest points in time and older than `retain_seconds` seconds.
+    """Select the intact snapshots beyond the `retain_count` latest points in time and older than `retain_seconds` seconds.
 
     Damaged snapshots, other clusters' and the latest point are always kept. So is a snapshot ahead of the live `revision`:
     the cluster was then wiped or rolled back, and the snapshot may be the only copy of that data. For `period`, see

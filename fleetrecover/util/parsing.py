@@ -1,8 +1,8 @@
 """Parse output from nodes so that every failure is a FormatError.
 
-`Probe.parse` and every other reader of node output go through `parse_or_raise_format_error`. Unexpected output from one node therefore
-cannot end the command for the others. A bug in a parser stays visible: the message has the exception's type and
-location, and `-v` prints the traceback.
+`Probe.parse` and every other reader of node output go through `parse_or_raise_format_error`. Unexpected output from one
+node therefore cannot end the command for the others. A bug in a parser stays visible: the message has the exception's
+type and location, and `-v` prints the traceback.
 """
 
 from __future__ import annotations
@@ -43,7 +43,7 @@ def parse_or_raise_format_error(source: str, read: Callable[[], T]) -> T:
 
 
 def wrap_internal_error(error: Exception) -> FleetRecoverError:
-    """Return the error for an unexpected exception outside a parser, which `parse_or_raise_format_error` does not blame on a node."""
+    """Return the error for an unexpected exception outside a parser. No node is blamed for it."""
     LOG.debug("internal error", exc_info=error)
     return FleetRecoverError(
         _("internal error on this machine: {error}", error=_describe_exception(error)),

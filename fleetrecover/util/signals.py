@@ -1,7 +1,7 @@
 """Clean up on early exit: SIGTERM and SIGHUP raise an exception, as Ctrl-C does.
 
 A dropped login to the workstation, `systemctl stop` or a reboot then leaves no lock on a node and no secret in a file. A
-`scratch_directory` directory is removed at the latest when the process exits, even if a thread was using it. If the process is
+`scratch_directory` is removed at the latest when the process exits, even if a thread was using it. If the process is
 killed outright, the next one removes it.
 """
 

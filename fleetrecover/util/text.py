@@ -76,8 +76,12 @@ def is_ip_address(text: str) -> bool:
 def parse_version_numbers(text: str, parts: int = 3) -> tuple[int, ...]:
     """Return a version's numbers for comparison; () if it has none.
 
-    >>> parse_version_numbers("3.5.16"), parse_version_numbers("3.10.0", 2) > parse_version_numbers("3.4.23", 2), parse_version_numbers("")
-    ((3, 5, 16), True, ())
+    >>> parse_version_numbers("3.5.16")
+    (3, 5, 16)
+    >>> parse_version_numbers("3.10.0", 2) > parse_version_numbers("3.4.23", 2)
+    True
+    >>> parse_version_numbers("")
+    ()
     """
     return tuple(int(part) for part in re.findall(r"\d+", text)[:parts])
 

@@ -10,8 +10,12 @@ from functools import lru_cache
 def parse_iso_timestamp(text: str) -> float | None:
     """Convert an ISO 8601 time to Unix time; None if it is invalid or in year 1, the runtime's value for "never".
 
-    >>> parse_iso_timestamp("2026-01-02T03:04:05.123456789Z"), parse_iso_timestamp("0001-01-01T00:00:00Z"), parse_iso_timestamp("")
-    (1767323045.0, None, None)
+    >>> parse_iso_timestamp("2026-01-02T03:04:05.123456789Z")
+    1767323045.0
+    >>> parse_iso_timestamp("0001-01-01T00:00:00Z") is None
+    True
+    >>> parse_iso_timestamp("") is None
+    True
     """
     head = text.partition(".")[0].rstrip("Z").partition("+")[0]
     try:

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover.report.tables import add_inventory_option, print_wrapped
+from fleetrecover.report.advice import add_inventory_option
+from fleetrecover.report.tables import print_wrapped
 from fleetrecover.report.terminal import SafeConsole
 from tests.terminal import commands_in
 

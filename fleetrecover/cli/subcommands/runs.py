@@ -225,7 +225,7 @@ def _build_undo_environment(
     as_list: bool = False,
     losses: Sequence[str] = (),
 ) -> Any:
-    """Return the environment of undo or clean. One prompt confirms all runs in `runs_to_clean`, so it lists their backups and `losses`.
+    """Return the environment of undo or clean. One prompt lists the backups and `losses` of all `runs_to_clean`.
 
     A dry run ends the command in place of that prompt. `as_list` selects the JSON document of `clean --finished`.
     """

@@ -146,7 +146,7 @@ def _reachable_node_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
         found.append(runtime_down_finding(survey, node))
     elif (
         own_container(survey, node) is None and not node.running_containers and not node.unidentified
-    ):  # `up` may be an open run's
+    ):  # a running container may be an open run's
         advice = missing_instance_advice(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.build_finding(node.name, noun=instance_noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:

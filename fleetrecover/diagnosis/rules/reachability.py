@@ -59,7 +59,7 @@ def unaccounted_voters_finding(
     dead: frozenset[str] = frozenset(),
     command: str = "recover",
 ) -> Finding:
-    """Return the finding for voters that may be serving elsewhere. `labels` are the result of `unaccounted`.
+    """Return the finding for voters that may be serving elsewhere. `labels` are the result of `find_unaccounted_voters`.
 
     `summary` replaces the first sentence. `command` is the subcommand to repeat with `--dead`, and `dead` are declared already.
     """

@@ -16,7 +16,7 @@ from fleetrecover.language import N_, _
 
 
 class RunNamed(Protocol):
-    """The part of an open run that `barriers` needs."""
+    """The part of an open run that `remedy_blocking_findings` needs."""
 
     @property
     def run(self) -> str:
@@ -55,7 +55,7 @@ RUN_OPEN = FindingType(
 
 
 def open_run_finding(run: ActiveRun, *, can_finish: bool = True, undoable: bool = True) -> Finding:
-    """Return the finding for an open run. `can_finish` is false if it cannot be finished, for lack of its survivor or of any WAL."""
+    """Return the finding for an open run. `can_finish` is false if it lacks its survivor, or there is no WAL at all."""
     resume = (
         render_advice("`{recover}`") if run.kind != RESTORE else _("the same `fleetrecover snapshot restore` again")
     )

@@ -19,8 +19,8 @@ def require_plan_still_holds(
 ) -> Plan:
     """Return the fresh plan if it has the confirmed survivor and method, no weaker proof, and nothing left to fence.
 
-    `confirmed_plan` and `choice` were confirmed; `new_plan` and `new_choice` come from a survey of the stopped nodes, whose logs are
-    final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
+    `confirmed_plan` and `choice` were confirmed; `new_plan` and `new_choice` come from a survey of the stopped nodes,
+    whose logs are final. Raises StoppedPartWay otherwise: etcd is stopped, but no data has been moved.
     """
     undo = _("`fleetrecover undo` to start etcd again")
     if new_plan is None or new_plan.survivor != confirmed_plan.survivor:

@@ -613,8 +613,9 @@ def _plan_replacement(
 
 @dataclass
 class _Work:
-    """The parts of a repair. `host_by_removed_id` maps a removed member to its host; `growing` lists members that were already added
-    first.
+    """The parts of a repair.
+
+    `host_by_removed_id` maps a removed member to its host; `growing` lists members that were already added first.
     """
 
     removing: list[RemoveMember]

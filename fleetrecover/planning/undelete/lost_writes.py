@@ -119,7 +119,7 @@ def last_writes_after(history: KeyHistory, revision: int) -> dict[bytes, KeyWrit
 def classify_lost_writes(
     lost: LostWrites, history: KeyHistory, revision: int, stored: Iterable[tuple[KeyWrite, StoredKey | None]]
 ) -> LostWrites:
-    """Sort the `last_writes_after` after a revision into the lists. `stored` has each with its key in the running cluster."""
+    """Sort the `last_writes_after` a revision into the lists. `stored` has each with its key in the running cluster."""
     missing, changed, rewritten, deleted, gone, present = [], [], [], [], [], []
     for write, now in stored:
         key = write.key

@@ -3,12 +3,13 @@
 1. No data is erased because of our write: every volume is written with the reclaim policy Retain (`volumes_to_retain`),
    nothing is written while a volume only waits for its provisioner (`volumes_awaiting_erasure`), and `--replace` changes no
    claim's volume (`planning/undelete/conflicts.py`).
-2. No live object is harmed: a Service does not come back on another's address or node port (`find_harmful_writes`), old records do not
-   hide a Helm release (`find_inconsistent_helm_records`), and a replaced object keeps its uid, and so its dependents (`kubernetes/content.py`).
-   No resource comes back in a version that its definition lacks (`find_unreadable_custom_resources`). If Kubernetes deletes a replaced
-   object, its live version is put back (`apply/undelete.py`).
-3. Access is not granted unseen: each role, binding and token is named before the prompt (`describe_access_grants`). Nothing is added to a
-   selection, so a narrowed request brings none from outside it.
+2. No live object is harmed: a Service does not come back on another's address or node port (`find_harmful_writes`), old
+   records do not hide a Helm release (`find_inconsistent_helm_records`), and a replaced object keeps its uid, and so
+   its dependents (`kubernetes/content.py`). No resource comes back in a version that its definition lacks
+   (`find_unreadable_custom_resources`). If Kubernetes deletes a replaced object, its live version is put back
+   (`apply/undelete.py`).
+3. Access is not granted unseen: each role, binding and token is named before the prompt (`describe_access_grants`).
+   Nothing is added to a selection, so a narrowed request brings none from outside it.
 4. The controllers run again without us: each host ends its own pause (`apply/controllers.py`).
 5. Nothing of the accident stays away unseen: the rest of its rows is named, with a command (`flows/undelete/selection.py`).
 

@@ -33,7 +33,7 @@ class AcceptedLoss:
 
 
 def refuse_any_unaccepted_loss(survey: Survey, runs: Sequence[str], accepted_loss: AcceptedLoss) -> None:
-    """Raise Refused if `refuse_unaccepted_loss` refuses any of the runs. It shows each loss, and the one command that accepts all."""
+    """Raise Refused if `refuse_unaccepted_loss` refuses any of the runs. It shows each loss, and one command to accept all."""
     refusals = _runs_with_unaccepted_loss(survey, runs, accepted_loss)
     if not refusals:
         return

@@ -238,7 +238,7 @@ def make_undo_plan(
 ) -> UndoPlan:
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm.
 
-    With `later_runs` runs, the plan is a preview of all their undos and this one, and describes the state after the last.
+    With `later_runs`, the plan is a preview of all their undos and this one, and describes the state after the last.
     """
     plan = _plan_single_undo(survey, _simulate_undone_runs(survey, later_runs), run, states or {})
     for position in reversed(range(len(later_runs))):

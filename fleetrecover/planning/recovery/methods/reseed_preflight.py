@@ -125,7 +125,7 @@ def build_reseed_spec(
 ) -> ReseedSpec | tuple[Refusal, ...]:
     """Return the reseed from that survivor, or every reason against it. `wish.dead` must be resolved to hosts and ids.
 
-    `bump` is by how much its revision is to be raised. The members on the hosts `excluded_hosts` are removed.
+    `bump` is by how much its revision is to be raised. The members on the `excluded_hosts` are removed.
     """
     source = survey.node(survivor)
     if source.log is None:
