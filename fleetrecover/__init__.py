@@ -19,8 +19,12 @@ VARIABLES = ("LANGUAGE", "LC_ALL", "LC_MESSAGES", "LANG")
 def language_of_locale(environment: Mapping[str, str]) -> str:
     """Return the language of the environment's locale; English if there is no translation for it.
 
-    >>> language_of_locale({"LANG": "zh_CN.UTF-8"}), language_of_locale({"LANG": "zh_CN.UTF-8", "LC_ALL": "C"}), language_of_locale({})
-    ('zh', 'en', 'en')
+    >>> language_of_locale({"LANG": "zh_CN.UTF-8"})
+    'zh'
+    >>> language_of_locale({"LANG": "zh_CN.UTF-8", "LC_ALL": "C"})
+    'en'
+    >>> language_of_locale({})
+    'en'
     """
     found = next((environment[name] for name in VARIABLES if environment.get(name)), "")
     return "zh" if found.startswith("zh") else "en"

@@ -28,7 +28,8 @@
         └── TooMuch       its output exceeded the size or time limit: see bounds.py
 
 A RemoteError that escapes before anything was changed means that the state is unknown: 12. One that escapes
-afterwards leaves the work half done, so `report_as_stopped_part_way` turns it into StoppedPartWay: 21. No other code makes that choice.
+afterwards leaves the work half done, so `report_as_stopped_part_way` turns it into StoppedPartWay: 21. No other code
+makes that choice.
 
 An error says which node or file, what is wrong, why, and the next command to type (`hint`).
 """

@@ -401,7 +401,8 @@ class Driver:
     ) -> int:
         """Run actions as one batch that stops at the first failure, and return how many are known to have succeeded.
 
-        `reader` receives the results of `then_probes`. `action_steps` gives the step of each action, if they belong to several steps.
+        `reader` receives the results of `then_probes`. `action_steps` gives the step of each action, if they belong to
+        several steps.
         """
         commands = [action.guard_with_lock(step.paths.lock_dir, self.token) for action in action_list]
         for command, each in zip(commands, action_steps or [step] * len(action_list), strict=True):

@@ -89,7 +89,10 @@ def await_revision_and_hash(driver: Driver, step: s.Quarantine | s.ProveSeed, co
 def await_isolated_survivor(
     driver: Driver, step: s.Quarantine | s.ProveSeed, extra_probes: Sequence[Probe[Any]] = ()
 ) -> tuple[NodeReader, EndpointStatus]:
-    """Wait until the isolated etcd responds, and check its member id and revision. The reader has the results of `extra_probes`."""
+    """Wait until the isolated etcd responds, and check its member id and revision.
+
+    The reader has the results of `extra_probes`.
+    """
     ctl = etcdctl_for_isolated(driver, step.node, step.container)
     prefetch_probes = (ctl.query_status(), ctl.list_members(), *extra_probes)
     reader = poll_with_progress(

@@ -98,8 +98,14 @@ def subtract_guessed_bumps(difference: int) -> int:
     It is a guess, and right only up to BUMP_STEP / 2 writes. Use it for display, or to keep data that would otherwise be
     deleted.
 
-    >>> subtract_guessed_bumps(1_000_000_148), subtract_guessed_bumps(148), subtract_guessed_bumps(627_310_249_999_990), subtract_guessed_bumps(20_000_000)
-    (148, 148, -10, 20000000)
+    >>> subtract_guessed_bumps(1_000_000_148)
+    148
+    >>> subtract_guessed_bumps(148)
+    148
+    >>> subtract_guessed_bumps(627_310_249_999_990)
+    -10
+    >>> subtract_guessed_bumps(20_000_000)
+    20000000
     """
     return difference if difference < BUMP // 2 else _offset_from_bump_multiple(difference)
 

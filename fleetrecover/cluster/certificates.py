@@ -89,8 +89,12 @@ def is_certificate_for_host(certificate: Certificate, node: NodeFacts) -> bool:
 def san_matches_host(name: str, host: str) -> bool:
     """Return whether a subject alternative name is valid for a host name or address.
 
-    >>> san_matches_host("*.example.com", "a.Example.com"), san_matches_host("*.example.com", "a.b.example.com"), san_matches_host("fd00::1", "fd00:0::1")
-    (True, False, True)
+    >>> san_matches_host("*.example.com", "a.Example.com")
+    True
+    >>> san_matches_host("*.example.com", "a.b.example.com")
+    False
+    >>> san_matches_host("fd00::1", "fd00:0::1")
+    True
     """
     try:
         return str(ipaddress.ip_address(host)) == name

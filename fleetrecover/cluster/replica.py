@@ -1,8 +1,8 @@
 """One copy of the cluster's data, and the comparison of two copies.
 
-A question about one copy is a property of `Replica`. "Does A have data that B lacks?" is `compare_replicas(a, b, by=...)`, where `by`
-names the evidence that the caller accepts. Across a reset or a restore, positions are comparable only up to the fork point:
-`lineage` supplies the replica to compare with there.
+A question about one copy is a property of `Replica`. "Does A have data that B lacks?" is
+`compare_replicas(a, b, by=...)`, where `by` names the evidence that the caller accepts. Across a reset or a restore,
+positions are comparable only up to the fork point: `lineage` supplies the replica to compare with there.
 """
 
 from __future__ import annotations
@@ -242,7 +242,8 @@ def compare_replicas(a: Replica, b: Replica, *, by: By, slack: int = 0) -> Compa
 
     >>> compare_replicas(Replica.from_position(index=9, revision=4), Replica.from_position(index=7), by=By.COMMIT)
     Comparison(order=<Order.AHEAD: 3>, revisions=0, entries=2, reason='')
-    >>> compare_replicas(Replica.from_position(index=7, revision=4), Replica.from_position(index=7), by=By.COMMIT | By.REVISION).order
+    >>> known, unknown = Replica.from_position(index=7, revision=4), Replica.from_position(index=7)
+    >>> compare_replicas(known, unknown, by=By.COMMIT | By.REVISION).order
     <Order.UNKNOWN: 5>
     """
     if _have_replicas_diverged(a, b, by):

@@ -190,7 +190,10 @@ def back_up_bootstrap_files(paths: RunPaths, data: str, server: str) -> Action:
 
 
 def restore_bootstrap_files(in_use_guard: Quiet, paths: RunPaths, data: str, server: str) -> Action:
-    """Undo `back_up_bootstrap_files`, if it was done. The files that the server has written since are kept in the run's directory."""
+    """Undo `back_up_bootstrap_files`, if it was done.
+
+    The files that the server has written since are kept in the run's directory.
+    """
     kept = quote(paths.path_of(KEPT))
     return Action.from_lines(
         "restore-server-files",

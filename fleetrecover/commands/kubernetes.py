@@ -165,7 +165,8 @@ def read_controller_manager_state() -> Probe[ControllerManager]:
 def pause_controllers(command: str, *, token: str = "", lock_dir: str = "") -> Action:
     """Stop the controller manager, and record that `command` ends the pause.
 
-    A timer on the host starts it again once the run with `token` has sent neither a renewal nor a heartbeat to its lock `lock_dir`.
+    A timer on the host starts it again once the run with `token` has sent neither a renewal nor a heartbeat to its lock
+    `lock_dir`.
     """
     timer = _controller_manager_script(f"run_timer {quote(token)} {quote(lock_dir)} {limits.PAUSE_SILENCE} </dev/null")
     script = _controller_manager_script(

@@ -30,7 +30,8 @@ def verify_tree_and_read_rows(
     """Walk a database on its host as `integrity.verify_page_tree` does, and return rows for `integrity.build_intact_tree`.
 
     The result is None if a rule is broken, a revision above `floor` is missing, or the host has no 64-bit perl. So this can only
-    pass a database: `integrity.verify_page_tree` judges every other one. tests/flows/test_salvage.py compares the two on random damage.
+    pass a database: `integrity.verify_page_tree` judges every other one. tests/flows/test_salvage.py compares the two
+    on random damage.
     """
     numbers = (meta.page_size, meta.root, meta.high_water, floor, MAX_DEPTH, MAX_NODE, bounds.ANSWER - bounds.MIB)
     keys = "".join(f"{key.hex()}\n" for key in sorted(wanted))

@@ -2,8 +2,8 @@
 
 Data and WAL may be on different filesystems, so a backup takes two renames and can be interrupted between them. A fixed
 order leaves only one such state: the WAL moves out before `member`, and back in after it. So `member` is in place and
-its WAL is in a part without a `member`, and `move_separated_wal_back` moves it back. etcd must not start before that, because it would
-create a new WAL beside the old database.
+its WAL is in a part without a `member`, and `move_separated_wal_back` moves it back. etcd must not start before that,
+because it would create a new WAL beside the old database.
 
 The functions return no lines if etcd has no separate WAL directory.
 """

@@ -1,8 +1,8 @@
 """`ContainerSpec` ↔ the words of a `docker run`, its text for a terminal, and its JSON.
 
 Every option is written `--long=value`, one per word, in a fixed order, and only if it is set, so equal
-specs give equal commands, and `parse_docker_run_argv(build_docker_run_argv(spec))` is the spec again. `parse_docker_run_argv` reads every spelling that the
-client reads: `-e K=V`, `-eK=V`, `--env K=V`, `--env=K=V`, `-dit`.
+specs give equal commands, and `parse_docker_run_argv(build_docker_run_argv(spec))` is the spec again.
+`parse_docker_run_argv` reads every spelling that the client reads: `-e K=V`, `-eK=V`, `--env K=V`, `--env=K=V`, `-dit`.
 
 Two things a spec can hold do not fit on a command line, or would be visible there to every user of the node:
 - the environment: `env_file="/dev/fd/3"` leaves it out, and `env_file_lines` and `env_passed_by_name` supply it instead;

@@ -5,8 +5,8 @@
 - `derive_joining_container`: the start of a member that `member add` has announced.
 - `replace_member_identity`: another member's container, derived from this one.
 
-The rule that must never be broken is checked in `require_isolated_if_forced` and `refuse_force_new_cluster`: the force flag is never on a
-container that has a network or a restart policy.
+The rule that must never be broken is checked in `require_isolated_if_forced` and `refuse_force_new_cluster`: the force
+flag is never on a container that has a network or a restart policy.
 """
 
 from __future__ import annotations

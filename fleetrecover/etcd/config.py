@@ -6,8 +6,8 @@ Sources: etcd `etcdmain/config.go` (3.2 to 3.6), Go's `flag` package, etcd `pkg/
   newer refuse to start, so a change never leaves both;
 - `--config-file` (or `ETCD_CONFIG_FILE`) makes etcd ignore every other flag and variable: `config_file.py` reads it.
 
-`EtcdConfig.from_spec` is for a command that is going to be changed, and refuses what it cannot take apart; `EtcdConfig.parse_for_reading` is for
-knowing what runs, and sees through wrappers and files.
+`EtcdConfig.from_spec` is for a command that is going to be changed, and refuses what it cannot take apart;
+`EtcdConfig.parse_for_reading` is for knowing what runs, and sees through wrappers and files.
 """
 
 from __future__ import annotations

@@ -145,7 +145,7 @@ def find_fatal_error(log: str, *, restarted: bool = False) -> str:
 
 
 def is_fatal_only_in_wrapper(log: str, *, restarted: bool = False) -> bool:
-    """Return whether the error from `find_fatal_error` is only that of k3s, RKE2 or Rancher, and etcd itself has reported none."""
+    """Return whether `find_fatal_error` has only the error of k3s, RKE2 or Rancher, and etcd has reported none."""
     fatal = _find_fatal_records(log, restarted=restarted)
     return bool(fatal) and all(_WRAPPER_FATAL.search(record.text) for record in fatal)
 

@@ -30,7 +30,7 @@ AUTHORITY = {
 CRON = "/etc/cron.d/etcd"
 MANAGER = "@reboot root /usr/bin/docker start etcd\n"
 LATER = 200
-"""Keys that are written after the copy of `roll_back_data` was taken."""
+"""Keys that are written after the copy for `stale` was taken."""
 
 
 def save_data_copy(lab: Lab, name: str) -> None:

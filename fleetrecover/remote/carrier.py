@@ -29,7 +29,9 @@ from fleetrecover.util.parsing import wrap_internal_error
 
 WIRE_LOG = "fleetrecover.remote.wire"
 """The logger of the SSH clients. Each server has a child of it."""
+
 _NOT_NOW = "Not allowed at this time"
+"""What sshd sends in place of its version to an address that it refuses for now."""
 
 C = TypeVar("C", bound="Carrier")
 _T = TypeVar("_T")

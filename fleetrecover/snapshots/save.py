@@ -58,6 +58,16 @@ from fleetrecover.util.signals import scratch_directory
 from fleetrecover.util.text import parse_version_numbers
 
 
+__all__ = [
+    "SavedSnapshot",
+    "choose_source_member",
+    "default_snapshot_name",
+    "save_snapshot",
+    "take_and_download_snapshot",
+    "upload_to_nodes",
+]
+
+
 @dataclass(frozen=True)
 class SavedSnapshot:
     """A saved snapshot. `placed` maps each node to "" if the file is at `path` there, or else to the reason why not."""
@@ -348,13 +358,3 @@ def upload_to_nodes(
             hint=_("`--fetch DIR` saves it on this machine"),
         )
     return placed
-
-
-__all__ = [
-    "SavedSnapshot",
-    "choose_source_member",
-    "default_snapshot_name",
-    "save_snapshot",
-    "take_and_download_snapshot",
-    "upload_to_nodes",
-]

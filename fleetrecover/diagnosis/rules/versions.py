@@ -6,9 +6,9 @@ in cluster"). 3.6.14 lists a removed member again, and removing it makes every e
 delete member from store"). It uses an old peer URL until `member update` sets it again. On 3.5.30 each member publishes
 itself at startup to all members that run 3.5.30, so two restarts of each fix all of this.
 
-The v2 store (see `etcd.log.Log.v2_data_blocks_start`). 3.6.14 exits if clients have keys in it ("illegal v2store content", "detected
-disallowed v2 WAL"); they stay until they are deleted. 3.7.1 panics on any v2 request after the last snapshot
-("unmarshal should never fail"). 3.5 publishes member names with such requests; the next snapshot removes them.
+The v2 store (see `etcd.log.Log.v2_data_blocks_start`). 3.6.14 exits if clients have keys in it ("illegal v2store
+content", "detected disallowed v2 WAL"); they stay until they are deleted. 3.7.1 panics on any v2 request after the last
+snapshot ("unmarshal should never fail"). 3.5 publishes member names with such requests; the next snapshot removes them.
 
 Images and flags. A minor version reads its own data and that of the previous one. 3.6 has no `--enable-v2` and no
 `--proxy`, and 3.7 no `--experimental-` flags; etcd exits on an unknown flag and only warns of an unknown variable.
