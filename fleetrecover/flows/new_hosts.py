@@ -43,13 +43,13 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import (
     RkeEtcd,
     build_rke_etcd_container,
+    passwords_of_definition,
     runtime_name_of,
     runtime_of,
     uses_systemd_unit,
     with_flags,
     with_image,
 )
-from fleetrecover.runtime.registry import passwords_of_definition
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.prerequisites import Bundle, find_certificate_donors, probe_instance_prerequisites

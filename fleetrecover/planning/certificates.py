@@ -10,7 +10,7 @@ from fleetrecover.facts import Definition, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.ownership import SUBORDINATE, choose_data_owner
-from fleetrecover.runtime.registry import runs_as_non_root
+from fleetrecover.runtime import runs_as_non_root
 
 _AFTER_THE_FENCE = (s.KeepData, s.KeepElsewhere, s.Quarantine, s.BootSeed, s.BumpSeed, s.AdoptRestored, s.AddMember)
 _STARTS = (s.StartOriginal, s.StartRebuilt, s.StartNew, s.Join, s.AwaitQuorum)

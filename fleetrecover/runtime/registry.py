@@ -9,7 +9,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from fleetrecover.commands import pods
-from fleetrecover.docker.passwords import find_container_passwords, find_script_passwords as find_script_passwords
+from fleetrecover.docker.passwords import find_container_passwords
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import Container, Definition, NodeFacts
 from fleetrecover.language import N_, _

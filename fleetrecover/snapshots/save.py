@@ -57,7 +57,6 @@ from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.signals import scratch_directory
 from fleetrecover.util.text import parse_version_numbers
 
-
 __all__ = [
     "SavedSnapshot",
     "choose_source_member",

@@ -12,8 +12,7 @@ from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.shell import quote
 from fleetrecover.facts import Definition
 from fleetrecover.language import _, ngettext
-from fleetrecover.runtime import Runtime
-from fleetrecover.runtime.registry import with_grace
+from fleetrecover.runtime import Runtime, with_grace
 from fleetrecover.steps.base import (
     ActionStep,
     Explained,

@@ -9,8 +9,7 @@ from fleetrecover import limits
 from fleetrecover.commands import units
 from fleetrecover.commands.base import Action
 from fleetrecover.language import _
-from fleetrecover.runtime import Runtime
-from fleetrecover.runtime.registry import with_grace
+from fleetrecover.runtime import Runtime, with_grace
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
 from fleetrecover.steps.containers import FenceTarget
 

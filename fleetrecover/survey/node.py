@@ -28,10 +28,9 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, runtime_of
+from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, passwords_of_definition, runtime_of
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of
-from fleetrecover.runtime.registry import passwords_of_definition
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_wal_and_database
 from fleetrecover.survey.prerequisites import (
     instance_certificate_files,

@@ -18,8 +18,7 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
-from fleetrecover.runtime import KINDS, runtime_name_of, runtime_of, uses_systemd_unit
-from fleetrecover.runtime.registry import list_all_etcd_containers
+from fleetrecover.runtime import KINDS, list_all_etcd_containers, runtime_name_of, runtime_of, uses_systemd_unit
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader, ReadCache
 

@@ -212,7 +212,7 @@ class TargetResolver:
         )
         command = found.first_value("proxycommand") if jump is None else None
         if command:
-            from fleetrecover.runtime.registry import find_script_passwords  # noqa: PLC0415 - rarely needed
+            from fleetrecover.runtime import find_script_passwords  # noqa: PLC0415 - rarely needed
 
             register_secrets(
                 *find_script_passwords(tokens.expand_proxy_command(command))
