@@ -620,7 +620,9 @@ class _Link:
         try:
             return self._gateway.ensure_connected()
         except RemoteError as error:
-            raise type(error)(self.target.label, _("its {gateway_error}", gateway_error=error.message), hint=error.hint) from error
+            raise type(error)(
+                self.target.label, _("its {gateway_error}", gateway_error=error.message), hint=error.hint
+            ) from error
 
     def _build_paramiko_transport(self, sock: Any, **options: Any) -> paramiko.Transport:
         """Make Paramiko's transport: ask for the kind of key that we know, use a fast cipher, never re-key.

@@ -561,7 +561,9 @@ class _Master:
         try:
             self._gateway.ensure_connected()
         except RemoteError as error:
-            raise type(error)(self.target.label, _("its {gateway_error}", gateway_error=error.message), hint=error.hint) from error
+            raise type(error)(
+                self.target.label, _("its {gateway_error}", gateway_error=error.message), hint=error.hint
+            ) from error
         return self._gateway.build_forward_command(self.target).replace("%", "%%")
 
     def build_forward_command(self, target: Target) -> str:
