@@ -1,7 +1,7 @@
 """Keep the names of earlier releases working, without a trace in the present modules.
 
 Importing this module adds an import hook. Once one of our modules has run, the hook gives it what the tables in `_legacy/` list
-for it: old names of functions, methods and attributes, and old keywords. It also serves the released modules that no longer exist.
+for it: old names of functions, methods and attributes, and old keywords. It also serves the modules that are gone.
 
 Type checkers do not see old names, and patching an old name has no effect. Our own code never uses them.
 """

@@ -4,7 +4,7 @@ import ast
 import graphlib
 import re
 import tomllib
-from collections import defaultdict
+from collections import Counter, defaultdict
 from functools import cache
 from importlib import metadata
 from pathlib import Path, PurePath
@@ -95,6 +95,15 @@ def test_every_package_has_a_layer_and_few_modules_are_loose():
     }
 
 
+def test_no_module_hides_behind_an_underscore_and_the_main_folders_stay_small():
+    """A shared function goes into the module of its concept."""
+    assert [path.name for path in PACKAGE.rglob("_[a-z]*.py")] == ["_compat.py"]
+    folders = Counter(
+        path.parent for name in ("flows", "planning", "cluster") for path in (PACKAGE / name).rglob("*.py")
+    )
+    assert {folder: count for folder, count in folders.items() if count > 25} == {}
+
+
 def test_no_import_runs_upward():
     upward = [
         f"{module} imports {other}"
@@ -117,7 +126,7 @@ def test_only_remote_imports_fabric_paramiko_and_tenacity():
 
 
 def private_names_used(tree):
-    """Yield each name with an underscore that code takes from another of our modules. A module's own name may have one."""
+    """Yield each name with an underscore that code takes from another of our modules."""
     imports = [node for node in ast.walk(tree) if isinstance(node, ast.ImportFrom) and "fleetrecover" in node.module]
     taken = {alias.asname or alias.name: f"{node.module}.{alias.name}" for node in imports for alias in node.names}
     attributes = (node for node in ast.walk(tree) if isinstance(node, ast.Attribute))
@@ -138,7 +147,7 @@ def test_a_name_with_an_underscore_stays_in_its_file():
     [
         ("from fleetrecover.etcd.bbolt import _page", True),
         ("from fleetrecover.etcd import bbolt; bbolt._page", True),
-        ("from fleetrecover.etcd import _pages; _pages.Page", False),
+        ("from fleetrecover.etcd import pages; pages.Page", False),
         ("from fleetrecover.language import _", False),
     ],
 )
@@ -410,7 +419,7 @@ def test_no_exception_is_swallowed():
 # --- the runtime interface ---
 
 RUNTIME_LAYERS = ("docker", "systemd", "runtime", "commands")
-INTERFACE = {f"fleetrecover.runtime.{name}" for name in ("manual", "identity", "one_cluster", "_definitions", "_grace")}
+INTERFACE = {f"fleetrecover.runtime.{name}" for name in ("manual", "identity", "one_cluster")}
 """The modules that work through the interface, or for every runtime."""
 
 
@@ -430,11 +439,11 @@ MAY_NAME_DOCKER = {
     "etcd": "`docker-init`, one of the programs that start another",
     "lab": "its hosts run a real Docker",
     "records.redact": "words that identify nobody",
-    "util._secrets": "words that are not masked, even as a password",
+    "util.secrets": "words that are not masked, even as a password",
     "cli.subcommands": "help texts, which are written before an inventory is read",
     "cli.params": "the same",
     "tasks": "the same",
-    "_compat": "old module names",
+    "_legacy": "old module names",
 }
 
 

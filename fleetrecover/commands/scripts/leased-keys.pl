@@ -1,4 +1,4 @@
-# Prints the leased keys of a bbolt file by the rules of etcd/_leases.py: each in hex with its TTL, then "end".
+# Prints the leased keys of a bbolt file by the rules of etcd/leases.py: each in hex with its TTL, then "end".
 use strict;
 my ($path, $size, $max_depth, $max_node) = @ARGV;
 my (%buckets, %ttls, %leased, %seen);
