@@ -22,7 +22,7 @@ ROOT = Path(__file__).parents[1]
 # nothing that keeps a terminal or the environment in mind: that is loaded in each process
 LOADED = (
     *("cli.root", "remote.connection", "remote.openssh", "inventory.loader", "inventory.from_node", "report.console"),
-    *("flows.recover", "flows.restore", "flows.undo", "flows.check", "flows.offline"),
+    *("flows.recovery.flow", "flows.restore.flow", "flows.undo.flow", "flows.check", "flows.offline"),
 )
 
 

@@ -15,9 +15,9 @@ SLOW = {"fabric", "paramiko", "invoke", "tenacity", "cryptography", "crc32c", "y
 """What only a command that reaches a node, or looks into a certificate, needs."""
 COUNT = """
 import contextlib, io, json, sys
-from fleetrecover.cli.root import run
+from fleetrecover.cli.root import run_command_line
 with contextlib.redirect_stdout(io.StringIO()) as out:
-    code = run(sys.argv[1:])
+    code = run_command_line(sys.argv[1:])
 print(json.dumps([code, out.getvalue(), sorted(sys.modules)]))
 """
 

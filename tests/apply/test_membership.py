@@ -132,7 +132,7 @@ def test_a_member_that_never_responds_fails_with_its_last_log_lines(bench: Bench
     bench.cluster.told["etcd1"] = "C | etcdmain: open /ca.pem: no such file"
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "", "own1")
     with pytest.raises(WaitTimeout, match=r"container etcd is exited; last log output: C \| etcdmain: open /ca.pem"):
-        bench.applier.do(START)
+        bench.applier.call_step_handler(START)
     assert limits.CRASHED <= bench.now <= limits.CRASHED + 1
     assert bench.applier.moments == {}
 
@@ -330,7 +330,7 @@ def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
 def test_a_learner_that_never_catches_up_fails_the_promotion(bench: Bench) -> None:
     bench.cluster.lagging = 10**6
     with pytest.raises(FleetRecoverError, match="in sync with leader"):
-        bench.applier.do(PROMOTE)
+        bench.applier.call_step_handler(PROMOTE)
     assert bench.now >= limits.PROMOTE.total - 1
 
 

@@ -119,7 +119,7 @@ class World:
         applier = recovery_driver(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
         try:
             for step in steps:
-                applier.do(step)
+                applier.call_step_handler(step)
         finally:
             journal.close()
         return carrier.names

@@ -124,7 +124,7 @@ def test_a_bad_ssh_configuration_is_exit_3_with_file_and_line(
 def test_paramiko_is_not_imported(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("FLEETRECOVER_INVENTORY", str(tmp_path / "hosts.toml"))
     code = (
-        "import sys\nfrom fleetrecover.cli.root import run\nassert run(['hosts', '--json']) == 0\n"
+        "import sys\nfrom fleetrecover.cli.root import run_command_line\nassert run_command_line(['hosts', '--json']) == 0\n"
         "assert not {'paramiko', 'fabric', 'tenacity'} & set(sys.modules), sorted(sys.modules)"
     )
     root = Path(__file__).parents[2]

@@ -22,7 +22,7 @@ DRIVER = """
 import signal, sys, threading, time
 signal.signal(signal.SIGINT, signal.default_int_handler)  # whoever runs the tests may ignore it
 from fleetrecover.cli import context, root
-from fleetrecover.flows import observe, recover
+from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.survey import collect
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.steps import AwaitQuorum, Promote
@@ -49,7 +49,7 @@ def interrupted(
 ) -> tuple[int, str]:
     """Run a command line with parts of the program replaced by `body`; press Ctrl-C when `marker` is on stderr."""
     (tmp_path / "hosts.toml").write_text(INVENTORY)
-    script = DRIVER + textwrap.dedent(body) + f"\nsys.exit(root.run({list(words)!r}))\n"
+    script = DRIVER + textwrap.dedent(body) + f"\nsys.exit(root.run_command_line({list(words)!r}))\n"
     environment = os.environ | {"PYTHONPATH": str(ROOT), "FLEETRECOVER_STATE": str(tmp_path / "state")}
     process = subprocess.Popen(
         [sys.executable, "-c", script],
@@ -73,10 +73,10 @@ def interrupted(
 @pytest.mark.long
 def test_ctrl_c_during_a_step_names_the_step_and_the_next_command(tmp_path: Path) -> None:
     body = """
-    def run(means, wish, agreed=None):
-        means.events.step_begins(STEP)
+    def run(env, options, agreed=None):
+        env.events.step_begins(STEP)
         stay()
-    recover.recover = run
+    flow.recover = run
     """
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
@@ -88,15 +88,15 @@ def test_ctrl_c_during_a_step_names_the_step_and_the_next_command(tmp_path: Path
 @pytest.mark.long
 def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
     body = """
-    def run(means, wish, agreed=None):
+    def run(env, options, agreed=None):
         other = Promote("etcd2", RunPaths("/keep", "r1"), "/data", "etcd1", ())
-        worker = threading.Thread(target=lambda: (means.events.step_begins(other), time.sleep(600)), daemon=True)
-        means.events.step_begins(STEP)
+        worker = threading.Thread(target=lambda: (env.events.step_begins(other), time.sleep(600)), daemon=True)
+        env.events.step_begins(STEP)
         worker.start()
         while len(context.settings.waits.steps()) < 2:
             time.sleep(0.01)
         stay()
-    recover.recover = run
+    flow.recover = run
     """
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
@@ -111,14 +111,14 @@ def test_ctrl_c_reports_the_unlocking_before_the_final_message(tmp_path: Path) -
     """The nodes' holds are released before the last word; a step that ends meanwhile was still in the middle."""
     body = """
     from fleetrecover.records.results import StepResult
-    def run(means, wish, agreed=None):
-        means.events.step_begins(STEP)
+    def run(env, options, agreed=None):
+        env.events.step_begins(STEP)
         try:
             stay()
         finally:
-            means.events.step_ends(STEP, StepResult("AwaitQuorum", "etcd1", 1.0))
+            env.events.step_ends(STEP, StepResult("AwaitQuorum", "etcd1", 1.0))
             print("RELEASED", file=sys.stderr, flush=True)
-    recover.recover = run
+    flow.recover = run
     """
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
@@ -127,7 +127,7 @@ def test_ctrl_c_reports_the_unlocking_before_the_final_message(tmp_path: Path) -
 
 @pytest.mark.long
 def test_ctrl_c_at_the_prompt_reports_no_change_on_a_new_line(tmp_path: Path, terminal: int) -> None:
-    body = "recover.recover = lambda *_, **__: context.ask('prod', None)"
+    body = "flow.recover = lambda *_, **__: context.ask('prod', None)"
     code, said = interrupted(tmp_path, body, "recover", marker="to continue: ", stdin=terminal)
     assert code == 130
     assert said.endswith("to continue: \nfleetrecover: interrupted; nothing was changed\n")

@@ -133,12 +133,12 @@ class Patroni:
 
     def primaries(self):
         """Return the running hosts that commit a row."""
-        return [host.name for host in self.lab.hosts if host.running and self.commit(host.name)]
+        return [host.name for host in self.lab.hosts if host.is_running and self.commit(host.name)]
 
     def rows(self, name):
         found = self.sql(name, "select n from orders")
         return None if found is None else set(map(int, found))
 
     def logs(self):
-        running = [host.name for host in self.lab.hosts if host.running]
+        running = [host.name for host in self.lab.hosts if host.is_running]
         return "\n".join(f"{name}:\n{self.lab.shell(name, 'journalctl -o cat -n 60 -u patroni')}" for name in running)

@@ -52,7 +52,7 @@ def test_a_custom_cluster_gets_its_certificates_from_its_own_database(fleet, nod
     assert "lacks the certificates" in said and f"/registry/{kind}/kube-system/{NAME}" in said, said
     ran = tool.run("recover", *image, "--yes", lab.name)
     assert ran.code == 0, words(ran)
-    assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
+    assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
     assert lab.shell("etcd1", f"stat -c %a:%u {SSL}/kube-etcd-*-key.pem").split() == ["600:0"]
     assert "PRIVATE KEY" not in "".join(path.read_text() for path in tool.state.rglob("*.jsonl"))
 

@@ -41,7 +41,7 @@ def with_a_past(lab):
 def assert_served(lab, keys, client=None):
     client = client or lab.client()
     for host in lab.hosts:
-        assert client.verify(keys, host.name).whole
+        assert client.verify(keys, host.name).is_intact
         client.put("/after", host.name, host.name)
 
 

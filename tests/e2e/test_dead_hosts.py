@@ -70,7 +70,7 @@ def test_a_run_whose_survivor_reboots_waits_for_it_and_finishes(fleet, tmp_path)
     lab.power_on("etcd1")
     _, err = running.communicate(timeout=600)
     assert running.returncode == 0, err
-    assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
+    assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
 
 
 _BEHIND_A_PROXY = """docker update --restart=no etcd; docker kill etcd; kill $(cat /run/sshd.pid); sleep 1
@@ -85,7 +85,7 @@ def test_an_address_that_only_a_proxy_answers_for_can_be_declared_dead(fleet):
     try:
         lab.shell("etcd2", _BEHIND_A_PROXY.format(workstation=lab.state.gateway))
         assert tool.recover(lab.name, "--dead", "etcd2").code == 10
-        assert lab.client().verify(written, "etcd1").whole
+        assert lab.client().verify(written, "etcd1").is_intact
     finally:
         lab.power_off("etcd2")
 

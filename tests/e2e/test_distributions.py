@@ -260,7 +260,7 @@ def test_a_hung_etcd_of_rke2_is_ended_by_the_printed_command(newcomer) -> None:
     lab.shell("etcd1", "pkill -STOP -x etcd; systemctl restart --no-block rke2-server")
     operator.type(operator.begin().commands[-1])
     assert operator.type("fleetrecover recover").code == 0
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 @pytest.mark.slow

@@ -121,7 +121,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     password = secrets.token_hex(12)
     only_passwords(lab, password)
     written = lab.client().fill("/before/", 100)
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
     [line] = re.findall(r"`(fleetrecover recover --from \S+)`", (ROOT / "README.md").read_text())
     workstation.dead = "node2, node3"
@@ -130,7 +130,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
         lab.power_off("etcd2", "etcd3")
         done = workstation.type(line.replace("10.0.0.11", lab.hosts[0].address))
     assert (done.code, done.asked) == (10, (HOST_KEYS, LOGIN, LOGIN, DEAD, CONFIRM))
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     assert "fleetrecover recover --dead node3" in commands_in(done.text)
     lines = done.screen[next(at for at, line in enumerate(done.screen) if line.startswith("Found ")) - 1 :]
     assert len(lines) <= 40, "without the prompts for the host key and the password"
@@ -199,7 +199,7 @@ def test_with_a_password_and_one_typo_the_printed_commands_bring_every_key_back_
     reboot(lab)
     assert lab.etcdctl("etcd1", "member", "list").stdout.count("started") == 3
     for host in lab.hosts:
-        assert lab.client().verify(written, host.name, serializable=True).whole
+        assert lab.client().verify(written, host.name, serializable=True).is_intact
 
 
 @pytest.mark.slow
@@ -239,7 +239,7 @@ def test_advised_commands_keep_a_typed_inventory_beside_that_of_another_cluster(
     cluster = tomllib.loads((workstation.home / "my prod.toml").read_text())["cluster"]
     other = f'cluster = "{cluster}"\n[[hosts]]\nname = "other"\naddress = "127.0.0.1"\nport = 1\n'
     (workstation.home / "hosts.toml").write_text(other)
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker kill etcd")
         lab.wipe(name)
@@ -253,4 +253,4 @@ def test_advised_commands_keep_a_typed_inventory_beside_that_of_another_cluster(
     assert recovered.code == 0, recovered.text
     assert follow(recovered, "fleetrecover report").code == 0
     assert follow(recovered, "fleetrecover clean").code == 0
-    assert lab.client().verify(written, "etcd3").whole
+    assert lab.client().verify(written, "etcd3").is_intact

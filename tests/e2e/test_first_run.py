@@ -17,7 +17,7 @@ def test_a_stopped_member_that_panics_at_its_start_is_replaced_by_the_same_run(f
     lab.shell(name, f"docker stop etcd; cp -a {DATA}/member /opt/rke/; docker start etcd")
     lab.wait_healthy()
     written = lab.client().fill("/before/", 100)
-    assert lab.client().verify(written, name).whole
+    assert lab.client().verify(written, name).is_intact
     lab.shell(name, f"docker stop etcd; rm -r {DATA}/member; mv /opt/rke/member {DATA}/")
     ran = tool.run("recover", "--yes", lab.name)
     assert ran.code == 0, ran.err

@@ -110,7 +110,7 @@ def test_a_stopped_server_with_its_own_data_directory_is_found_and_started(newco
     lab.power_on("etcd1")
     operator.follow(operator.begin())
     assert written(operator)["etcd"]["unit"] == UNITS[program]
-    assert lab.client().verify(keys, "etcd1").whole
+    assert lab.client().verify(keys, "etcd1").is_intact
 
 
 @pytest.mark.slow

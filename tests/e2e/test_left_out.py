@@ -45,7 +45,7 @@ def assert_serves_without(lab, ran, written, absent, why):
         if host.name in absent:
             assert lab.shell(host.name, "pgrep -x etcd || true") == ""
         else:
-            assert lab.client().verify(written, host.name).whole
+            assert lab.client().verify(written, host.name).is_intact
 
 
 @METHODS

@@ -25,7 +25,7 @@ def cluster(fleet):
     """Three members, of which etcd1 is stopped and lacks 20 keys. A power cut at the end clears the hosts' firewalls."""
     lab, tool = fleet(3)
     written = lab.client().fill("/before/", 20)
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     lab.shell("etcd1", "docker stop -t 2 etcd")
     lab.wait_healthy(OTHERS)
     written |= lab.client().fill("/later/", 20, host="etcd2")
@@ -77,7 +77,7 @@ def test_a_host_that_only_a_node_reaches_is_alive_and_the_printed_jump_host_work
     setting = re.search(r'gateway = "\S+"', ran.err)[0]
     text = re.sub(r'(name = "etcd[23]")', rf"\1\n{setting}", lab.inventory.read_text())
     assert edited(tool, tmp_path, text).recover(lab.name).code == 0
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 def test_from_records_its_host_as_the_jump_host_of_those_that_only_it_reaches(newcomer):
@@ -112,7 +112,7 @@ def test_a_member_outside_the_inventory_whose_etcd_answers_is_alive_and_the_prin
 
     entries = "\n".join(re.findall(r'(?m)^ *(\[\[hosts]]|\w+ = ".*")$', blocked.err))
     assert edited(tool, tmp_path, f"{only_etcd1(lab)}\n{entries}\n").recover(lab.name).code == 0
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 def test_a_member_outside_the_inventory_can_be_declared_dead_if_another_cluster_has_its_address(cluster, tmp_path):

@@ -27,7 +27,7 @@ def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_add
     lab.shell("etcd3", "userdel etcd; rm -r /var/lib/etcd")
     first = tool.recover(lab.name).document
     assert first["missing"] == ["etcd3"] and "the user etcd of" in first["left_out"]["etcd3"]
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
     type_lines(finding(tool, "user-missing")["advice"])
     tool.recover(lab.name)
     assert_whole(lab, tool, written)
@@ -87,7 +87,7 @@ def test_members_that_listen_on_another_address_of_their_hosts_are_recovered_the
         run_etcd(lab, host.name, former, listens=former(host.address))
     assert "but the member list has" in finding(tool, "wrong-host")["message"]
     assert tool.recover(lab.name).code == 0
-    assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
+    assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
 
 
 def test_a_log_that_cannot_be_read_is_unknown(newcomer, tmp_path):

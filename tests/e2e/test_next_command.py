@@ -43,7 +43,7 @@ def test_a_side_is_given_up_only_while_it_has_no_write(fleet):
     written = lab.client().fill("/before/", 50)
 
     def begin_anew():
-        assert all(lab.client().verify(written, host.name).whole for host in lab.hosts)
+        assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
         for host in lab.hosts:
             lab.shell(host.name, "docker stop -t 3 etcd")
         for name in OTHERS:

@@ -115,7 +115,7 @@ def test_a_program_that_is_no_etcd_on_a_dead_members_client_port_does_not_block(
     [line] = commands_in(tool.run("recover", "--yes", lab.name).err)
     ran = tool.run(*shlex.split(line)[1:], "--yes", lab.name)
     assert ran.code == 0, ran.err
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 @pytest.mark.slow
@@ -137,4 +137,4 @@ def test_a_peer_port_that_cannot_be_identified_blocks_until_the_printed_rule_hid
     assert (refused.code, "whose etcd answers" in refused.err) == (20, False), refused.err
     type_lines(refused.err)
     assert tool.recover(lab.name, "--dead", "etcd-node2").code == 0
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact

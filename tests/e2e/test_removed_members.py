@@ -37,7 +37,7 @@ def test_removed_members_are_only_the_best_available_and_their_revision_is_raise
     second = tool.recover(lab.name, "--dead", "etcd1").document
     assert second["survivor"]["proof"] == "best-available"
     assert second["revision_after"] > first["revision_after"] + 50
-    assert lab.client().verify(written, "etcd2").whole
+    assert lab.client().verify(written, "etcd2").is_intact
 
     for name in REMOVED:
         lab.shell(name, "docker stop etcd")

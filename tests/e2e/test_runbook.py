@@ -60,7 +60,7 @@ def test_with_dead_hosts_the_hint_repeats_the_task_and_the_block_runs_with_its_o
     code, said = type_in(lab, tool, tmp_path, block_for(dead))
     assert code == 10 and f"Recovered: {3 - len(dead)} of 3 members healthy" in said, said
     assert "To let Rancher or RKE rebuild" in said
-    assert lab.client().verify(acknowledged, "etcd1").whole
+    assert lab.client().verify(acknowledged, "etcd1").is_intact
 
 
 def test_hosts_without_a_container_are_matched_although_ssh_uses_another_address(fleet, tmp_path):
@@ -99,6 +99,6 @@ def test_on_a_terminal_the_block_runs_as_printed_asks_twice_and_keeps_a_fabfile(
     assert f"Recovered: {3 - len(dead)} of 3 members healthy" in done.text
     assert done.text.count("takes no writes from now") == (len(dead) < 2)
     assert (tmp_path / "fabfile.py").read_text() == own
-    assert lab.client().verify(acknowledged, "etcd1").whole
+    assert lab.client().verify(acknowledged, "etcd1").is_intact
     if not dead:
         assert_whole(lab, tool, acknowledged)

@@ -180,7 +180,7 @@ def test_under_the_alarm_a_survivor_that_contradicts_its_own_wal_fails_the_final
     killed(lab, Point("RemoveMember", "etcd2", "member-remove"), "recover", "--survivor", "etcd2")
     done = tool.run("recover", "--survivor", "etcd2", "--yes", lab.name, "--json")
     assert done.code == 22 and "etcd2 lacks revision" in done.document["error"], done.err
-    assert lab.client().verify(acknowledged, "etcd1").whole
+    assert lab.client().verify(acknowledged, "etcd1").is_intact
 
 
 @pytest.mark.slow

@@ -41,7 +41,7 @@ def first_command(operator, *more):
 def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer):
     lab, operator = newcomer(3, runtime="systemd")
     operator, keys = operator.with_sudo_password(), with_a_past(lab)
-    assert all(lab.client().verify(keys, host.name).whole for host in lab.hosts)
+    assert all(lab.client().verify(keys, host.name).is_intact for host in lab.hosts)
     lab.power_off("etcd1", "etcd2")
     hosts = "".join(f"{host.name} ansible_host={host.address}\n" for host in lab.hosts)
     (operator.home / "inventory").write_text(f"[etcd_cluster]\n{hosts}[all:vars]\nansible_user={ACCOUNT}\n")
@@ -51,7 +51,7 @@ def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer)
     assert operator.type(f"{line} --group etcd_cluster").code == 10
     written = tomllib.loads((operator.home / "hosts.toml").read_text())
     assert (written["ssh"]["sudo"], written["etcd"]["runtime"]) == (True, "systemd")
-    assert lab.client().verify(keys, "etcd3").whole
+    assert lab.client().verify(keys, "etcd3").is_intact
 
 
 def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(newcomer):

@@ -26,8 +26,8 @@ def test_the_short_stop_loses_no_write_that_the_survivor_had(fleet, etcd, outage
         tool.recover(lab.name, "--dead", ",".join(lost), "--method", "reset" if outage % 4 < 2 else "reseed")
     killed = lab.shell(survivor, "docker events --since 10m --until 0s --filter event=kill")
     assert "signal=9" in killed or not lab.version.startswith("3.2"), "etcd 3.2 waits for the watch"
-    assert len(had) > 200 and client.verify(had, survivor).whole
-    assert not leader_survives or client.verify(acknowledged, survivor).whole
+    assert len(had) > 200 and client.verify(had, survivor).is_intact
+    assert not leader_survives or client.verify(acknowledged, survivor).is_intact
 
 
 def test_a_former_leader_under_systemd_is_killed_before_the_units_timeout(fleet):
@@ -39,7 +39,7 @@ def test_a_former_leader_under_systemd_is_killed_before_the_units_timeout(fleet)
         assert tool.recover(lab.name, "--dead", "etcd2,etcd3").code == 10
     journal = lab.shell("etcd1", "journalctl --unit etcd --output cat")
     assert "status=9/KILL" in journal and "timed out. Killing" not in journal
-    assert lab.client().verify(written, "etcd1").whole
+    assert lab.client().verify(written, "etcd1").is_intact
 
 
 @pytest.mark.parametrize("runtime", ["docker", "systemd"])

@@ -59,7 +59,7 @@ def test_another_voter_adds_the_member_that_the_first_refuses(fleet: Fleet, tmp_
                 add = s.AddMember(
                     node.name, run_paths(node, "r1"), node.data.real, node.name, "new", (url,), learner=True
                 )
-                recovery_driver(survey, transport, held.token, journal, events).do(add)
+                recovery_driver(survey, transport, held.token, journal, events).call_step_handler(add)
     finally:
         lab.shell(asked.name, f"ip route del blackhole {unreached.address}")
     assert url in lab.etcdctl(leader, "member", "list").stdout

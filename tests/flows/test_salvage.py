@@ -128,7 +128,7 @@ class Hosts:
         """Return the directory that a reseed would read."""
         if node.pair is None:
             return self.members["n1"].parent
-        origin = self.paths(node.pair.base.host or "n1").at("original")
+        origin = self.paths(node.pair.base.host or "n1").path_of("original")
         assemble_database_and_wal(
             Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0)
         )

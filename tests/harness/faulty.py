@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import IO, Any, TypeVar
 
 from fleetrecover import limits, remote
-from fleetrecover.apply import driver, driver as lane, lease, membership
+from fleetrecover.apply import driver, lease, membership
 from fleetrecover.cli import root
 from fleetrecover.commands.base import LOST_HOLD
 from fleetrecover.errors import RemoteError
@@ -238,17 +238,17 @@ def wrap(fault: Fault) -> None:
         finally:
             _here.step = None
 
-    do_together = lane.run_batch
+    do_together = driver.run_batch
 
     def together(driver: Any, several: Sequence[Any]) -> list[StepResult]:
-        _here.several = {act.command.name: one for one in several for act in one.actions(driver.rt(one.node))}
+        _here.several = {act.command.name: one for one in several for act in one.actions(driver.runtime_for(one.node))}
         try:
             return do_together(driver, several)
         finally:
             _here.several = {}
 
     _put(driver.Driver, "run_step", step)
-    _put(lane, "run_batch", together)
+    _put(driver, "run_batch", together)
     if fault.elsewhere:
         _put(lease, "read_local_host_and_boot_id", lambda: "another-bastion 0")
     if fault.kind not in ("kill", "none") and fault.mend_after is None:

@@ -281,7 +281,7 @@ class TestCommandLine:
         path = healthy.directory.with_name(f".{healthy.name}.lock")
         script = (
             "import sys\nfrom pathlib import Path\nfrom fleetrecover.lab import lock\n"
-            "with lock.held(Path(sys.argv[1])):\n    print('held', flush=True)\n    sys.stdin.read()\n"
+            "with lock.hold_lock(Path(sys.argv[1])):\n    print('held', flush=True)\n    sys.stdin.read()\n"
         )
         with subprocess.Popen(
             [sys.executable, "-c", script, str(path)], stdin=subprocess.PIPE, stdout=subprocess.PIPE

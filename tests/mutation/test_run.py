@@ -55,10 +55,10 @@ def test_mutants_that_the_type_checker_rejects_do_not_survive() -> None:
 
 
 ONCE = """
-from fleetrecover.util.text import visible
+from fleetrecover.util.text import escape_control_chars
 ran = []
 def test_it():
-    ran.append(visible("a"))
+    ran.append(escape_control_chars("a"))
     assert len(ran) == 1
 """
 

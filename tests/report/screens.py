@@ -23,9 +23,9 @@ import sys, threading
 from fleetrecover import limits
 limits.REDRAW = 3600  # drawn when we say so, never by the clock
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.report.live import LiveView, shown
+from fleetrecover.report.live import LiveView, show_live_view
 from fleetrecover.report.waits import Waits
-from fleetrecover.steps import AwaitQuorum, Fence, FenceTarget, stage
+from fleetrecover.steps import AwaitQuorum, Fence, FenceTarget, build_stage
 PATHS = RunPaths("/keep", "r1")
 class Clock:
     now = 0.0

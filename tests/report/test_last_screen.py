@@ -52,7 +52,7 @@ def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
 def test_a_silent_host_that_was_not_declared_dead_leaves_its_checks_unknown():
     __, report = without("n2", "n3")
     screen = Screen(80)
-    print_verification(screen.out, report.judgement, verbose=False, dead=["n2"])
+    print_verification(screen.out, report.verification, verbose=False, dead=["n2"])
     assert "7 of 11 checks passed" in screen.file.getvalue()
 
 
@@ -140,5 +140,5 @@ def test_the_last_screen_says_that_the_api_server_is_ready_only_if_that_was_seen
     check = CheckResult(
         READY, True, "on n1, n2" if ready else "run `fleetrecover verify` in a minute", unknown=not ready
     )
-    text = shown(replace(report, judgement=replace(report.judgement, checks=(check,))))
+    text = shown(replace(report, judgement=replace(report.verification, checks=(check,))))
     assert ("Kubernetes: the API server is ready on n1, n2" in text) is ready

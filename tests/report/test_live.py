@@ -125,7 +125,7 @@ def test_of_many_hosts_those_that_are_waited_for_longest_are_shown() -> None:
 def test_an_unsuitable_terminal_gets_plain_lines(environment: dict[str, str], drawn: bool) -> None:
     told = seen(
         """
-with shown(waits, ["etcd1"]):
+with show_live_view(waits, ["etcd1"]):
     key = waits.begin("etcd1", "no answer yet", asked="running machine", limit=60.0)
     clock.now = 5.0
     waits.tick()
@@ -144,9 +144,9 @@ with shown(waits, ["etcd1"]):
 STORY = """
 import warnings
 from fleetrecover.report.terminal import SafeConsole
-err, out = SafeConsole.on(stderr=True), SafeConsole.on(stderr=False)
+err, out = SafeConsole.for_stream(stderr=True), SafeConsole.for_stream(stderr=False)
 err.print("asking 3 nodes")
-with shown(waits, ["etcd1", "etcd2", "etcd3"]):
+with show_live_view(waits, ["etcd1", "etcd2", "etcd3"]):
     for name in ("etcd1", "etcd2", "etcd3"):
         waits.begin(name, "", asked="machine", limit=60.0)
     look()
@@ -184,7 +184,7 @@ def test_the_live_view_pauses_during_a_prompt() -> None:
         """
 from fleetrecover.cli import context
 context.settings.waits = waits
-with shown(waits, ["etcd1"]):
+with show_live_view(waits, ["etcd1"]):
     waits.begin("etcd1", "", asked="machine", limit=60.0)
     look()
     print("the plan", file=sys.stderr)
@@ -216,10 +216,10 @@ def test_ctrl_c_clears_the_live_view() -> None:
         """
 import os, signal
 signal.signal(signal.SIGINT, signal.default_int_handler)
-from fleetrecover.cli.interrupt import listening
-with listening(waits) as heard:
+from fleetrecover.cli.interrupt import handle_ctrl_c
+with handle_ctrl_c(waits) as heard:
     try:
-        with shown(waits, ["etcd1", "etcd2"]):
+        with show_live_view(waits, ["etcd1", "etcd2"]):
             waits.begin("etcd1", "", step="wait for a leader", run="r1", limit=90.0)
             print("begun", file=sys.stderr)
             look()
@@ -248,10 +248,10 @@ from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
 from fleetrecover.report.terminal import SafeConsole
 fleet = Fleet("c", (Host("etcd1", "192.0.2.1"), Host("etcd2", "192.0.2.2")))
-events = ConsoleEvents(SafeConsole.on(stderr=True), fleet, verbose=True, waits=waits)
+events = ConsoleEvents(SafeConsole.for_stream(stderr=True), fleet, verbose=True, waits=waits)
 steps = [Fence(host.name, PATHS, "/d", (FenceTarget("c", "etcd", "x"),)) for host in fleet.hosts]
-with shown(waits, ["etcd1", "etcd2"]):
-    events.stage_begins(stage("fence", "Fence every node", [[step] for step in steps]))
+with show_live_view(waits, ["etcd1", "etcd2"]):
+    events.stage_begins(build_stage("fence", "Fence every node", [[step] for step in steps]))
     for step in steps:
         events.step_begins(step)
     events.step_ends(steps[0], StepResult("Fence", "etcd1", 2.5, "x"))

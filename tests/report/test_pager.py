@@ -7,11 +7,11 @@ import pytest
 from tests.report.screens import seen
 
 PROGRAM = """
-from fleetrecover.report.terminal import SafeConsole, paged
+from fleetrecover.report.terminal import SafeConsole, print_with_pager
 def show(out):
     for number in range({lines}):
         out.print(f"[bold]line {{number}}[/]")
-paged(SafeConsole.on(stderr=False), show)
+print_with_pager(SafeConsole.for_stream(stderr=False), show)
 print("after")
 """
 MARKED = "sed 's/line/paged/'"

@@ -13,10 +13,10 @@ pytestmark = pytest.mark.long
 
 PROGRAM = """
 import io
-from fleetrecover.cli.subcommands.snapshot import progress
+from fleetrecover.cli.subcommands.snapshot import report_transfer_progress
 from fleetrecover.cli import context as cli
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.report.live import shown
+from fleetrecover.report.live import show_live_view
 from fleetrecover.report.waits import PatientTransport
 class Carrier:
     def upload(self, host, command, source, told):
@@ -26,9 +26,9 @@ class Carrier:
     relay = None
 look = globals().get("look", lambda: None)
 cli.settings.waits = waits = globals().get("waits", cli.settings.waits)
-with shown(waits, ["etcd1", "etcd2"]):
+with show_live_view(waits, ["etcd1", "etcd2"]):
     carrier = PatientTransport(Carrier(), waits, 10)
-    told = lambda done: progress("to [etcd1]", done, 10_000_000)
+    told = lambda done: report_transfer_progress("to [etcd1]", done, 10_000_000)
     carrier.upload(Host("etcd1", "192.0.2.1"), Command("receive", ""), io.BytesIO(), told)
     look()
 print("between", flush=True)

@@ -25,11 +25,11 @@ PROJECT = Path(__file__).parents[2]
 SLEEP = "[time.sleep(0.1) for _ in range(600)]"
 """Not at one go: a signal that comes right before a sleep begins is heeded when that ends."""
 WAIT = f"print('ready', flush=True); {SLEEP}\n"
-MAIN = "with scratch() as d:\n    (d / 'snapshot.db').write_text('secret'); " + WAIT
+MAIN = "with scratch_directory() as d:\n    (d / 'snapshot.db').write_text('secret'); " + WAIT
 THREAD = f"""
 import threading
 def work():
-    with scratch() as d:
+    with scratch_directory() as d:
         (d / 'snapshot.db').write_text('secret')
         {WAIT}
 ending.heed_signals()
@@ -57,7 +57,7 @@ def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -
     heard = "from signal import *\nsignal(SIGINT, default_int_handler)\nsignal(SIGHUP, SIG_DFL)\n"
     code = (
         heard
-        + "import time\nfrom fleetrecover.util import signals as ending\nfrom fleetrecover.util.signals import scratch\n"
+        + "import time\nfrom fleetrecover.util import signals as ending\nfrom fleetrecover.util.signals import scratch_directory\n"
         + where
     )
     with subprocess.Popen(
@@ -93,8 +93,8 @@ def test_scratch_files_of_a_killed_process_are_removed_by_the_next(
     """SIGKILL lets nobody put anything away. What a living process has, and what is not ours, stays."""
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     code = """
-from fleetrecover.util.signals import scratch
-with scratch() as path:
+from fleetrecover.util.signals import scratch_directory
+with scratch_directory() as path:
     (path / "snapshot.db").write_text("secret")
     print(path, flush=True)
     input()
