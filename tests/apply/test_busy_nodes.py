@@ -46,9 +46,9 @@ def keep_data(tmp_path: Path, *answers: Any, cut: bool = False) -> tuple[int, li
     def sleep(seconds: float) -> None:
         now[0] += seconds
 
-    applier = recovery_driver(survey, transport, "t", journal, said, sleep, lambda: now[0])  # type: ignore[arg-type]
+    driver = recovery_driver(survey, transport, "t", journal, said, sleep, lambda: now[0])  # type: ignore[arg-type]
     try:
-        assert applier.call_step_handler(KEEP) == "/d.fleetrecover/r1/original"
+        assert driver.call_step_handler(KEEP) == "/d.fleetrecover/r1/original"
     finally:
         journal.close()
     return len(transport.asked), said.notes, now[0]

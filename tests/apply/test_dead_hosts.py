@@ -36,7 +36,7 @@ def test_a_host_that_responds_to_the_last_look_stops_the_start(tmp_path, monkeyp
 
     monkeypatch.setattr(module, "require_hosts_still_dead", look)
     monkeypatch.setattr(module, "start_in_background", at_once)
-    driver = Bench(tmp_path, Cluster([Listed(1, "n1", URL[1])], {"etcd1": Engine()}, {"etcd1": 1})).applier
+    driver = Bench(tmp_path, Cluster([Listed(1, "n1", URL[1])], {"etcd1": Engine()}, {"etcd1": 1})).driver
     driver.dead, driver.clock = ("etcd2",), lambda: 0.0
     if age is not None:
         driver.start_dead_host_probe()

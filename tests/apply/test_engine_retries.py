@@ -29,9 +29,9 @@ def fence(tmp_path: Path, *answers: object) -> tuple[list[float], int]:
     waits: list[float] = []
     journal = Journal(tmp_path / "r1.jsonl", "r1")
     survey = surveys.survey(surveys.node(1))
-    applier = recovery_driver(survey, transport, "t", journal, Silent(), waits.append)  # type: ignore[arg-type]
+    driver = recovery_driver(survey, transport, "t", journal, Silent(), waits.append)  # type: ignore[arg-type]
     try:
-        assert applier.call_step_handler(FENCE) == "etcd.kept"
+        assert driver.call_step_handler(FENCE) == "etcd.kept"
     finally:
         journal.close()
         tried = len(transport.asked)

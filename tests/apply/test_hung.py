@@ -20,5 +20,5 @@ def test_only_a_member_that_does_nothing_is_restarted(bench, ticks, sizes, resta
     bench.transport.script("etcd2", "etcd-activity", ticks)
     bench.transport.script("etcd2", "written", lambda *_: f"{next(growing)}\t/d\n")
     bench.transport.script("etcd2", "restart", "")
-    assert bench.applier.run_step(RestartHung("etcd2", RunPaths("/k", "r1"), "/d", "etcd")).ok
+    assert bench.driver.run_step(RestartHung("etcd2", RunPaths("/k", "r1"), "/d", "etcd")).ok
     assert any(each.command.name == "restart" for each in bench.transport.asked) is restarts

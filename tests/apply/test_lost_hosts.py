@@ -31,28 +31,28 @@ def away_until(bench, moment):
 
 def test_a_read_outlasts_a_reboot_of_almost_five_minutes(bench):
     away_until(bench, 285)
-    assert bench.applier.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
+    assert bench.driver.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
 
 
 def test_a_read_gives_up_a_host_that_stays_away(bench):
     away_until(bench, 310)
     with pytest.raises(Unreachable):
-        bench.applier.run_probe("etcd1", activity.read_disk_usage("/d"))
+        bench.driver.run_probe("etcd1", activity.read_disk_usage("/d"))
 
 
 def test_a_shorter_wait_for_etcd_outlasts_a_reboot(bench):
     away_until(bench, 285)
-    assert poll_with_progress(bench.applier, lambda: bench.now > 290, what="etcd", timeout=90, host="etcd1")
+    assert poll_with_progress(bench.driver, lambda: bench.now > 290, what="etcd", timeout=90, host="etcd1")
 
 
 def test_connect_timeout_lengthens_a_wait_and_etcdctls_limits_and_the_error_names_it(bench):
     away_until(bench, 0)
-    survey = bench.applier.survey
-    bench.applier.survey = replace(survey, fleet=replace(survey.fleet, ssh=SshSettings(connect_timeout=30)))
+    survey = bench.driver.survey
+    bench.driver.survey = replace(survey, fleet=replace(survey.fleet, ssh=SshSettings(connect_timeout=30)))
     with pytest.raises(WaitTimeout, match="after 270 s") as caught:
-        poll_with_progress(bench.applier, lambda: None, what="etcd", timeout=90, host="etcd1")
+        poll_with_progress(bench.driver, lambda: None, what="etcd", timeout=90, host="etcd1")
     assert "connect_timeout" in caught.value.hint
-    assert "--command-timeout=15.0s" in bench.applier.etcdctl_for("etcd1").list_members().command.script
+    assert "--command-timeout=15.0s" in bench.driver.etcdctl_for("etcd1").list_members().command.script
 
 
 def lost(host, _):
@@ -64,11 +64,11 @@ def waiting_for_etcd1(bench, *, expendable, serving):
     away_until(bench, 1000)
     answers = {True: "{}", False: failed(1, "request timed out"), None: lost}
     bench.transport.script("etcd2", "alarm-list", answers[serving])
-    bench.applier.is_expendable = lambda _: expendable
+    bench.driver.is_expendable = lambda _: expendable
     notes = []
-    bench.applier.events = SimpleNamespace(note=notes.append)
+    bench.driver.events = SimpleNamespace(note=notes.append)
     with pytest.raises(Unreachable):
-        bench.applier.run_probe("etcd1", activity.read_disk_usage("/d"))
+        bench.driver.run_probe("etcd1", activity.read_disk_usage("/d"))
     return bench.now, notes
 
 
@@ -95,10 +95,10 @@ def test_hosts_that_are_lost_together_are_judged_as_a_set(bench):
     """The workstation has lost its network. The run could do without either host, but not without both."""
     away_until(bench, 120)
     bench.transport.script("etcd2", "alarm-list", lost)
-    bench.applier.is_expendable = lambda host: len({host, *bench.applier.lost}) == 1
+    bench.driver.is_expendable = lambda host: len({host, *bench.driver.lost}) == 1
     notes = []
-    bench.applier.events = SimpleNamespace(note=notes.append)
-    assert bench.applier.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
+    bench.driver.events = SimpleNamespace(note=notes.append)
+    assert bench.driver.run_probe("etcd1", activity.read_disk_usage("/d")) == 0
     assert notes and not any("--dead" in said or "takes no writes" in said for said in notes)
 
 
@@ -106,10 +106,10 @@ def test_an_instance_on_a_lost_host_is_not_called_gone_and_ends_the_wait_for_it(
     for name in ("container-state", "container-logs", "endpoint-status"):
         bench.transport.script("etcd1", name, lost)
     bench.transport.script("etcd2", "alarm-list", failed(1, "request timed out"))
-    bench.applier.is_expendable = lambda _: True
-    assert "unknown state (no route to host)" in describe_instance_and_log(bench.applier, "etcd1", "etcd")
+    bench.driver.is_expendable = lambda _: True
+    assert "unknown state (no route to host)" in describe_instance_and_log(bench.driver, "etcd1", "etcd")
     with pytest.raises(WaitTimeout, match="etcd1: no route to host"):
-        wait_healthy(bench.applier, "etcd1", "etcd")
+        wait_healthy(bench.driver, "etcd1", "etcd")
     assert bench.now < 36
 
 
@@ -121,8 +121,8 @@ def test_no_etcd_is_started_if_a_dead_host_responds_again(bench, responds):
         return ""
 
     bench.transport.script("etcd2", "local-addresses", answer)
-    bench.applier.dead, started = ("etcd2",), []
-    bench.applier.handlers = {s.StartOriginal: lambda _, step: started.append(step.node)}
-    outcome = bench.applier.run_step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
+    bench.driver.dead, started = ("etcd2",), []
+    bench.driver.handlers = {s.StartOriginal: lambda _, step: started.append(step.node)}
+    outcome = bench.driver.run_step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
     assert started == ([] if responds else ["etcd1"])
     assert ("etcd2: it was declared dead, but responds" in str(outcome.error)) is responds

@@ -42,7 +42,7 @@ UPDATE = s.UpdateMember("etcd2", PATHS, "/d", "etcd1", 7, "n2", ("https://10.0.0
 
 
 class Bench:
-    """An applier over two nodes of one cluster, with a clock of its own."""
+    """An driver over two nodes of one cluster, with a clock of its own."""
 
     def __init__(self, tmp_path: Path, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -53,7 +53,7 @@ class Bench:
         self.transport = Conversations({host: cluster.answers(host, **more) for host in cluster.engines})
         nodes = [surveys.node(number, containers=(OWN[number],)) for number in (1, 2)]
         self.journal = Journal(tmp_path / "r1.jsonl", "r1")
-        self.applier = recovery_driver(
+        self.driver = recovery_driver(
             surveys.survey(*nodes),
             self.transport,
             "t",
@@ -119,10 +119,10 @@ def test_a_member_that_is_started_is_waited_for(bench: Bench) -> None:
         bench.now += seconds
         bench.cluster.leader = 1 if bench.now > 5 else 0
 
-    bench.applier.sleep = elects
-    assert bench.applier.call_step_handler(START) == "etcd, restart policy always"
+    bench.driver.sleep = elects
+    assert bench.driver.call_step_handler(START) == "etcd, restart policy always"
     assert 5 < bench.now < 7
-    assert bench.applier.moments == {"writable": bench.now}
+    assert bench.driver.moments == {"writable": bench.now}
 
 
 @pytest.mark.long
@@ -132,19 +132,19 @@ def test_a_member_that_never_responds_fails_with_its_last_log_lines(bench: Bench
     bench.cluster.told["etcd1"] = "C | etcdmain: open /ca.pem: no such file"
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "", "own1")
     with pytest.raises(WaitTimeout, match=r"container etcd is exited; last log output: C \| etcdmain: open /ca.pem"):
-        bench.applier.call_step_handler(START)
+        bench.driver.call_step_handler(START)
     assert limits.CRASHED <= bench.now <= limits.CRASHED + 1
-    assert bench.applier.moments == {}
+    assert bench.driver.moments == {}
 
 
 def test_a_start_removes_a_container_with_the_same_name_unless_it_is_the_original(bench: Bench) -> None:
     step = replace(START, replaces="etcd")
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "r1", "another")
-    bench.applier.call_step_handler(step)
+    bench.driver.call_step_handler(step)
     assert bench.names()[:2] == ["remove-container", "start"]
     bench.transport.asked.clear()
     bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", "", "own1")
-    bench.applier.call_step_handler(step)
+    bench.driver.call_step_handler(step)
     assert bench.names()[0] == "start"
 
 
@@ -152,17 +152,17 @@ def test_a_start_removes_a_container_with_the_same_name_unless_it_is_the_origina
 
 
 def test_a_joiner_is_started_once(bench: Bench) -> None:
-    assert bench.applier.call_step_handler(JOIN) == "started as etcd-n2"
+    assert bench.driver.call_step_handler(JOIN) == "started as etcd-n2"
     assert bench.names("etcd2") == ["data-dir", "remove-container", "run etcd-join"]
     bench.transport.asked.clear()
-    assert bench.applier.call_step_handler(JOIN) == "started as etcd-n2"
+    assert bench.driver.call_step_handler(JOIN) == "started as etcd-n2"
     assert "run etcd-join" not in bench.names("etcd2")
 
 
 @pytest.mark.parametrize(("state", "run"), [("exited", "r1"), ("running", "r0")])
 def test_a_joiner_that_exited_or_belongs_to_another_run_is_recreated(bench: Bench, state: str, run: str) -> None:
     bench.cluster.engines["etcd2"].containers["etcd-join"] = (state, run, "j")
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     assert bench.names("etcd2")[-2:] == ["remove-container", "run etcd-join"]
 
 
@@ -170,14 +170,14 @@ def test_a_joiner_that_exits_fails_the_step_immediately(bench: Bench) -> None:
     bench.comes = False
     bench.cluster.told["etcd2"] = "C | etcdmain: error validating peerURLs"
     with pytest.raises(CommandFailed, match=r"the joining etcd exited: .*error validating peerURLs"):
-        bench.applier.call_step_handler(JOIN)
+        bench.driver.call_step_handler(JOIN)
     assert bench.now < 1
 
 
 def test_a_joiner_missing_from_the_member_list_is_not_started(bench: Bench) -> None:
     bench.cluster.members.pop()
     with pytest.raises(CommandFailed, match="etcd-n2 is not in the member list"):
-        bench.applier.call_step_handler(JOIN)
+        bench.driver.call_step_handler(JOIN)
     assert "run etcd-join" not in bench.names()
 
 
@@ -185,14 +185,14 @@ def test_another_members_wal_does_not_count_as_the_joiner_having_started(
     bench: Bench, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its own log must name its id: what lies there may be an older member's."""
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     me = Member(7, "", (URL[2],), (), learner=True)
     bench.cluster.serving["etcd2"] = 3
     monkeypatch.setattr(limits, "JOINED", 2.0)
     with pytest.raises(WaitTimeout, match="etcd-n2 to start"):
-        await_joined(bench.applier, JOIN, me)
+        await_joined(bench.driver, JOIN, me)
     bench.cluster.serving["etcd2"] = 7
-    await_joined(bench.applier, JOIN, me)
+    await_joined(bench.driver, JOIN, me)
 
 
 @pytest.mark.parametrize(("node", "members"), [(7, (1,)), (3, (3, 7)), (7, (1, 7))])
@@ -200,15 +200,15 @@ def test_a_joiner_has_not_started_until_its_wal_lists_it_as_a_member(
     bench: Bench, monkeypatch: pytest.MonkeyPatch, node: int, members: tuple[int, ...]
 ) -> None:
     """Whatever starts there then goes on as that member."""
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     bench.cluster.serving["etcd2"], bench.members_in_log = node, members
     monkeypatch.setattr(limits, "JOINED", 1.0)
     me = Member(7, "", (URL[2],), (), learner=True)
     if (node, members) == (7, (1, 7)):
-        await_joined(bench.applier, JOIN, me)
+        await_joined(bench.driver, JOIN, me)
         return
     with pytest.raises(WaitTimeout, match="etcd-n2 to start"):
-        await_joined(bench.applier, JOIN, me)
+        await_joined(bench.driver, JOIN, me)
 
 
 def test_a_joiner_without_a_wal_yet_is_waited_for(bench: Bench) -> None:
@@ -221,9 +221,9 @@ def test_a_joiner_without_a_wal_yet_is_waited_for(bench: Bench) -> None:
         bench.cluster.engines["etcd2"].containers["etcd-join"] = ("running", "r1", "j")
         return ""
 
-    bench.applier.sleep = begins
+    bench.driver.sleep = begins
     bench.transport.script("etcd2", "run etcd-join", runs)
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     assert 3 < bench.now < 4
 
 
@@ -232,7 +232,7 @@ def test_a_joiner_gets_the_member_names_and_the_original_directory_owner_and_mod
     bench: Bench, owner: str, mode: str
 ) -> None:
     """The member list has no name for one that has never started: it is the joiner itself."""
-    bench.applier.call_step_handler(replace(JOIN, owner=owner, mode=mode))
+    bench.driver.call_step_handler(replace(JOIN, owner=owner, mode=mode))
     scripts = {asked.name: asked.command.script for asked in bench.transport.asked}
     assert f"--initial-cluster=etcd-n2={URL[2]},n1={URL[1]}" in scripts["run etcd-join"]
     assert ("owner=0:0\n" in scripts["data-dir"], "chmod 0700 /d" in scripts["data-dir"]) == (bool(owner), bool(mode))
@@ -262,9 +262,9 @@ def test_a_joiner_that_accepts_no_clients_is_restarted(bench: Bench) -> None:
         return ""
 
     bench.transport.script("etcd2", "restart", restarts)
-    assert bench.applier.call_step_handler(REOPEN) == "etcd-join, restarted"
+    assert bench.driver.call_step_handler(REOPEN) == "etcd-join, restarted"
     assert bench.names("etcd2") == ["restart", "endpoint-health"]
-    assert bench.applier.call_step_handler(REOPEN) == "accepts clients"
+    assert bench.driver.call_step_handler(REOPEN) == "accepts clients"
     assert bench.names("etcd2") == ["restart", "endpoint-health"]
 
 
@@ -291,14 +291,14 @@ def test_a_membership_change_is_retried_only_if_it_was_not_applied(
         bench.transport.cut("etcd1", asks)
     if lost == "the question":
         bench.transport.script("etcd1", asks, [Unreachable("etcd1", "refused"), bench.cluster.answers("etcd1")[asks]])
-    assert bench.applier.call_step_handler(step) == told
-    assert bench.applier.call_step_handler(step) == again
+    assert bench.driver.call_step_handler(step) == told
+    assert bench.driver.call_step_handler(step) == again
     assert bench.names().count(asks) == times
 
 
 def test_a_peer_url_update_is_not_skipped_because_another_member_has_that_url(bench: Bench) -> None:
     step = replace(UPDATE, peer_urls=(URL[1],))
-    assert bench.applier.call_step_handler(step) == f"n2 (7) at {URL[1]}"
+    assert bench.driver.call_step_handler(step) == f"n2 (7) at {URL[1]}"
     assert [member.url for member in bench.cluster.members] == [URL[1], URL[1]]
 
 
@@ -307,11 +307,11 @@ def test_a_peer_url_update_is_not_skipped_because_another_member_has_that_url(be
 
 def test_a_promotion_waits_for_health_only_if_the_next_step_needs_the_voter(bench: Bench) -> None:
     bench.cluster.serving["etcd2"] = 7
-    bench.applier.call_step_handler(PROMOTE)
+    bench.driver.call_step_handler(PROMOTE)
     assert "endpoint-health" not in bench.names()
     for _ in ("a voter already", "just promoted"):
         bench.transport.asked.clear()
-        bench.applier.call_step_handler(replace(PROMOTE, waits="etcd-join"))
+        bench.driver.call_step_handler(replace(PROMOTE, waits="etcd-join"))
         assert bench.names("etcd2") == ["endpoint-health"]
         bench.cluster.members[1].learner = True
 
@@ -319,10 +319,10 @@ def test_a_promotion_waits_for_health_only_if_the_next_step_needs_the_voter(benc
 def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
     bench.cluster.lagging = 4
     bench.cluster.busy = 2
-    assert bench.applier.call_step_handler(PROMOTE) == "voter 7"
+    assert bench.driver.call_step_handler(PROMOTE) == "voter 7"
     assert bench.names().count("member-promote") == 7
     assert not bench.cluster.members[1].learner
-    assert bench.applier.call_step_handler(PROMOTE) == "already a voter (7)"
+    assert bench.driver.call_step_handler(PROMOTE) == "already a voter (7)"
     assert bench.names().count("member-promote") == 7
 
 
@@ -330,14 +330,14 @@ def test_a_learner_is_promoted_when_it_has_caught_up(bench: Bench) -> None:
 def test_a_learner_that_never_catches_up_fails_the_promotion(bench: Bench) -> None:
     bench.cluster.lagging = 10**6
     with pytest.raises(FleetRecoverError, match="in sync with leader"):
-        bench.applier.call_step_handler(PROMOTE)
+        bench.driver.call_step_handler(PROMOTE)
     assert bench.now >= limits.PROMOTE.total - 1
 
 
 def test_promoting_a_member_missing_from_the_list_fails(bench: Bench) -> None:
     bench.cluster.members.pop()
     with pytest.raises(CommandFailed, match="it is no longer in the member list"):
-        bench.applier.call_step_handler(PROMOTE)
+        bench.driver.call_step_handler(PROMOTE)
 
 
 # --- a join that failed ---
@@ -350,8 +350,8 @@ def failed_join(*, learner: bool = True) -> s.Stage:
 
 
 def test_the_learner_of_a_join_that_failed_is_removed(bench: Bench) -> None:
-    bench.applier.events = seen = Onlooker()
-    remove_failed_learner(bench.applier, failed_join())
+    bench.driver.events = seen = Onlooker()
+    remove_failed_learner(bench.driver, failed_join())
     assert [member.id for member in bench.cluster.members] == [1]
     assert seen.of("note") == ["etcd2 failed to join; removing its learner so that the others can join"]
 
@@ -363,7 +363,7 @@ def test_cleanup_after_a_failure_removes_no_member_but_the_failed_learner(bench:
     if why == "gone":
         bench.cluster.members.pop()
     before = [member.id for member in bench.cluster.members]
-    remove_failed_learner(bench.applier, failed_join(learner=why != "added as a voter"))
+    remove_failed_learner(bench.driver, failed_join(learner=why != "added as a voter"))
     assert [member.id for member in bench.cluster.members] == before
     assert "member-remove" not in bench.names()
 
@@ -374,7 +374,7 @@ def test_cleanup_after_a_failure_removes_no_member_but_the_failed_learner(bench:
 def test_the_journal_has_stage_intent_command_and_result(bench: Bench) -> None:
     made = s.build_stage("start", "Start", [[START]])
     assert made is not None
-    bench.applier.run_stage(made)
+    bench.driver.run_stage(made)
     bench.journal.close()
     text = (bench.journal.path).read_text()
     assert [line.partition('"event": "')[2].partition('"')[0] for line in text.splitlines()] == [
@@ -395,7 +395,7 @@ def test_an_unhealthy_cluster_error_names_the_unreachable_member(bench: Bench, a
     bench.cluster.members[1:] = away
     bench.cluster.busy = 10**6
     with pytest.raises(CommandFailed, match="unhealthy cluster") as caught:
-        bench.applier.call_step_handler(ADD)
+        bench.driver.call_step_handler(ADD)
     assert ("n9 is unreachable" in (caught.value.hint or "")) is bool(away)
     assert ("`fleetrecover recover --dead n9`" in (caught.value.hint or "")) is bool(away)
 
@@ -403,15 +403,15 @@ def test_an_unhealthy_cluster_error_names_the_unreachable_member(bench: Bench, a
 def test_an_unhealthy_cluster_error_has_no_hint_if_all_members_are_reachable(bench: Bench) -> None:
     bench.cluster.members.pop()
     bench.cluster.busy = 10**6
-    bench.applier.sleep = lambda _: bench.sleep(3600)
+    bench.driver.sleep = lambda _: bench.sleep(3600)
     with pytest.raises(CommandFailed, match="unhealthy cluster") as caught:
-        bench.applier.call_step_handler(ADD)
+        bench.driver.call_step_handler(ADD)
     assert caught.value.hint is None
 
 
 def test_a_peer_url_is_updated_even_if_member_list_fails(bench: Bench) -> None:
     bench.transport.script("etcd1", "member-list", failed(1, "context deadline exceeded"))
-    assert bench.applier.call_step_handler(UPDATE) == "n2 (7) at https://10.0.0.9:2380"
+    assert bench.driver.call_step_handler(UPDATE) == "n2 (7) at https://10.0.0.9:2380"
     assert bench.cluster.members[1].url == "https://10.0.0.9:2380"
 
 
@@ -419,5 +419,5 @@ def test_a_promotion_is_retried_if_member_list_cannot_confirm_it(bench: Bench) -
     answers = bench.cluster.answers("etcd1")
     bench.transport.script("etcd1", "member-list", [answers["member-list"], failed(1, "context deadline exceeded")])
     bench.transport.script("etcd1", "member-promote", [Unreachable("etcd1", "refused"), answers["member-promote"]])
-    assert bench.applier.call_step_handler(PROMOTE) == "voter 7"
+    assert bench.driver.call_step_handler(PROMOTE) == "voter 7"
     assert not bench.cluster.members[1].learner

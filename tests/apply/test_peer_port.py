@@ -36,8 +36,8 @@ def test_the_listener_counts_only_if_it_ran_until_its_timeout(tmp_path, programs
 def test_a_joiner_without_openssl_is_added_with_a_note(tmp_path):
     bench = Bench(tmp_path, Cluster([Listed(1, "n1", URL[1])], {"etcd1": Engine(), "etcd2": Engine()}, {"etcd1": 1}))
     notes = []
-    bench.applier.events.note = notes.append
+    bench.driver.events.note = notes.append
     odd = {"peer-ports": "0 refused", "peer-listen": ""}
-    bench.applier.transport = FakeTransport({host: bench.cluster.answers(host, **odd) for host in ("etcd1", "etcd2")})
-    require_peer_port_reachable(bench.applier, ADD)
+    bench.driver.transport = FakeTransport({host: bench.cluster.answers(host, **odd) for host in ("etcd1", "etcd2")})
+    require_peer_port_reachable(bench.driver, ADD)
     assert ["not tested (openssl is missing" in note for note in notes] == [True]

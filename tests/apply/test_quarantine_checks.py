@@ -1,4 +1,4 @@
-"""What the applier checks before it believes: the quarantine's answers, the raised commit, whose a peer URL is."""
+"""What the driver checks before it believes: the quarantine's answers, the raised commit, whose a peer URL is."""
 
 from __future__ import annotations
 
@@ -63,14 +63,14 @@ def answers(**more: Any) -> dict[str, Any]:
     return good | more
 
 
-def applier(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -> Driver:
+def driver(tmp_path: Path, hosts: dict[str, Any], nodes: tuple[Any, ...] = ()) -> Driver:
     found = nodes or (surveys.node(1),)
     journal = Journal(tmp_path / "state" / "prod" / "r1.jsonl", "r1")
     return recovery_driver(surveys.survey(*found), FakeTransport(hosts), "t", journal, Silent(), lambda _: None)  # type: ignore[arg-type]
 
 
 def test_an_isolated_etcd_yields_its_revision_hash_and_ids_as_proof(tmp_path: Path) -> None:
-    proof = await_revision_and_hash(applier(tmp_path, {"etcd1": answers()}), QUARANTINE)
+    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": answers()}), QUARANTINE)
     assert (proof.revision, proof.hash, proof.member_id, proof.cluster_id) == (41, 7, 1, 9)
 
 
@@ -88,7 +88,7 @@ def test_an_isolated_etcd_with_a_lower_revision_or_other_members_fails_the_proof
 ) -> None:
     with pytest.raises(CommandFailed, match=said):
         await_revision_and_hash(
-            applier(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
+            driver(tmp_path, {"etcd1": answers(**{key.replace("_", "-"): value for key, value in more.items()})}),
             QUARANTINE,
         )
 
@@ -102,13 +102,13 @@ def test_lease_expiries_in_the_copy_are_excluded_from_the_proof(
 ) -> None:
     said = answers(ranges=gzip.compress(written(b"", *[REVOKE] * ended)).hex().encode(), hashkv=hashed(compacted))
     copy = BootResult(59 - ended, probes.read_byte_ranges("/booted.wal", [(0, 1 << 16)]))
-    proof = await_revision_and_hash(applier(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
+    proof = await_revision_and_hash(driver(tmp_path, {"etcd1": said}), replace(QUARANTINE, min_revision=least), copy)
     assert (proof.revision, proof.hash) == proven
 
 
 def test_an_isolated_etcd_at_exactly_the_expected_revision_passes(tmp_path: Path) -> None:
     more = {"endpoint-status": status(revision=40)}
-    assert await_revision_and_hash(applier(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
+    assert await_revision_and_hash(driver(tmp_path, {"etcd1": answers() | more}), QUARANTINE).revision == 40
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_the_advanced_commit_index_is_verified_by_reading_it_back(
     monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, runs, commit=commit))
     step = s.RaiseCommit("etcd1", PATHS, "/d", None, 3, 60)
     hosts = {"etcd1": {"member-files": b"", "rename": b"", "*": b""}}
-    work = applier(tmp_path, hosts)
+    work = driver(tmp_path, hosts)
     if good:
         assert work.call_step_handler(step) == "commit 60"
         return
@@ -149,7 +149,7 @@ def test_a_copy_is_bumped_without_a_second_boot_only_if_its_hash_will_hold(
         "*": b"",
     }
     step = replace(QUARANTINE, bump=1000, boots_once=True)
-    proof = bump.hash_keys_and_bump(applier(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
+    proof = bump.hash_keys_and_bump(driver(tmp_path, {"etcd1": answers(**said)}), step, lambda: booted.append(1))
     assert (len(patched), len(booted)) == (patches, boots)
     assert (proof and (proof.served_revision, proof.compact_revision, proof.hash)) == (
         (1041, 1041, 7) if patches else None
@@ -162,7 +162,7 @@ def test_an_older_etcd_lists_its_keys_instead_and_must_have_saved_them(tmp_path,
     monkeypatch.setattr(bump, "_read_copy_database", lambda *_: (None, SimpleNamespace(revision=stopped_at)))
     monkeypatch.setattr(bump, "_patch_database_revision", lambda *arguments: patched.append(arguments))
     said = {"bump-content": b"keys 3\n" + b"0" * 11 + b"7" * 53 + b"\n", "*": b""}
-    work, step = applier(tmp_path, {"etcd1": answers(**said)}), replace(QUARANTINE, bump=1000, boots_once=True)
+    work, step = driver(tmp_path, {"etcd1": answers(**said)}), replace(QUARANTINE, bump=1000, boots_once=True)
     if stopped_at < 41:
         with pytest.raises(CommandFailed, match="before it had saved revision 41"):
             bump.hash_keys_and_bump(work, step, pytest.fail)
@@ -187,13 +187,11 @@ def test_a_member_that_runs_elsewhere_is_never_taken_for_the_one_to_be_added(tmp
     """A survivor whose peer URL was another host's: "already a member" was itself, and the join failed for ever."""
     listed = members(m1="https://10.0.0.2:2380")
     with pytest.raises(CommandFailed, match="belongs to member 1, which runs on etcd1"):
-        applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD)
+        driver(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD)
     listed = members(m1="https://10.0.0.1:2380", m5="https://10.0.0.2:2380")
-    assert applier(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD) == "already a member (5)"
+    assert driver(tmp_path, {"etcd1": {"member-list": listed}}, BOTH).call_step_handler(ADD) == "already a member (5)"
     itself = (BOTH[0], surveys.node(2, log(5, [(3, 60)])))
-    assert (
-        applier(tmp_path, {"etcd1": {"member-list": listed}}, itself).call_step_handler(ADD) == "already a member (5)"
-    )
+    assert driver(tmp_path, {"etcd1": {"member-list": listed}}, itself).call_step_handler(ADD) == "already a member (5)"
 
 
 UPDATE = s.UpdateMember("etcd1", PATHS, "/d", "etcd1", 1, "etcd1", ("https://10.0.0.1:2380",))
@@ -201,15 +199,15 @@ UPDATE = s.UpdateMember("etcd1", PATHS, "/d", "etcd1", 1, "etcd1", ("https://10.
 
 def test_a_peer_url_is_changed_once_and_again_only_while_etcd_is_not_ready(tmp_path: Path) -> None:
     wrong, right = members(m1="https://10.0.0.2:2380"), members(m1="https://10.0.0.1:2380")
-    work = applier(tmp_path, {"etcd1": {"member-list": right}}, BOTH)
+    work = driver(tmp_path, {"etcd1": {"member-list": right}}, BOTH)
     assert str(work.call_step_handler(UPDATE)).endswith("already")
     hosts = {"etcd1": {"member-list": wrong, "member-update": [failed(1, "etcdserver: unhealthy cluster"), b""]}}
-    work = applier(tmp_path, hosts, BOTH)
+    work = driver(tmp_path, hosts, BOTH)
     work.call_step_handler(UPDATE)
     assert [each for each in work.transport.names() if each == "member-update"] == ["member-update"] * 2  # type: ignore[attr-defined]
     script = next(a.command.script for a in work.transport.asked if a.name == "member-update")  # type: ignore[attr-defined]
     assert "member update 1 --peer-urls=https://10.0.0.1:2380" in script
-    work = applier(
+    work = driver(
         tmp_path, {"etcd1": {"member-list": wrong, "member-update": failed(1, "Peer URLs already exists")}}, BOTH
     )
     with pytest.raises(CommandFailed, match="already exists"):
@@ -234,7 +232,7 @@ def test_a_timed_out_wait_quotes_each_members_log_with_the_cause_first(tmp_path:
         for name, text in said.items()
     }
     now = iter(range(0, 10**6, 30))
-    work = applier(tmp_path, hosts, (surveys.node(1), surveys.node(2)))
+    work = driver(tmp_path, hosts, (surveys.node(1), surveys.node(2)))
     work.clock = lambda: float(next(now))
     step = s.AwaitQuorum("etcd1", PATHS, "/d", ("etcd1", "etcd2"))
     with pytest.raises(FleetRecoverError) as caught:

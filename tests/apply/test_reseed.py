@@ -116,10 +116,10 @@ class World:
         """Do the steps, as a run does; the names of the commands."""
         carrier = transport or LocalTransport(self.shell, self.path)
         journal = Journal(self.root / f"journal-{len(list(self.root.glob('journal-*')))}", RUN)
-        applier = recovery_driver(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
+        driver = recovery_driver(self.survey(), carrier, TOKEN, journal, Quiet(), lambda _: None, carrier.clock)  # type: ignore[arg-type]
         try:
             for step in steps:
-                applier.call_step_handler(step)
+                driver.call_step_handler(step)
         finally:
             journal.close()
         return carrier.names

@@ -75,7 +75,7 @@ class Onlooker:
 
 
 class Bench:
-    """An applier over three nodes that do all that they are told, with a clock that only sleep moves."""
+    """An driver over three nodes that do all that they are told, with a clock that only sleep moves."""
 
     def __init__(self, path: Path) -> None:
         self.now = 1.0  # the machine has just been started
@@ -83,7 +83,7 @@ class Bench:
         self.journal = Journal(path / "r1.jsonl", "r1")
         self.seen = Onlooker()
         survey = surveys.survey(*(surveys.node(number) for number in (1, 2, 3)))
-        self.applier = recovery_driver(
+        self.driver = recovery_driver(
             survey, self.transport, "t", self.journal, self.seen, self.sleep, lambda: self.now
         )
 
@@ -93,7 +93,7 @@ class Bench:
     def stage(self, *lanes: Sequence[s.Step], essential: Sequence[str] = ()) -> dict[str, FleetRecoverError]:
         made = s.build_stage("keep", "Keep the data", lanes, essential)
         assert made is not None
-        return self.applier.run_stage(made)
+        return self.driver.run_stage(made)
 
     def written(self, event: str) -> list[dict[str, Any]]:
         rows = [json.loads(line) for line in self.journal.path.read_text().splitlines()]
@@ -121,7 +121,7 @@ def test_all_lanes_run_even_if_two_start_on_the_same_node(bench: Bench) -> None:
     every = [step for lane in lanes for step in lane]
     for kind in ("begins", "ends"):
         assert sorted(bench.seen.of(kind), key=every.index) == every
-    assert len(bench.applier.outcomes) == 5
+    assert len(bench.driver.outcomes) == 5
 
 
 @pytest.mark.parametrize("beside", [True, False])
@@ -178,16 +178,16 @@ def test_a_steps_result_and_duration_are_journaled(bench: Bench) -> None:
         return ""
 
     bench.transport.script("etcd1", "keep-data", takes_long)
-    outcome = bench.applier.run_step(keep(1))
+    outcome = bench.driver.run_step(keep(1))
     assert (outcome.step, outcome.node, outcome.seconds, outcome.error) == ("KeepData", "etcd1", 2.346, None)
     assert outcome.detail == "/d.fleetrecover/r1/original"
-    assert bench.applier.outcomes == [outcome]
+    assert bench.driver.outcomes == [outcome]
     [row] = bench.written("result")
     assert (row["seconds"], row["detail"], row["error"]) == (2.346, outcome.detail, None)
 
 
 def test_a_step_without_a_handler_fails_and_is_named(bench: Bench) -> None:
-    outcome = bench.applier.run_step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
+    outcome = bench.driver.run_step(s.StartStopped("etcd1", PATHS, "/d", ("kubelet",)))
     assert "this step has no handler: start the stopped dependents" in str(outcome.error)
 
 
@@ -226,7 +226,7 @@ def test_only_the_unfinished_steps_of_a_batch_are_repeated(
     assert bench.stage(lane) == {}
     assert bench.transport.held == [ALL, *alone]
     assert bench.seen.of("begins") == bench.seen.of("ends") == lane
-    assert [outcome.detail for outcome in bench.applier.outcomes] == ["/d.fleetrecover/r1/original", "", "r1", "r1"]
+    assert [outcome.detail for outcome in bench.driver.outcomes] == ["/d.fleetrecover/r1/original", "", "r1", "r1"]
 
 
 def test_steps_after_a_failed_one_are_reported_as_not_started(bench: Bench) -> None:
@@ -260,7 +260,7 @@ def test_a_batched_command_without_confirmed_success_is_repeated_alone(
     """And nothing is run after what failed."""
     for name, answer in answers.items():
         bench.transport.script("etcd1", name, answer)
-    assert bench.applier.call_step_handler(WALLED) == "r1"
+    assert bench.driver.call_step_handler(WALLED) == "r1"
     assert bench.transport.held == held
     asked = bench.transport.names()
     assert asked.index("mark-finished") > max(n for n, name in enumerate(asked) if name == "reunite")
@@ -268,7 +268,7 @@ def test_a_batched_command_without_confirmed_success_is_repeated_alone(
 
 def test_a_connection_lost_during_a_batch_is_journaled_and_reported(bench: Bench) -> None:
     bench.transport.cut("etcd1", "mark-finished")
-    bench.applier.call_step_handler(WALLED)
+    bench.driver.call_step_handler(WALLED)
     assert [(row["node"], row["name"]) for row in bench.written("unknown")] == [("etcd1", "reunite")]
     assert ["re-checking the node" in note for note in bench.seen.of("note")] == [True]
 
@@ -279,10 +279,10 @@ def test_a_probe_sent_with_the_actions_is_not_sent_again(bench: Bench) -> None:
     bench.transport.script("etcd1", "look", b"it is there")
     for acts in ([act], [act, Action(Command("more", "true"))]):
         bench.transport.held.clear()
-        assert bench.applier.run_actions(keep(1), acts, [look]).read(look) == "it is there"
+        assert bench.driver.run_actions(keep(1), acts, [look]).read(look) == "it is there"
         assert bench.transport.held == [(*(each.command.name for each in acts), "look")]
     bench.transport.script("etcd1", "act", [failed(1), b""])
-    assert bench.applier.run_actions(keep(1), [act], [look]).read(look) == "it is there"
+    assert bench.driver.run_actions(keep(1), [act], [look]).read(look) == "it is there"
     assert bench.transport.held[1:] == [("act", "look"), ("act",), ("look",)]
 
 
@@ -292,7 +292,7 @@ def test_a_probe_sent_with_the_actions_is_not_sent_again(bench: Bench) -> None:
 @pytest.mark.parametrize(("done", "tried"), [(True, 1), (False, 2)])
 def test_an_action_with_an_unknown_outcome_is_checked_before_a_retry(bench: Bench, done: bool, tried: int) -> None:
     bench.transport.cut("etcd1", "act")
-    result = bench.applier.run_action(keep(1), Action(Command("act", "true")), took_effect=lambda: done)
+    result = bench.driver.run_action(keep(1), Action(Command("act", "true")), took_effect=lambda: done)
     assert result.ok
     assert bench.transport.names() == ["act"] * tried
 
@@ -301,7 +301,7 @@ def test_a_busy_node_is_reported_periodically_until_the_timeout(bench: Bench) ->
     """For as long as it may take, and no longer."""
     assert (limits.TELL_AGAIN, limits.BUSY) == (30, 3)
     bench.transport.script("etcd1", "keep-data", failed(BUSY, "busy: copy, at most 90 s more"))
-    assert isinstance(bench.applier.run_step(keep(1)).error, OutcomeUnknown)
+    assert isinstance(bench.driver.run_step(keep(1)).error, OutcomeUnknown)
     waited = [note.partition("to exit (")[2].partition(" elapsed")[0] for note in bench.seen.of("note")]
     assert waited[:3] == ["0 s", "30 s", "60 s"]
     assert bench.written("unknown")[0]["error"].endswith("(copy) is still running there after 90 s")
@@ -326,21 +326,21 @@ def test_a_busy_node_is_reported_periodically_until_the_timeout(bench: Bench) ->
 def test_a_failed_action_gives_its_reason_in_bounded_length(bench: Bench, answer: object, said: str) -> None:
     bench.transport.script("etcd1", "act", answer)
     with pytest.raises(CommandFailed) as refused:
-        bench.applier.run_action(keep(1), Action(Command("act", "true")))
+        bench.driver.run_action(keep(1), Action(Command("act", "true")))
     assert refused.value.reason.startswith(said)
     assert len(refused.value.reason) <= len("act: ") + 400 or "no space" in said
 
 
 def test_each_retry_of_an_upload_sends_the_entire_file(bench: Bench) -> None:
     bench.transport.script("etcd1", "put", [TIMED_OUT, failed(BUSY), Unreachable("etcd1", "refused"), b""])
-    bench.applier.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
+    bench.driver.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
     assert [(each.how, each.sent) for each in bench.transport.asked if each.host == "etcd1"] == [
         ("upload", b"content")
     ] * 4
     assert [row["name"] for row in bench.written("command")] == ["put"]
     bench.transport.script("etcd1", "put", [failed(69), b""])
     with pytest.raises(CommandFailed, match="not enough free space"):
-        bench.applier.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
+        bench.driver.run_action_with_upload(keep(1), Action(Command("put", "cat")), lambda: io.BytesIO(b"content"))
 
 
 @pytest.mark.parametrize("again", [True, False])
@@ -349,7 +349,7 @@ def test_a_relay_between_nodes_is_retried_only_if_it_can_restart(bench: Bench, a
 
     def bring() -> int:
         read, write = Command("read", "cat"), Action(Command("write", "cat >it"))
-        return bench.applier.pipe_between_hosts(keep(1), "etcd2", read, write, "an image", retry=again)
+        return bench.driver.pipe_between_hosts(keep(1), "etcd2", read, write, "an image", retry=again)
 
     bench.transport.script("etcd2", "read", b"12345")
     assert bring() == 5

@@ -54,7 +54,7 @@ def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench:
     for name, given in (test_proof.answers() | more).items():
         bench.transport.script("etcd1", name, given)
     step = s.Quarantine(*BASE, spec, "q", 1, 40)
-    assert bench.applier.call_step_handler(step) == "revision 41, hash 7, etcd 3.4.23"
+    assert bench.driver.call_step_handler(step) == "revision 41, hash 7, etcd 3.4.23"
     assert bench.transport.held == [
         ("remove-container", "work-to-booted", "run q"),
         ("container-state", "endpoint-health", "endpoint-status", "member-list", "hashkv"),
@@ -64,7 +64,7 @@ def test_a_reset_stops_the_isolated_etcd_before_marking_the_copy_as_reset(bench:
     assert health.timeout == limits.STATUS + limits.ETCDCTL_MORE + limits.INSIST, "it waits on the node itself"
     bench.transport.asked.clear()
     with pytest.raises(Refused, match="needs an isolated container, but etcd has --network=host"):
-        bench.applier.call_step_handler(replace(step, spec=FORCED))
+        bench.driver.call_step_handler(replace(step, spec=FORCED))
     assert bench.names() == []
 
 
@@ -75,7 +75,7 @@ def test_the_commit_index_is_advanced_before_the_wal_is_reread(
     monkeypatch.setattr(reset, "read_remote_log", lambda *_: log(1, [(3, 60)], commit=60))
     answer(bench, raise_commit=b"", member_files=b"", partial_to_work=b"")
     append = Append("0.wal", 8, b"record", False, HardState(3, 1, 60)) if appends else None
-    assert bench.applier.call_step_handler(s.RaiseCommit(*BASE, append, 3, 60)) == "commit 60"
+    assert bench.driver.call_step_handler(s.RaiseCommit(*BASE, append, 3, 60)) == "commit 60"
     assert bench.transport.names() == ["raise-commit"] * appends + ["member-files", "partial-to-work"]
 
 
@@ -88,22 +88,22 @@ def test_a_rebuilt_container_is_created_once_and_afterwards_only_started(bench: 
         bench.cluster.engines["etcd1"].containers["etcd"] = ("exited", ours, "j")
     step = s.StartRebuilt(*BASE, replace(SPEC, restart=""), "etcd", "unless-stopped", "it had the force flag")
     bench.now = 3.0
-    assert bench.applier.call_step_handler(step) == "etcd, rebuilt: it had the force flag"
+    assert bench.driver.call_step_handler(step) == "etcd, rebuilt: it had the force flag"
     assert bench.names() == [does, "endpoint-health"]
-    assert bench.applier.moments == {"writable": 3.0}
+    assert bench.driver.moments == {"writable": 3.0}
     made = bench.transport.asked[1].command.script
     assert ("--restart=unless-stopped" in made) is (does == "run etcd")
     bench.transport.asked.clear()
     with pytest.raises(Refused, match="--force-new-cluster is set on etcd, which would serve clients"):
-        bench.applier.call_step_handler(replace(step, spec=FORCED))
+        bench.driver.call_step_handler(replace(step, spec=FORCED))
     assert bench.names() == []
 
 
 def test_a_restarted_original_container_is_queried_under_its_own_name(bench: Bench) -> None:
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     answer(bench, "etcd2", start=b"")
     bench.transport.asked.clear()
-    bench.applier.call_step_handler(
+    bench.driver.call_step_handler(
         s.StartOriginal("etcd2", PATHS, "/d", "own2", "etcd", "always", replaces="etcd-gone")
     )
     assert bench.names()[0] == "start", "there is nothing to remove"
@@ -114,8 +114,8 @@ def test_a_restarted_original_container_is_queried_under_its_own_name(bench: Ben
 def test_the_quorum_step_waits_until_a_leader_is_elected(bench: Bench) -> None:
     del bench.cluster.serving["etcd1"]
     bench.now = 3.0
-    assert bench.applier.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))) == "leader elected"
-    assert bench.applier.moments == {"writable": 3.0}
+    assert bench.driver.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))) == "leader elected"
+    assert bench.driver.moments == {"writable": 3.0}
 
 
 # --- units ---
@@ -126,7 +126,7 @@ def test_the_quorum_step_waits_until_a_leader_is_elected(bench: Bench) -> None:
 def test_a_released_unit_is_waited_for_only_if_it_should_run(bench: Bench, said: str, told: str, waits: bool) -> None:
     answer(bench, release_unit=said)
     step = s.ReleaseUnit(*BASE, "etcd.service", "etcd", starts=True, remakes=True, waits=waits)
-    assert bench.applier.call_step_handler(step) == told
+    assert bench.driver.call_step_handler(step) == told
     assert bench.names() == ["release-unit", *["endpoint-health"] * waits]
 
 
@@ -134,11 +134,11 @@ def test_units_held_by_an_aborted_run_are_released_one_by_one(bench: Bench) -> N
     """Nothing was stopped: nothing is waited for, and no container is taken for one that the unit makes anew."""
     answer(bench, "etcd1", release_unit=failed(1, "Failed to connect to bus"))
     answer(bench, "etcd2", release_unit=b"")
-    bench.applier.events = seen = Onlooker()
+    bench.driver.events = seen = Onlooker()
     holds = [s.HoldUnit(name, PATHS, "/d", "etcd.service") for name in ("etcd1", "etcd2")]
     held = s.build_stage("hold", "Hold the units", [[holds[0], s.KeepData(*BASE)], [holds[1]]])
     assert held is not None
-    unblock_held_units(bench.applier, held)
+    unblock_held_units(bench.driver, held)
     gone = [
         s.ReleaseUnit(name, PATHS, "/d", "etcd.service", "", starts=False, remakes=False, waits=False)
         for name in ("etcd1", "etcd2")
@@ -174,14 +174,14 @@ def test_the_exact_image_is_copied_and_not_another_with_the_same_tag(
 
     for host in ("etcd1", "etcd2"):
         answer(bench, host, has_image=has, image_save=b"x" * 2_000_000, image_load=b"")
-    bench.applier.events = seen = Onlooker()
+    bench.driver.events = seen = Onlooker()
     step = s.EnsureImage(*BASE, "etcd:3", wanted, "etcd2")
     if brings is None:
         with pytest.raises(CommandFailed, match="the image etcd:3 is missing here and on etcd2") as refused:
-            bench.applier.call_step_handler(step)
+            bench.driver.call_step_handler(step)
         assert "docker pull etcd:3" in (refused.value.hint or "")
         return
-    assert bench.applier.call_step_handler(step) == ("etcd:3 from etcd2, 2 MB" if brings else "already present")
+    assert bench.driver.call_step_handler(step) == ("etcd:3 from etcd2, 2 MB" if brings else "already present")
     saved = [asked.command.script for asked in bench.transport.asked if asked.name == "image-save"]
     assert saved == ([f"docker save {brings}\n"] if brings else [])
     assert seen.of("note") == ["etcd1: copying the image etcd:3 from etcd2"] * bool(brings)
@@ -190,9 +190,9 @@ def test_the_exact_image_is_copied_and_not_another_with_the_same_tag(
 def test_files_that_are_missing_are_named(bench: Bench) -> None:
     step = s.CheckFiles(*BASE, ("/ssl/ca.pem", "/ssl/etcd.pem"))
     answer(bench, missing_files=[b"", b"/ssl/ca.pem\n/ssl/etcd.pem\n"])
-    assert bench.applier.call_step_handler(step) == "2 files"
+    assert bench.driver.call_step_handler(step) == "2 files"
     with pytest.raises(CommandFailed, match=r"are missing: /ssl/ca\.pem, /ssl/etcd\.pem"):
-        bench.applier.call_step_handler(step)
+        bench.driver.call_step_handler(step)
 
 
 # --- what lives by etcd ---
@@ -210,7 +210,7 @@ def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(
     answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
     answer(bench, neighbours=up(API, s.ROLLING))
     bench.now = 3.0
-    assert bench.applier.call_step_handler(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
+    assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
     [started] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "start-neighbours"]
     assert started.index(API) < started.index(s.ROLLING)
     assert SCHEDULER not in started
@@ -219,7 +219,7 @@ def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(
 
 def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:
     answer(bench, restore_state=b"part=adopted\n")
-    assert bench.applier.call_step_handler(NEIGHBOURS) == "none was running"
+    assert bench.driver.call_step_handler(NEIGHBOURS) == "none was running"
     assert bench.transport.names() == ["restore-state"]
 
 
@@ -240,8 +240,8 @@ def test_a_dependent_that_does_not_stay_up_is_named_in_the_error(
     answer(bench, restore_state=f"stopped={API}\nstopped={SCHEDULER}\n", start_neighbours=b"")
     answer(bench, neighbours=[before, after])
     if not ill:
-        assert bench.applier.call_step_handler(NEIGHBOURS) == f"{API}, {SCHEDULER} running"
+        assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API}, {SCHEDULER} running"
         return
     first = ill.partition(",")[0]
     with pytest.raises(CommandFailed, match=f"etcd1: {ill} did not stay up: container {first} is gone"):
-        bench.applier.call_step_handler(NEIGHBOURS)
+        bench.driver.call_step_handler(NEIGHBOURS)

@@ -35,14 +35,14 @@ SPEC = require_container_spec(OWN[1].spec)
 def bench(tmp_path: Path) -> Iterator[Bench]:
     members = [Listed(1, "n1", URL[1]), Listed(7, "", URL[2], learner=True)]
     made = Bench(tmp_path, Cluster(members, {"etcd1": Engine(), "etcd2": Engine()}, {"etcd1": 1}))
-    made.applier.events = Onlooker()
+    made.driver.events = Onlooker()
     yield made
     made.journal.close()
 
 
 def notes(bench: Bench) -> list[str]:
-    assert isinstance(bench.applier.events, Onlooker)
-    return bench.applier.events.of("note")
+    assert isinstance(bench.driver.events, Onlooker)
+    return bench.driver.events.of("note")
 
 
 # --- whether it serves ---
@@ -50,20 +50,20 @@ def notes(bench: Bench) -> list[str]:
 
 def test_a_member_without_a_leader_is_not_sent_a_health_check(bench: Bench) -> None:
     """That would take 8 s each time. Where it has one, both are asked in one conversation."""
-    assert answers_linearizable_read(bench.applier, "etcd1")
+    assert answers_linearizable_read(bench.driver, "etcd1")
     assert bench.transport.held == [("endpoint-status", "endpoint-health")]
     bench.transport.script("etcd1", "endpoint-health", failed(1, "is unhealthy"))
-    assert not answers_linearizable_read(bench.applier, "etcd1")
+    assert not answers_linearizable_read(bench.driver, "etcd1")
     bench.cluster.leader = 0
     bench.transport.script("etcd1", "endpoint-health", b"it is healthy")
-    assert not answers_linearizable_read(bench.applier, "etcd1")
-    assert not answers_linearizable_read(bench.applier, "etcd2"), "nobody answers there"
+    assert not answers_linearizable_read(bench.driver, "etcd1")
+    assert not answers_linearizable_read(bench.driver, "etcd2"), "nobody answers there"
 
 
 def test_a_newly_started_member_is_polled_with_a_short_timeout_at_first(bench: Bench) -> None:
     """Later it is given more: it may be a slow machine."""
     bench.now = 100
-    look = build_first_healthy_poll(bench.applier, ["etcd1"])
+    look = build_first_healthy_poll(bench.driver, ["etcd1"])
     for later in (0, limits.SOON - 1, limits.SOON):
         bench.now = 100 + later
         assert look() == "etcd1"
@@ -80,17 +80,17 @@ def test_a_long_wait_reports_the_error_that_it_keeps_seeing(bench: Bench) -> Non
             raise lost
         return bench.now > 35
 
-    poll_with_progress(bench.applier, look, what="it", timeout=60, host="etcd1")
+    poll_with_progress(bench.driver, look, what="it", timeout=60, host="etcd1")
     assert notes(bench) == ["waiting for it (30 s elapsed, timeout 60 s); etcd1: refused"]
 
 
 @pytest.mark.parametrize(("ticks", "megabytes", "ends"), [(200, 4000, None), (2, 4000, 60), (200, 100, 120)])
 def test_a_wait_goes_on_while_etcd_loads_a_large_database(bench: Bench, ticks, megabytes, ends) -> None:
     db = replace(surveys.database(1), size=megabytes * 10**6)
-    bench.applier.survey = surveys.survey(*(replace(node, db=db) for node in bench.applier.survey.nodes))
+    bench.driver.survey = surveys.survey(*(replace(node, db=db) for node in bench.driver.survey.nodes))
     bench.transport.script("etcd1", "etcd-activity", b"%d\n" % ticks)
     with pytest.raises(WaitTimeout) if ends else nullcontext():
-        poll_with_progress(bench.applier, lambda: bench.now > 500, what="it", timeout=60, host="etcd1")
+        poll_with_progress(bench.driver, lambda: bench.now > 500, what="it", timeout=60, host="etcd1")
     assert bench.now == pytest.approx(ends or 500, abs=2)
 
 
@@ -109,7 +109,7 @@ def test_an_isolated_etcd_that_exits_ends_the_wait_immediately(bench: Bench) -> 
     with pytest.raises(
         CommandFailed, match=r"the isolated etcd exited: container q is exited; last log output: C .* crc mismatch"
     ):
-        await_revision_and_hash(bench.applier, QUARANTINE)
+        await_revision_and_hash(bench.driver, QUARANTINE)
     assert bench.now < 3 * limits.POLL_ISOLATED + 0.1
 
 
@@ -118,7 +118,7 @@ def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
     later = test_proof.hashed().replace(b'"revision": 41', b'"revision": 42').replace(b'"hash": 7', b'"hash": 8')
     for name, given in (test_proof.answers() | {"hashkv": [later, test_proof.hashed()]}).items():
         bench.transport.script("etcd1", name, given)
-    proof = await_revision_and_hash(bench.applier, QUARANTINE)
+    proof = await_revision_and_hash(bench.driver, QUARANTINE)
     assert (proof.revision, proof.hash) == (41, 7)
     assert "--rev=41" in next(a.command.display_text for a in reversed(bench.transport.asked) if a.name == "hashkv")
 
@@ -129,13 +129,13 @@ def test_the_hash_is_taken_at_the_recorded_revision(bench: Bench) -> None:
 @pytest.mark.parametrize("ill", ["data-dir", "remove-container", "run etcd-join"])
 def test_a_container_is_created_in_one_batch_and_retried_after_a_failure(bench: Bench, ill: str) -> None:
     names = ("data-dir", "remove-container", "run etcd-join")
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     assert names in bench.transport.held
     bench.transport.asked.clear()
     bench.cluster.engines["etcd2"].containers.clear()
     good = bench.cluster.answers("etcd2", **{"run etcd-join": bench.joins})[ill]
     bench.transport.script("etcd2", ill, [failed(1, "it is busy"), good])
-    bench.applier.call_step_handler(JOIN)
+    bench.driver.call_step_handler(JOIN)
     tried = names[: names.index(ill) + 1]
     assert bench.names("etcd2") == [*tried, *names]
 
@@ -147,7 +147,7 @@ def test_a_container_created_before_a_lost_connection_is_not_created_twice(bench
 
     bench.transport.script("etcd1", "run etcd", runs)
     bench.transport.cut("etcd1", "run etcd")
-    bench.applier.call_step_handler(s.StartRebuilt(*BASE, SPEC, "etcd", "always", "why"))
+    bench.driver.call_step_handler(s.StartRebuilt(*BASE, SPEC, "etcd", "always", "why"))
     assert bench.names().count("run etcd") == 1
 
 
@@ -156,7 +156,7 @@ def test_an_unsupported_container_definition_fails_with_the_nodes_name(bench: Be
     with pytest.raises(
         Unsupported, match="etcd1: etcd has environment variables with several lines or invalid names: NOTE"
     ):
-        bench.applier.call_step_handler(s.StartRebuilt(*BASE, spec, "etcd", "always", "why"))
+        bench.driver.call_step_handler(s.StartRebuilt(*BASE, spec, "etcd", "always", "why"))
 
 
 # --- the member list ---
@@ -166,24 +166,24 @@ def test_members_are_read_from_the_leaders_wal_if_a_new_voter_cost_the_quorum(be
     """A voter that was just added and has never started: with one member before it, none answers until it comes."""
     bench.members_in_log = (1, 7)
     data = replace(surveys.node(1).data, real="/d")  # type: ignore[type-var]
-    bench.applier.survey = surveys.survey(surveys.node(1, data=data, containers=(OWN[1],)), surveys.node(2))
+    bench.driver.survey = surveys.survey(surveys.node(1, data=data, containers=(OWN[1],)), surveys.node(2))
     bench.transport.script("etcd1", "member-list", failed(1, "context deadline exceeded"))
-    bench.applier.call_step_handler(replace(JOIN, peer_urls=("http://7:2380",)))
+    bench.driver.call_step_handler(replace(JOIN, peer_urls=("http://7:2380",)))
     run = next(asked.command.script for asked in bench.transport.asked if asked.name == "run etcd-join")
     assert "--initial-cluster=etcd-n2=http://7:2380,n=http://1:2380" in run
-    bench.applier.survey = surveys.survey(surveys.node(1, data=None, containers=(OWN[1],)), surveys.node(2))
+    bench.driver.survey = surveys.survey(surveys.node(1, data=None, containers=(OWN[1],)), surveys.node(2))
     with pytest.raises(OddAnswer, match="context deadline exceeded"):
-        bench.applier.read_members_live_or_from_wal("etcd1")
+        bench.driver.read_members_live_or_from_wal("etcd1")
 
 
 def test_a_membership_change_checks_the_lock_of_the_node_that_runs_it(bench: Bench) -> None:
     """Its data directory may be another one than that of the node that the change is for."""
-    bench.applier.call_step_handler(REMOVE)
+    bench.driver.call_step_handler(REMOVE)
     [remove] = [asked.command.script for asked in bench.transport.asked if asked.name == "member-remove"]
     assert "/var/lib/etcd.fleetrecover/hold/token" in remove
     assert PATHS.lock_dir not in remove
-    bench.applier.survey = surveys.survey(surveys.node(1, data=None), surveys.node(2))
-    assert bench.applier.run_paths_on(REMOVE, "etcd1") == PATHS
+    bench.driver.survey = surveys.survey(surveys.node(1, data=None), surveys.node(2))
+    assert bench.driver.run_paths_on(REMOVE, "etcd1") == PATHS
 
 
 HEARD = failed(1, "Error: etcdserver: request timed out")
@@ -203,7 +203,7 @@ def test_a_membership_change_with_an_unknown_outcome_is_checked_before_a_retry(
 ) -> None:
     good = bench.cluster.answers("etcd1")["member-remove"]
     bench.transport.script("etcd1", "member-remove", [*answers, good])
-    assert bench.applier.call_step_handler(REMOVE) == "n2 (7)"
+    assert bench.driver.call_step_handler(REMOVE) == "n2 (7)"
     assert bench.names().count("member-remove") == len(answers) + 1
     assert bench.names().count("member-list") == 1 + looks
 
@@ -214,7 +214,7 @@ def test_a_membership_change_that_was_applied_despite_an_error_is_not_retried(be
         return HEARD
 
     bench.transport.script("etcd1", "member-remove", made)
-    assert bench.applier.call_step_handler(REMOVE) == "n2 (7)"
+    assert bench.driver.call_step_handler(REMOVE) == "n2 (7)"
     assert bench.names().count("member-remove") == 1
 
 
@@ -225,7 +225,7 @@ def test_a_repeatedly_refused_membership_change_reports_its_retries(bench: Bench
 
     bench.transport.script("etcd1", "member-remove", refuses)
     with pytest.raises(CommandFailed, match="unhealthy cluster"):
-        bench.applier.call_step_handler(REMOVE)
+        bench.driver.call_step_handler(REMOVE)
     told = "retrying (32 s elapsed, timeout 90 s): etcd1: member-remove: Error: etcdserver: unhealthy cluster"
     assert notes(bench)[0] == told
     assert [note.split()[1] for note in notes(bench)] == ["(32", "(64"]
@@ -235,15 +235,15 @@ def test_a_repeatedly_refused_membership_change_reports_its_retries(bench: Bench
 
 
 def test_querying_a_node_without_etcd_is_an_error(bench: Bench) -> None:
-    bench.applier.survey = surveys.survey(surveys.node(1, containers=()))
+    bench.driver.survey = surveys.survey(surveys.node(1, containers=()))
     with pytest.raises(FleetRecoverError, match="etcd1: cannot work out how to query its etcd"):
-        bench.applier.call_step_handler(START)
+        bench.driver.call_step_handler(START)
 
 
 def test_the_instance_that_an_interrupted_run_created_can_be_asked(bench: Bench) -> None:
     created = surveys.container(labels={RUN_LABEL: "r1", ROLE_LABEL: Role.MEMBER}, endpoint="https://10.0.0.1:2379")
-    bench.applier.survey = surveys.survey(surveys.node(1, containers=(created,)))
-    assert "https://10.0.0.1:2379" in bench.applier.etcdctl_for("etcd1").query_status().command.script
+    bench.driver.survey = surveys.survey(surveys.node(1, containers=(created,)))
+    assert "https://10.0.0.1:2379" in bench.driver.etcdctl_for("etcd1").query_status().command.script
 
 
 FATAL, PANIC = '{"level":"fatal","msg":"no data"}', "panic: runtime error"
@@ -269,7 +269,7 @@ def test_the_exit_reason_is_the_last_of_the_most_severe_log_lines(lines: tuple[s
 
 def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join(["first", OLD_FATAL, "second", "third", "fourth"])
-    assert describe_member_and_log(bench.applier, "etcd1").splitlines() == [
+    assert describe_member_and_log(bench.driver, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {OLD_FATAL}", "  etcd1: third", "  etcd1: fourth")
     ]
 
@@ -277,7 +277,7 @@ def test_a_member_is_described_by_its_exit_reason_and_last_two_log_lines(bench: 
 def test_an_error_quotes_the_last_five_lines_of_a_container(bench: Bench) -> None:
     bench.cluster.told["etcd1"] = "\n".join("1234567")
     assert (
-        describe_instance_and_log(bench.applier, "etcd1", "etcd")
+        describe_instance_and_log(bench.driver, "etcd1", "etcd")
         == "container etcd is gone; last log output: 3\n4\n5\n6\n7"
     )
 
@@ -293,9 +293,9 @@ STACK = ("", "goroutine 98 [running]:", *FRAME * 100, "created by github.com/cor
 def test_an_error_quotes_the_panic_and_not_its_stack(bench: Bench, prefix: str) -> None:
     bench.cluster.told["etcd1"] = "\n".join(prefix + line for line in ("I | starting", PANIC, *STACK))
     assert (
-        describe_instance_and_log(bench.applier, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
+        describe_instance_and_log(bench.driver, "etcd1", "etcd") == f"container etcd is gone; last log output: {PANIC}"
     )
-    assert describe_member_and_log(bench.applier, "etcd1").splitlines() == [
+    assert describe_member_and_log(bench.driver, "etcd1").splitlines() == [
         *(f"  etcd1: container etcd is gone: {PANIC}", "  etcd1: I | starting")
     ]
 
@@ -313,21 +313,21 @@ def down(bench: Bench, status: str, *, crashing: bool) -> None:
         for host in bench.cluster.told if crashing else ():
             bench.cluster.told[host] += f"\nI | starting at {bench.now}\n{PANIC}"
 
-    bench.applier.sleep = sleep
+    bench.driver.sleep = sleep
 
 
 @pytest.mark.parametrize("step", [START, s.AwaitQuorum(*BASE, ("etcd1", "etcd2"))], ids=["one", "quorum"])
 def test_a_crash_loop_ends_the_wait(bench: Bench, step: s.Step) -> None:
     down(bench, "restarting", crashing=True)
     with pytest.raises(WaitTimeout, match=f"(keeps exiting|stay up for a quorum).*(\n.*)?is restarting.*{PANIC}"):
-        bench.applier.call_step_handler(step)
+        bench.driver.call_step_handler(step)
     assert bench.now < limits.CRASHED
 
 
 def test_an_old_panic_does_not_end_the_wait_for_a_pod_that_is_about_to_start(bench: Bench) -> None:
     down(bench, "restarting", crashing=False)
     with pytest.raises(WaitTimeout, match="timed out after 90 s"):
-        bench.applier.call_step_handler(START)
+        bench.driver.call_step_handler(START)
 
 
 def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
@@ -335,7 +335,7 @@ def test_a_learner_that_has_exited_is_not_waited_for(bench: Bench) -> None:
     bench.cluster.engines["etcd2"].containers["etcd"] = ("exited", "r1", "j")
     bench.cluster.told["etcd2"] = PANIC
     with pytest.raises(WaitTimeout, match=f"etcd2: etcd keeps exiting: .*{PANIC}"):
-        bench.applier.call_step_handler(PROMOTE)
+        bench.driver.call_step_handler(PROMOTE)
     assert bench.now < limits.CRASHED + 1
 
 
@@ -353,10 +353,10 @@ def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: st
     step = REMOVE if verb == "remove" else replace(ADD, peer_urls=(third,))
     if second != "voter":
         with pytest.raises(CommandFailed, match="unhealthy cluster"):
-            bench.applier.call_step_handler(step)
+            bench.driver.call_step_handler(step)
         assert f"member-{verb}" not in bench.names("etcd2")
         return
-    bench.applier.call_step_handler(step)
+    bench.driver.call_step_handler(step)
     assert [member.id for member in bench.cluster.members] == ([1, 2] if verb == "remove" else [1, 2, 7])
     assert limits.NEXT_VOTER <= bench.now < limits.NEXT_VOTER + 1
     assert 'etcd1 keeps answering "unhealthy cluster"; asking etcd2 instead' in notes(bench)
@@ -367,19 +367,19 @@ def test_the_next_voter_is_asked_when_one_stays_unhealthy(bench: Bench, verb: st
 
 def test_an_election_is_triggered_on_a_survivor_that_starts_alone(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", election.CALLED.encode())
-    bench.applier.call_step_handler(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
+    bench.driver.call_step_handler(s.StartOriginal(*BASE, "own1", "etcd", "always", candidate=MEMBER))
     assert bench.names().index("start") < bench.names().index("call-election") < bench.names().index("endpoint-health")
 
 
 def test_health_queries_run_directly_in_the_sessions_shell(bench: Bench) -> None:
-    answers_linearizable_read(bench.applier, "etcd1")
+    answers_linearizable_read(bench.driver, "etcd1")
     assert {asked.command.in_place for asked in bench.transport.asked} == {True}
 
 
 def test_a_triggered_election_is_mentioned_in_the_result(bench: Bench) -> None:
     bench.transport.script("etcd1", "call-election", f"{election.CALLED}\n".encode())
     assert (
-        bench.applier.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER))
+        bench.driver.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER))
         == "leader elected (election triggered)"
     )
     assert notes(bench) == []
@@ -395,5 +395,5 @@ def test_a_triggered_election_is_mentioned_in_the_result(bench: Bench) -> None:
 )
 def test_a_failed_election_trigger_falls_back_to_the_election_timeout(bench: Bench, answer: Any, why: str) -> None:
     bench.transport.script("etcd1", "call-election", answer)
-    assert bench.applier.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
+    assert bench.driver.call_step_handler(s.AwaitQuorum(*BASE, ("etcd1",), candidate=MEMBER)) == "leader elected"
     assert notes(bench) == [f"etcd1: could not trigger an election ({why}); waiting for the election timeout"]

@@ -93,7 +93,7 @@ def test_steps_on_other_threads_are_named_too(tmp_path: Path) -> None:
         worker = threading.Thread(target=lambda: (env.events.step_begins(other), time.sleep(600)), daemon=True)
         env.events.step_begins(STEP)
         worker.start()
-        while len(context.settings.waits.steps()) < 2:
+        while len(context.settings.waits.list_running_steps()) < 2:
             time.sleep(0.01)
         stay()
     flow.recover = run
@@ -127,7 +127,7 @@ def test_ctrl_c_reports_the_unlocking_before_the_final_message(tmp_path: Path) -
 
 @pytest.mark.long
 def test_ctrl_c_at_the_prompt_reports_no_change_on_a_new_line(tmp_path: Path, terminal: int) -> None:
-    body = "flow.recover = lambda *_, **__: context.ask('prod', None)"
+    body = "flow.recover = lambda *_, **__: context.require_confirmation('prod', None)"
     code, said = interrupted(tmp_path, body, "recover", marker="to continue: ", stdin=terminal)
     assert code == 130
     assert said.endswith("to continue: \nfleetrecover: interrupted; nothing was changed\n")

@@ -75,7 +75,7 @@ def test_an_api_server_that_does_not_come_back_shows_its_log(fleet, monkeypatch)
         now = [0]
         driver = SimpleNamespace(
             survey=take_survey(inventory, transport),
-            read=lambda _node, probe: reader.read(probe),
+            run_probe=lambda _node, probe: reader.read(probe),
             sleep=lambda _seconds: now.append(now[-1] + 60),
             clock=lambda: now[-1],
         )

@@ -64,12 +64,12 @@ def test_a_lease_expiring_in_isolation_is_not_counted_as_a_survivors_write(
     leave_the_first(lab)
     prove = reseed.record_seed_revision_and_hash
 
-    def late(applier: Driver, step: ProveSeed) -> str:
-        ctl = Etcdctl(applier.runtime_for(step.node), step.container, LOOPBACK)
-        answers = build_isolated_health_poll(applier, step.node, step.container, ctl, "it ended")
-        while not answers() or applier.run_probe(step.node, ctl.query_status()).header.revision == revision + step.bump:
+    def late(driver: Driver, step: ProveSeed) -> str:
+        ctl = Etcdctl(driver.runtime_for(step.node), step.container, LOOPBACK)
+        answers = build_isolated_health_poll(driver, step.node, step.container, ctl, "it ended")
+        while not answers() or driver.run_probe(step.node, ctl.query_status()).header.revision == revision + step.bump:
             time.sleep(1)
-        return prove(applier, step)
+        return prove(driver, step)
 
     monkeypatch.setitem(RECOVER, ProveSeed, late)
     report = reseeded(lab, tmp_path, monkeypatch, keep=keep)

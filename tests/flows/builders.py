@@ -27,6 +27,9 @@ from tests.fakes.nodes import CLUSTER, FakeFleet
 from tests.fakes.recovery import finish
 from tests.fakes.silent import Silent
 from tests.fakes.transport import FakeTransport
+from tests.worlds import harness
+from tests.worlds.builders import serving
+from tests.worlds.step_effects import Hands
 
 PRIVATE_NAMES = (
     "prod",
@@ -130,7 +133,7 @@ class Scenario:
         self.done.append(f"{type(step).__name__} on {step.node}")
         return StepResult(type(step).__name__, step.node, 0.0, "", self.fails)
 
-    def means(self, confirm: Callable[..., None] = lambda *_: None) -> RecoverEnvironment:
+    def env(self, confirm: Callable[..., None] = lambda *_: None) -> RecoverEnvironment:
         fleet = self.surveys[0].fleet
         return RecoverEnvironment(fleet, FakeTransport({}), Silent(), confirm, sleep=self.waits.append)  # type: ignore[arg-type]
 
@@ -148,13 +151,13 @@ def scenario(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Iterator[Callab
         hold = SimpleNamespace(token="t", is_uncontended=True)
         monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(hold))
         made.hold = hold
-        applier: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
+        driver: Any = lambda *_, **__: SimpleNamespace(  # noqa: E731
             reconnect_policy=None,
             run_step=made.run_step,
             run_stage=lambda stage: [made.run_step(each) for each in stage.steps] and {},
         )
-        monkeypatch.setattr(single_step, "Driver", applier)
-        monkeypatch.setattr(recover_run, "Driver", applier)
+        monkeypatch.setattr(single_step, "Driver", driver)
+        monkeypatch.setattr(recover_run, "Driver", driver)
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
         return made
 
@@ -165,3 +168,30 @@ def recovered_survey() -> Survey:
     fleet = FakeFleet.broken(3, wiped=2)
     finish(fleet, RecoverOptions())
     return fleet.survey()
+
+
+PANIC = "tocommit(9) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?"
+
+
+def env(world):
+    return harness.build_environment(world, harness.Answer(harness.Command("recover"), 0))
+
+
+def fail_once(monkeypatch, kind, failure):
+    """Make the first step of that kind raise `failure(step)`."""
+    do, pending = Hands.call_step_handler, [kind]
+
+    def failing(hands, step):
+        if type(step) in pending:
+            pending.clear()
+            raise failure(step)
+        return do(hands, step)
+
+    monkeypatch.setattr(Hands, "call_step_handler", failing)
+
+
+def with_stopped_member():
+    world = serving(3, 5)
+    world.stop(world.host("n3"), world.host("n3").containers[0].id)
+    world.settle()
+    return world

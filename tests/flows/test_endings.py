@@ -18,17 +18,13 @@ from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore import flow as restore, run as restore_run
 from fleetrecover.flows.undo.flow import delete_run_backups, undo_run
 from fleetrecover.steps.labels import list_step_classes
+from tests.flows.builders import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import plan_restore, with_node
 from tests.worlds.builders import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture
-from tests.worlds.harness import Answer, Command, _means
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
 
 CURE = "replace the fuse, then run the same command again"
-
-
-def env(world):
-    return _means(world, Answer(Command("recover"), 0))
 
 
 def reinstalled(world, *hosts):
@@ -74,19 +70,6 @@ def commands():
             patch.setattr(Hands, "call_step_handler", record)
             command(world.copy())
     return found
-
-
-def fail_once(monkeypatch, kind, failure):
-    """Make the first step of that kind raise `failure(step)`."""
-    do, pending = Hands.call_step_handler, [kind]
-
-    def failing(hands, step):
-        if type(step) in pending:
-            pending.clear()
-            raise failure(step)
-        return do(hands, step)
-
-    monkeypatch.setattr(Hands, "call_step_handler", failing)
 
 
 def blown(step, hint=CURE, exit_code=1):
@@ -189,16 +172,6 @@ def test_a_container_that_a_unit_has_just_made_is_fenced_by_the_same_run(lost, m
     fail_once(monkeypatch, s.Fence, lambda step: blown(step, exit_code=MADE_ANEW))
     assert command(world).exit_code == 0
     assert len(world.survey().healthy_nodes) == 3
-
-
-PANIC = "tocommit(9) is out of range [lastIndex(0)]. Was the raft log corrupted, truncated, or lost?"
-
-
-def with_stopped_member():
-    world = serving(3, 5)
-    world.stop(world.host("n3"), world.host("n3").containers[0].id)
-    world.settle()
-    return world
 
 
 def test_a_member_that_crashes_on_an_empty_log_is_replaced_at_once(monkeypatch):

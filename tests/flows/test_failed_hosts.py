@@ -19,7 +19,7 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.records.saved_plan import SavedPlan
 from fleetrecover.report.confirmation import build_consequence_rows
 from fleetrecover.util.run_names import LAST
-from tests.flows.test_endings import PANIC, env, fail_once, with_stopped_member
+from tests.flows.builders import PANIC, env, fail_once, with_stopped_member
 from tests.planning.builders import with_node
 from tests.worlds import outage_series
 from tests.worlds.builders import off, on, product, say, serving, wiped  # noqa: F401 - product is a fixture

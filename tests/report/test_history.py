@@ -15,8 +15,7 @@ from fleetrecover.kubernetes.overwrites import find_overwrites
 from fleetrecover.report.history import history_document, print_history, print_versions, versions_document
 from tests import schemas
 from tests.fakes.history import WIDGETS, key_of, nested, printed
-from tests.planning.undelete.test_history_listing import Cluster
-from tests.planning.undelete.test_rules import ENCRYPTED, volume_spec
+from tests.planning.undelete.builders import ENCRYPTED, Cluster, volume_spec
 
 WEB = "deployments/shop/web"
 
@@ -56,7 +55,7 @@ def test_since_lists_changed_content_with_its_parts_and_nothing_that_controllers
         ("secrets/shop/db", ["value"], since + 2),
         (WEB, ["spec", "labels"], since),
     ]
-    screen = printed(print_history, "prod", opened, (), whole=True, scope=scope, overwrites=found)
+    screen = printed(print_history, "prod", opened, (), verbose=True, scope=scope, overwrites=found)
     assert "deploy/shop/web: spec, labels (2 changes)" in screen and "secrets/shop/db: encrypted content" in screen
     assert "hunter2" not in screen + json.dumps(document)
     assert find_overwrites(cluster.history, Scope(("mail",), since=since)) == found[:1]
@@ -68,7 +67,7 @@ def test_each_version_names_the_parts_that_changed_also_across_a_deletion():
     cluster.delete(WEB)
     cluster.put(WEB, uid="new", finalizer="lab.test/hold", spec=b"other")
     opened, versions = OpenHistory(cluster.history), {key_of(WEB): list_object_versions(cluster.history, key_of(WEB))}
-    screen = printed(print_versions, "prod", opened, versions, whole=False)
+    screen = printed(print_versions, "prod", opened, versions, verbose=False)
     assert "created (spec)" in screen and "changed (finalizers)" in screen
     schemas.check("history", versions_document("prod", opened, versions))
 
@@ -117,6 +116,6 @@ def test_a_short_history_is_said_first_and_its_snapshots_have_times():
     cluster.history.first = cluster.history.last
     reason, taken = "it is at entry 5, and the WAL has 9 to 12", datetime(2026, 6, 15, 12, tzinfo=UTC)
     opened = OpenHistory(cluster.history, unpaired={"nightly": reason}, taken={"nightly": taken})
-    screen = printed(print_history, "prod", opened, (), whole=False, scope=Scope(("shop",)))
+    screen = printed(print_history, "prod", opened, (), verbose=False, scope=Scope(("shop",)))
     assert "nightly (2026-06-1" in screen and f"nightly does not pair with the WAL: {reason}" in screen
     assert screen.index("The history only begins") < screen.index("No deletions")

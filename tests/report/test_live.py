@@ -195,7 +195,7 @@ with show_live_view(waits, ["etcd1"]):
         before()
         look()
     waits.view.answered = answered
-    context.ask("prod", None)
+    context.require_confirmation("prod", None)
     print("\\nit goes on", file=sys.stderr)
     look()
 """,
@@ -226,7 +226,7 @@ with handle_ctrl_c(waits) as heard:
             os.kill(os.getpid(), signal.SIGINT)
             signal.pause()
     except KeyboardInterrupt:
-        print(heard.error("recover").message, file=sys.stderr)
+        print(heard.build_exit_error("recover").message, file=sys.stderr)
 """
     )
     assert told.code == 0

@@ -48,7 +48,7 @@ def live(number: int) -> dict[str, Answer]:
 
 @pytest.fixture
 def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
-    """`look(serves, memory)`: a survey of three nodes with real files, and the conversations that were waited for."""
+    """`look(serves, cache)`: a survey of three nodes with real files, and the conversations that were waited for."""
 
     def member(number: int) -> Path:
         return tmp_path / str(number) / "member"
@@ -68,13 +68,13 @@ def look(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Look:
         document = inspected("etcd", "--data-dir=/data", binds={str(member(number).parent): "/data"})
         nodes[host.name] = {**sound(number), "containers": json.dumps([document]), **dict.fromkeys(HERE, run)}
 
-    def take(*, serves: bool = False, memory: ReadCache | None = None) -> tuple[Survey, tuple[str, ...]]:
+    def take(*, serves: bool = False, cache: ReadCache | None = None) -> tuple[Survey, tuple[str, ...]]:
         for number, answers in enumerate(nodes.values(), 1):
             document = json.loads(answers["containers"])
             document[0]["State"]["Status"] = "running" if serves else "exited"
             answers.update({"containers": json.dumps(document)} | (live(number) if serves else {}))
         with in_series(monkeypatch) as row:
-            survey = take_survey(Fleet("prod", HOSTS), Counting(FakeTransport(nodes)), cache=memory)
+            survey = take_survey(Fleet("prod", HOSTS), Counting(FakeTransport(nodes)), cache=cache)
         for node in survey.nodes:
             assert node.log is not None and node.db is not None, (node.log_problem, node.db_problem)
             assert node.signs
@@ -92,9 +92,9 @@ def test_a_survey_takes_at_most_four_round_trips(look: Look, serves: bool) -> No
 
 @pytest.mark.long
 def test_unchanged_files_are_not_read_again(look: Look, tmp_path: Path) -> None:
-    memory = ReadCache()
-    first, _ = look(memory=memory)
-    again, waited = look(memory=memory)
+    cache = ReadCache()
+    first, _ = look(cache=cache)
+    again, waited = look(cache=cache)
     for before, now in zip(first.nodes, again.nodes, strict=True):
         assert (now.log, now.db, now.signs, now.made) == (before.log, before.db, before.signs, before.made)
     assert len(waited) == 1, waited
@@ -104,18 +104,18 @@ def test_unchanged_files_are_not_read_again(look: Look, tmp_path: Path) -> None:
     writer.state(2, 1, 2)
     [(name, content)] = writer.done()
     (tmp_path / "2/member/wal" / name).write_bytes(content)
-    changed, _ = look(memory=memory)
+    changed, _ = look(cache=cache)
     assert [node.log.last.index for node in changed.nodes if node.log] == [1, 2, 1]
 
 
 def test_a_prefetched_survey_is_used_only_once() -> None:
     """The rest of the program is imported meanwhile. The one after it asks anew."""
-    fleet, memory = Fleet("prod", HOSTS), ReadCache()
+    fleet, cache = Fleet("prod", HOSTS), ReadCache()
     transport = FakeTransport({host.name: sound(number) for number, host in enumerate(HOSTS, 1)})
-    start_background_survey(fleet, transport, memory)
-    assert [node.reachable for node in take_survey(fleet, transport, cache=memory).nodes] == [True] * 3
+    start_background_survey(fleet, transport, cache)
+    assert [node.reachable for node in take_survey(fleet, transport, cache=cache).nodes] == [True] * 3
     asked = len(transport.asked)
-    take_survey(fleet, transport, cache=memory)
+    take_survey(fleet, transport, cache=cache)
     assert len(transport.asked) > asked
 
 

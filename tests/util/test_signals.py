@@ -32,7 +32,7 @@ def work():
     with scratch_directory() as d:
         (d / 'snapshot.db').write_text('secret')
         {WAIT}
-ending.heed_signals()
+ending.install_signal_handlers()
 threading.Thread(target=work, daemon=True).start()
 {SLEEP}
 """
@@ -57,7 +57,8 @@ def test_a_signal_leaves_nothing_secret(tmp_path: Path, name: str, where: str) -
     heard = "from signal import *\nsignal(SIGINT, default_int_handler)\nsignal(SIGHUP, SIG_DFL)\n"
     code = (
         heard
-        + "import time\nfrom fleetrecover.util import signals as ending\nfrom fleetrecover.util.signals import scratch_directory\n"
+        + "import time\nfrom fleetrecover.util import signals as ending\n"
+        + "from fleetrecover.util.signals import scratch_directory\n"
         + where
     )
     with subprocess.Popen(

@@ -70,8 +70,8 @@ def _answer(answer: Answer) -> Iterator[str]:
         plan = answer.plans[number] if number < len(answer.plans) else None
         if plan is not None:
             yield from _plan(plan)
-    if answer.judgement is not None:
-        yield _judgement(answer.judgement)
+    if answer.verification is not None:
+        yield _format_verification(answer.verification)
     if answer.command.verb in ("undo", "clean"):
         yield f"  {re.sub(r'[^ ]*r2[0-9]{7}T[^ ]*', 'RUN', answer.message)[:160]}"
 
@@ -119,6 +119,6 @@ def _plain(value: Any) -> Any:
     return sorted(value) if isinstance(value, frozenset) else vars(value)
 
 
-def _judgement(judged: Verification) -> str:
+def _format_verification(judged: Verification) -> str:
     bad = [check.name for check in judged.checks if not check.ok]
     return f"  revision {judged.revision}; {'not ok: ' + ', '.join(bad) if bad else 'all ok'}"

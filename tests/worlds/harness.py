@@ -61,7 +61,7 @@ class Command:
     method: str = "auto"
 
     @property
-    def wish(self) -> RecoverOptions:
+    def options(self) -> RecoverOptions:
         return RecoverOptions(dead=self.dead, survivor=self.survivor, method=self.method)
 
     def __str__(self) -> str:
@@ -80,7 +80,7 @@ class Answer:
     hints: list[tuple[str, str | None, str]] = field(default_factory=list)  # (text, host, finding code)
     diagnoses: list[Diagnosis] = field(default_factory=list)
     plans: list[Plan] = field(default_factory=list)
-    judgement: Verification | None = None
+    verification: Verification | None = None
     report: RecoveryReport | None = None
     verdict: str = ""
     crash: str = ""
@@ -367,7 +367,7 @@ def _no_sleep(_seconds: float) -> None:
     """The worlds have no clock: what a wait is for has come, or does not come."""
 
 
-def _means(world: World, answer: Answer) -> Any:
+def build_environment(world: World, answer: Answer) -> Any:
     def confirm(survey: Survey, diagnosis: Any, plan: Any = None) -> None:
         if isinstance(diagnosis, Diagnosis):
             answer.diagnoses.append(diagnosis)
@@ -388,9 +388,11 @@ def _means(world: World, answer: Answer) -> Any:
 
 
 def _diagnose(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.recovery.observe.survey_for_recovery(world.fleet, world, command.wish, _no_sleep)  # type: ignore[arg-type]
-    diagnosis = diagnose(survey, wish)
-    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnosis, world, wish)  # type: ignore[arg-type]
+    survey, options = fleetrecover.flows.recovery.observe.survey_for_recovery(
+        world.fleet, world, command.options, _no_sleep
+    )  # type: ignore[arg-type]
+    diagnosis = diagnose(survey, options)
+    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnosis, world, options)  # type: ignore[arg-type]
     diagnosis = told.diagnosis
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
@@ -403,34 +405,34 @@ def _advice(answer: Answer, told: Conclusion) -> None:
 
 
 def _recover(world: World, command: Command, answer: Answer) -> None:
-    report = fleetrecover.flows.recovery.flow.recover(_means(world, answer), command.wish)
+    report = fleetrecover.flows.recovery.flow.recover(build_environment(world, answer), command.options)
     answer.report = report
     answer.code = getattr(report, "exit_code", 0)
-    answer.message, answer.judgement = report.outcome, report.verification
+    answer.message, answer.verification = report.outcome, report.verification
     following = getattr(report, "next", "")
     if following:
         answer.hints.append((following, None, "next"))
 
 
 def _verify(world: World, command: Command, answer: Answer) -> None:
-    survey, wish = fleetrecover.flows.recovery.observe.survey_for_recovery(
+    survey, options = fleetrecover.flows.recovery.observe.survey_for_recovery(
         world.fleet, world, RecoverOptions(), _no_sleep
     )
-    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnose(survey, wish), world, wish)
-    answer.judgement, answer.verdict, answer.code = told.verification, told.verdict.value, told.exit_code
+    told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnose(survey, options), world, options)
+    answer.verification, answer.verdict, answer.code = told.verification, told.verdict.value, told.exit_code
     answer.message = told.diagnosis.why
     answer.hints.append((told.next, None, "next"))
 
 
 def _undo(world: World, command: Command, answer: Answer) -> None:
     done = fleetrecover.flows.undo.flow.undo_run(
-        _means(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
+        build_environment(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.flow.delete_run_backups(_means(world, answer), command.run or "")
+    done = fleetrecover.flows.undo.flow.delete_run_backups(build_environment(world, answer), command.run or "")
     answer.message = done.outcome
 
 

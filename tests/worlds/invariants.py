@@ -154,7 +154,7 @@ def one_judgement(night: Night, step: Step) -> Found:
         return
     looked, checked = look(night.world, Command("diagnose")), look(night.world, Command("verify"))
     if looked.code != checked.code:
-        ill = [c.name for c in (checked.judgement.checks if checked.judgement else ()) if not c.ok]
+        ill = [c.name for c in (checked.verification.checks if checked.verification else ()) if not c.ok]
         why = (
             f"verify says BAD {', '.join(ill)}"
             if looked.code == 0

@@ -36,8 +36,8 @@ def answer_lines(answer):
     for plan in filter(None, answer.plans):
         method = plan.method and vars(plan.method)
         yield f"  plan {values(plan.stages)} {method} left out {dict(plan.left_out)} notes {list(plan.notes)}"
-    if answer.judgement is not None:
-        yield from (f"  check {each.name} {each.ok}: {each.detail} {each.hint}" for each in answer.judgement.checks)
+    if answer.verification is not None:
+        yield from (f"  check {each.name} {each.ok}: {each.detail} {each.hint}" for each in answer.verification.checks)
 
 
 def write_file(directory, number):

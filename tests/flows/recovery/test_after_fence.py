@@ -20,7 +20,7 @@ __all__ = ["scenario"]
 
 
 def after_fence(seen, options, plan, choice):
-    return RecoveryRun(seen.means(), options, handle=None).replan_after_fence(plan, choice)[2]
+    return RecoveryRun(seen.env(), options, handle=None).replan_after_fence(plan, choice)[2]
 
 
 def test_members_that_the_fence_has_made_startable_are_still_rebuilt(scenario):
@@ -92,7 +92,7 @@ def test_one_more_entry_on_another_member_stops_the_run_after_the_fence(scenario
 def test_a_run_keeps_its_survivor_before_any_node_has_recorded_it(scenario, tied):
     """That is the state in which the units are blocked."""
     _, plan = planned(tied, RecoverOptions())
-    run = RecoveryRun(scenario(flush_n1(tied)).means(), RecoverOptions(), handle=None)
+    run = RecoveryRun(scenario(flush_n1(tied)).env(), RecoverOptions(), handle=None)
     assert run.plan_again(plan)[2].survivor == "n2"
 
 
@@ -118,12 +118,12 @@ def test_a_restart_at_the_prompt_changes_the_plan_only_with_a_new_entry(
 ):
     seen = scenario(tied.survey(), flush_n1(tied, new_entries))
     with pytest.raises(ending, match=text):
-        recover(seen.means(), RecoverOptions())
+        recover(seen.env(), RecoverOptions())
 
 
 def test_a_restart_at_the_prompt_of_a_fab_task_does_not_change_the_plan(scenario, tied):
     seen = scenario(tied.survey(), flush_n1(tied))
-    run_task_steps(seen.means(), RecoverOptions(method="reset"), "fence")
+    run_task_steps(seen.env(), RecoverOptions(method="reset"), "fence")
     assert "Fence on n2" in seen.done
 
 
@@ -134,4 +134,4 @@ def test_a_restart_outdates_a_saved_plan_only_with_a_new_entry(
     saved = tmp_path / "plan.json"
     saved.write_text(format_plan_file(plan_document(tied.survey(), *planned(tied, RecoverOptions()))))
     with pytest.raises(ending, match=text):
-        recover(scenario(flush_n1(tied, new_entries)).means(), RecoverOptions(), agreed=read_plan(saved))
+        recover(scenario(flush_n1(tied, new_entries)).env(), RecoverOptions(), agreed=read_plan(saved))

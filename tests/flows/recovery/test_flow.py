@@ -65,7 +65,7 @@ def test_nothing_is_changed_if_the_cluster_recovers_during_the_prompt(
             module, "collect_member_hashes", lambda *_: Hashes(10, dict.fromkeys(("n1", "n2", "n3"), (7, 0)))
         )
     seen = scenario(broken(), recovered_survey())
-    report = flow.recover(seen.means(), RecoverOptions())
+    report = flow.recover(seen.env(), RecoverOptions())
     assert (report.outcome, seen.looks, seen.done) == ("healthy", 2, [])
 
 
@@ -76,8 +76,8 @@ def test_a_plan_that_differs_after_the_second_survey_is_refused(scenario: Callab
     anew = replace(last, containers=(replace(last.containers[0], id="made anew"),))
     other = replace(first, nodes=(*first.nodes[:2], anew))
     for act in (
-        lambda seen: flow.recover(seen.means(), RecoverOptions()),
-        lambda seen: single_step.run_task_steps(seen.means(), RecoverOptions(), "fence"),
+        lambda seen: flow.recover(seen.env(), RecoverOptions()),
+        lambda seen: single_step.run_task_steps(seen.env(), RecoverOptions(), "fence"),
     ):
         seen = scenario(first, other)
         with pytest.raises(Refused, match="nothing was changed"):
@@ -88,7 +88,7 @@ def test_a_plan_that_differs_after_the_second_survey_is_refused(scenario: Callab
 def test_recover_proceeds_if_the_second_survey_is_unchanged(scenario: Callable[..., Scenario]) -> None:
     seen = scenario(broken())
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(seen.means(), RecoverOptions())
+        flow.recover(seen.env(), RecoverOptions())
     assert seen.done[:2] == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -103,7 +103,7 @@ def test_without_a_prompt_a_fresh_survey_is_not_repeated(
     if why == "it took long":
         monkeypatch.setattr(limits, "JUST_SEEN", 0.0)
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(replace(seen.means(), unasked=True), RecoverOptions())
+        flow.recover(replace(seen.env(), unasked=True), RecoverOptions())
     assert seen.done
     assert seen.looks_before_changes == (2 if why else 1)
 
@@ -111,10 +111,10 @@ def test_without_a_prompt_a_fresh_survey_is_not_repeated(
 def test_a_fab_task_repeats_the_survey_before_its_first_change(scenario: Callable[..., Scenario]) -> None:
     seen = scenario(broken(), recovered_survey())
     with pytest.raises(Refused, match="changed while you reviewed the plan; nothing was changed"):
-        single_step.run_task_steps(seen.means(), RecoverOptions(), "fence")
+        single_step.run_task_steps(seen.env(), RecoverOptions(), "fence")
     assert (seen.looks, seen.done) == (2, [])
     same = scenario(broken())
-    single_step.run_task_steps(same.means(), RecoverOptions(), "fence", "n1")
+    single_step.run_task_steps(same.env(), RecoverOptions(), "fence", "n1")
     assert same.done == ["OpenRun on n1", "Fence on n1"]
 
 
@@ -127,7 +127,7 @@ def test_a_failed_fab_task_has_the_exit_code_of_its_error(
     seen = scenario(broken())
     seen.fails = error
     with pytest.raises(FleetRecoverError) as raised:
-        single_step.run_task_steps(seen.means(), RecoverOptions(), "fence", "n1")
+        single_step.run_task_steps(seen.env(), RecoverOptions(), "fence", "n1")
     assert raised.value.code == code
     assert error.message in raised.value.message
 
@@ -137,7 +137,7 @@ def test_an_error_after_the_fence_does_not_say_that_nothing_was_changed(scenario
     gone = replace(seen, nodes=(replace(seen.nodes[0], reachable=False, cli_version=None), *seen.nodes[1:]))
     made = scenario(seen, seen, gone)
     with pytest.raises(StoppedPartWay) as raised:
-        flow.recover(made.means(), RecoverOptions())
+        flow.recover(made.env(), RecoverOptions())
     assert "n1 is unreachable and not declared dead" in raised.value.message
     assert "nothing was changed" not in raised.value.message
 
@@ -147,7 +147,7 @@ def test_an_error_after_the_fence_does_not_say_that_nothing_was_changed(scenario
 
 def test_a_saved_plan_is_refused_if_a_container_has_changed(scenario: Callable[..., Scenario], tmp_path: Path) -> None:
     seen = scenario(broken())
-    found, diagnosis, plan = survey_and_plan(seen.means(), RecoverOptions())
+    found, diagnosis, plan = survey_and_plan(seen.env(), RecoverOptions())
     assert plan is not None
     saved = tmp_path / "plan.json"
     write_private(saved, format_plan_file(plan_document(found, diagnosis, plan)))
@@ -156,13 +156,13 @@ def test_a_saved_plan_is_refused_if_a_container_has_changed(scenario: Callable[.
         raise Confirmed
 
     with pytest.raises(Confirmed):
-        flow.recover(scenario(broken()).means(confirm), RecoverOptions(), agreed=read_plan(saved))
+        flow.recover(scenario(broken()).env(confirm), RecoverOptions(), agreed=read_plan(saved))
     other = FakeFleet.broken(3, wiped=2)
     assert other.nodes[2].container is not None
     other.nodes[2].container = replace(other.nodes[2].container, id="made anew")
     changed = scenario(other.survey())
     with pytest.raises(Refused, match="changed since that plan was made; nothing was changed"):
-        flow.recover(changed.means(confirm), RecoverOptions(), agreed=read_plan(saved))
+        flow.recover(changed.env(confirm), RecoverOptions(), agreed=read_plan(saved))
     assert changed.done == []
 
 
@@ -210,7 +210,7 @@ def test_a_leader_that_is_still_reported_after_an_election_timeout_blocks(
 ) -> None:
     seen = scenario(led())
     with pytest.raises(Undetermined, match="etcd2 reports etcd1 as leader"):
-        flow.recover(seen.means(), RecoverOptions(frozenset({"etcd1"})))
+        flow.recover(seen.env(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [5.0, 6.0]
     assert seen.done == []
 
@@ -218,7 +218,7 @@ def test_a_leader_that_is_still_reported_after_an_election_timeout_blocks(
 def test_a_leader_that_has_just_died_does_not_block_the_reset(scenario: Callable[..., Scenario]) -> None:
     for names_it in (1, 2):
         seen = scenario(*[led()] * names_it, led(leader=0))
-        _, diagnosis, plan = survey_and_plan(seen.means(), RecoverOptions(frozenset({"etcd1"})))
+        _, diagnosis, plan = survey_and_plan(seen.env(), RecoverOptions(frozenset({"etcd1"})))
         assert plan is not None
         assert diagnosis.remedy == "reset"
         assert len(seen.waits) == names_it
@@ -228,13 +228,13 @@ def test_the_wait_is_the_containers_election_timeout_and_only_for_a_reported_lea
     scenario: Callable[..., Scenario],
 ) -> None:
     seen = scenario(led(containers=(electing(2500),)), led(leader=0))
-    survey_and_plan(seen.means(), RecoverOptions(frozenset({"etcd1"})))
+    survey_and_plan(seen.env(), RecoverOptions(frozenset({"etcd1"})))
     assert seen.waits == [2.5]
     quiet = scenario(led(leader=0))
-    survey_and_plan(quiet.means(), RecoverOptions(frozenset({"etcd1"})))
+    survey_and_plan(quiet.env(), RecoverOptions(frozenset({"etcd1"})))
     assert quiet.waits == []
     healthy = scenario(recovered_survey())
-    survey_and_plan(healthy.means(), RecoverOptions())
+    survey_and_plan(healthy.env(), RecoverOptions())
     assert healthy.waits == []
 
 
@@ -264,7 +264,7 @@ class TestDeadHostThatResponds:
     def refused(self, scenario: Callable[..., Scenario], seen: Survey, *dead: str) -> Refused:
         made = scenario(seen)
         with pytest.raises(Refused) as raised:
-            flow.recover(made.means(), RecoverOptions(frozenset(dead)))
+            flow.recover(made.env(), RecoverOptions(frozenset(dead)))
         assert made.done == []
         assert raised.value.code == 20
         assert "--dead is for hosts that are powered off; nothing was changed" in raised.value.message
@@ -294,7 +294,7 @@ class TestDeadHostThatResponds:
         error = self.refused(scenario, ruined, "etcd1", "etcd3")
         assert error.hint is not None
         assert "added as a new member" in error.hint
-        _, _, plan = survey_and_plan(scenario(ruined).means(), RecoverOptions(frozenset({"etcd3"})))
+        _, _, plan = survey_and_plan(scenario(ruined).env(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.survivor == "etcd2"
 
@@ -316,7 +316,7 @@ class TestDeadHostThatResponds:
         assert "no key was accepted" in error.message
 
     def test_an_unreachable_host_can_be_declared_dead(self, scenario: Callable[..., Scenario]) -> None:
-        _, _, plan = survey_and_plan(scenario(answering()).means(), RecoverOptions(frozenset({"etcd3"})))
+        _, _, plan = survey_and_plan(scenario(answering()).env(), RecoverOptions(frozenset({"etcd3"})))
         assert plan is not None
         assert plan.remedy == "start"
         assert {step.node for step in plan.steps} == {"etcd1", "etcd2"}
@@ -429,7 +429,7 @@ class TestRevisionToReach:
         )
         scenario = Scenario([seen])
         run = recover_run.RecoveryRun(
-            scenario.means(),
+            scenario.env(),
             RecoverOptions(),
             SimpleNamespace(),
             "t",
@@ -461,7 +461,7 @@ class TestRevisionToReach:
         fleet = FakeFleet.broken(3, wiped=2).survey()
         first = replace(fleet.nodes[0], db=database(18, applied=22))
         with pytest.raises(Confirmed):
-            flow.recover(scenario(replace(fleet, nodes=(first, *fleet.nodes[1:]))).means(), RecoverOptions())
+            flow.recover(scenario(replace(fleet, nodes=(first, *fleet.nodes[1:]))).env(), RecoverOptions())
         assert noted == [SeenRevision(18, "n1")]
 
 
@@ -508,7 +508,7 @@ def test_a_reseed_cannot_be_run_step_by_step(scenario: Callable[..., Scenario]) 
     """A single step continues after a host fails, and could install incomplete data."""
     seen = scenario(to_reseed())
     with pytest.raises(Refused, match="cannot be run step by step; nothing was changed") as caught:
-        single_step.run_task_steps(seen.means(), RecoverOptions(method=RESEED), "fence")
+        single_step.run_task_steps(seen.env(), RecoverOptions(method=RESEED), "fence")
     assert "`fleetrecover recover` resumes it" in (caught.value.hint or "")
     assert seen.done == []
 
@@ -518,13 +518,13 @@ def test_an_obstacle_to_a_reseed_is_refused_before_the_fence_and_stops_the_run_a
 ) -> None:
     seen = scenario(to_reseed(downgrade="3.4.0"))
     with pytest.raises(Refused, match=r"a downgrade to 3\.4\.0 is enabled"):
-        flow.recover(seen.means(), RecoverOptions(method=RESEED))
+        flow.recover(seen.env(), RecoverOptions(method=RESEED))
     assert seen.done == []
     monkeypatch.setattr(observe, "generate_run_id", lambda *_: "r1")
     recorded = with_node(to_reseed(downgrade="3.4.0"), "n1", keeps=(RunDir("r1", "/kept/r1", None),))
     seen = scenario(to_reseed(), to_reseed(), recorded)
     with pytest.raises(StoppedPartWay, match=r"a downgrade to 3\.4\.0 is enabled") as caught:
-        flow.recover(seen.means(), RecoverOptions(method=RESEED))
+        flow.recover(seen.env(), RecoverOptions(method=RESEED))
     assert {done.partition(" ")[0] for done in seen.done} == {"OpenRun", "Fence"}
     assert "fleetrecover undo" in (caught.value.hint or "")
 
@@ -559,5 +559,5 @@ def test_a_failure_after_the_last_check_does_not_exit_as_a_refusal(serving: int,
 def test_a_refusal_names_the_silent_hosts_only_if_nothing_else_blocks(scenario, wiped, dead, declared, silent) -> None:
     seen = scenario(FakeFleet.broken(3, wiped, dead).survey())
     with pytest.raises(Undetermined) as refusal:
-        flow.recover(seen.means(), RecoverOptions(frozenset(declared)))
+        flow.recover(seen.env(), RecoverOptions(frozenset(declared)))
     assert refusal.value.silent == silent

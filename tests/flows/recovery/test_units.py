@@ -71,7 +71,7 @@ LET_GO = [f"ReleaseUnit on n{n}" for n in (1, 2, 3)]
 def test_after_holding_the_units_recover_repeats_the_survey_and_proceeds(units: Callable[..., Scenario]) -> None:
     seen = units(managed(), managed(), managed("any"))
     with contextlib.suppress(FleetRecoverError, AttributeError):
-        flow.recover(seen.means(), RecoverOptions())
+        flow.recover(seen.env(), RecoverOptions())
     assert seen.done[:6] == [*HELD, "OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 
@@ -98,7 +98,7 @@ def test_a_changed_survey_after_the_hold_stops_the_run_and_releases_the_units(
         other = recovered_survey()
     seen = units(managed(), managed(), other)
     with pytest.raises(StoppedPartWay) as raised:
-        flow.recover(seen.means(), RecoverOptions())
+        flow.recover(seen.env(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
     assert "moved" in raised.value.message or "nothing was lost" in raised.value.message
 
@@ -122,16 +122,16 @@ def test_a_failed_hold_releases_the_units_on_every_host(
 
     monkeypatch.setattr(recover_run, "Driver", failing)
     with pytest.raises(StoppedPartWay, match="has not loaded the drop-in"):
-        flow.recover(seen.means(), RecoverOptions())
+        flow.recover(seen.env(), RecoverOptions())
     assert seen.done == [*HELD, *LET_GO]
 
 
 def test_a_fab_task_only_holds_the_units_and_fences_on_the_next_call(units: Callable[..., Scenario]) -> None:
     seen = units(managed())
-    single_step.run_task_steps(seen.means(), RecoverOptions(), "fence")
+    single_step.run_task_steps(seen.env(), RecoverOptions(), "fence")
     assert seen.done == HELD
     again = units(managed("any"))
-    single_step.run_task_steps(again.means(), RecoverOptions(), "fence", "n1")
+    single_step.run_task_steps(again.env(), RecoverOptions(), "fence", "n1")
     assert again.done == ["OpenRun on n1", "StopUnit on n1", "Fence on n1"]
 
 
@@ -149,14 +149,14 @@ def waited(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     return members
 
 
-def applier(kind: Callable[..., Driver], tmp_path: Path, answers: dict[str, object]) -> Driver:
+def make_driver(kind: Callable[..., Driver], tmp_path: Path, answers: dict[str, object]) -> Driver:
     transport = FakeTransport({"etcd1": answers})
     journal, events = Journal(tmp_path / "r1.jsonl", "r1"), Silent()
     return kind(surveys.survey(surveys.node(1)), transport, "t", journal, events, lambda _: None)
 
 
 def test_releasing_a_unit_waits_for_its_member_to_be_healthy(tmp_path: Path, waited: list[str]) -> None:
-    made = applier(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""})
+    made = make_driver(recovery_driver, tmp_path, {"release-unit": "started\n", "hold-unit": b"", "stop-unit": b""})
     assert made.call_step_handler(s.HoldUnit(*BASE, "etcd.service")) == "etcd.service"
     targets = (s.FenceTarget("c" * 64, "etcd", "etcd.kept"),)
     assert made.call_step_handler(s.StopUnit(*BASE, "etcd.service", "etcd", targets)) == "etcd.service, etcd.kept"
@@ -169,7 +169,7 @@ def test_releasing_a_unit_waits_for_its_member_to_be_healthy(tmp_path: Path, wai
 def test_undo_does_not_wait_for_the_health_of_a_released_unit(
     tmp_path: Path, waited: list[str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    made = applier(undo_driver, tmp_path, {"release-unit": "started\n"})
+    made = make_driver(undo_driver, tmp_path, {"release-unit": "started\n"})
     given: list[str] = []
     monkeypatch.setattr(apply_undo, "await_first_member_start", lambda _, node, name: given.append(f"{node} {name}"))
     assert made.call_step_handler(RELEASE) == "etcd.service, started"
@@ -177,6 +177,6 @@ def test_undo_does_not_wait_for_the_health_of_a_released_unit(
 
 
 def test_a_drop_in_that_systemd_did_not_load_is_reported_as_such(tmp_path: Path) -> None:
-    made = applier(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""})
+    made = make_driver(recovery_driver, tmp_path, {"hold-unit": failed(76), "still-held": b""})
     with pytest.raises(CommandFailed, match="systemd has not loaded the drop-in for that unit"):
         made.call_step_handler(s.HoldUnit(*BASE, "etcd.service"))

@@ -54,7 +54,7 @@ class World:
         return SimpleNamespace(ok=whole, checks=() if whole else (CheckResult(name="members", detail="?", ok=False),))
 
     @property
-    def means(self) -> Any:
+    def env(self) -> Any:
         def confirm(*_: object) -> None:
             self.asked += 1
             self.meanwhile()
@@ -91,14 +91,14 @@ def with_kept(survey: Survey, data: KeptData) -> Survey:
 
 
 def test_clean_removes_the_backups_of_a_finished_run(world: World) -> None:
-    assert undo.delete_run_backups(world.means, RUN).outcome == "cleaned"
+    assert undo.delete_run_backups(world.env, RUN).outcome == "cleaned"
     assert world.done.count("RemoveRun") == 3
 
 
 def test_clean_is_refused_if_the_cluster_becomes_unhealthy_during_the_prompt(world: World) -> None:
     world.meanwhile = lambda: world.fleet.live.__delitem__(slice(1, None))
     with pytest.raises(Refused, match="not healthy"):
-        undo.delete_run_backups(world.means, RUN)
+        undo.delete_run_backups(world.env, RUN)
     assert (world.asked, world.done) == (1, [])
 
 
@@ -108,34 +108,34 @@ def test_clean_compares_the_backups_before_and_after_the_prompt(world: World) ->
 
     world.meanwhile = ahead
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN)
+        undo.delete_run_backups(world.env, RUN)
     assert (world.asked, world.done) == (1, [])
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN)
+        undo.delete_run_backups(world.env, RUN)
     assert world.asked == 1, "it is not even asked"
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(31)).outcome == "cleaned"
+    assert undo.delete_run_backups(world.env, RUN, AcceptedLoss(31)).outcome == "cleaned"
 
 
 def test_a_run_that_is_confirmed_already_has_its_backups_compared_once_under_the_lock(world: World) -> None:
     world.shown = kept_ahead
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN, confirmed=True)
+        undo.delete_run_backups(world.env, RUN, confirmed=True)
     assert (world.asked, world.done) == (1, []), "it is refused by the second look, not the first"
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(31), confirmed=True).outcome == "cleaned"
+    assert undo.delete_run_backups(world.env, RUN, AcceptedLoss(31), confirmed=True).outcome == "cleaned"
 
 
 def test_clean_of_an_unreadable_backup_needs_accept_loss_unknown(world: World) -> None:
     unread = KeptData("/original", problem="not a WAL")
     world.shown = lambda survey: with_kept(survey, unread)
     with pytest.raises(Refused, match="cannot tell whether the backups"):
-        undo.delete_run_backups(world.means, RUN)
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
+        undo.delete_run_backups(world.env, RUN)
+    assert undo.delete_run_backups(world.env, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
 
 
 def test_clean_is_refused_if_the_backups_change_during_the_prompt(world: World) -> None:
     world.meanwhile = world.fleet.nodes[1].keeps.clear
     with pytest.raises(Refused, match="changed"):
-        undo.delete_run_backups(world.means, RUN)
+        undo.delete_run_backups(world.env, RUN)
     assert world.done == []
 
 
@@ -143,16 +143,16 @@ def test_clean_is_refused_if_the_backups_change_during_the_prompt(world: World) 
 
 
 def test_undo_rolls_a_run_back_and_a_second_undo_does_nothing(world: World) -> None:
-    done = undo.undo_run(world.means, RUN)
+    done = undo.undo_run(world.env, RUN)
     assert (done.outcome, done.written_since, world.asked) == ("undone", 0, 1)
-    assert undo.undo_run(world.means, RUN).outcome == "nothing"
+    assert undo.undo_run(world.env, RUN).outcome == "nothing"
 
 
 def test_undo_reports_a_container_that_it_cannot_restore(world: World) -> None:
     """The run recorded and removed a joining container of an earlier run."""
     [keep] = [node.keeps[RUN] for node in world.fleet.nodes if node.name == "n2"]
     world.fleet.node("n2").keeps[RUN] = replace(keep, names={**keep.names, "joined": "etcd"})
-    assert undo.undo_run(world.means, RUN).notes == (
+    assert undo.undo_run(world.env, RUN).notes == (
         "n2: container etcd no longer exists and cannot be restored. Its definition is in the run's containers.json",
     )
 
@@ -164,21 +164,21 @@ def test_undo_with_an_unreachable_survivor_needs_accept_loss_unknown(world: Worl
     world.fleet.node("n1").accessible = False
     before = picture(world.fleet)
     with pytest.raises(Refused, match="cannot tell what clients have written") as told:
-        undo.undo_run(world.means, RUN)
+        undo.undo_run(world.env, RUN)
     assert "--accept-loss unknown" in (told.value.hint or "")
     assert "n1" in told.value.message
     assert (world.asked, world.done, picture(world.fleet)) == (0, [], before)
     with pytest.raises(Refused):
-        undo.undo_run(world.means, RUN, AcceptedLoss(5000))
+        undo.undo_run(world.env, RUN, AcceptedLoss(5000))
     with pytest.raises(Exception, match="still to do: n1"):
-        undo.undo_run(world.means, RUN, AcceptedLoss(unknown=True))
+        undo.undo_run(world.env, RUN, AcceptedLoss(unknown=True))
     assert world.done[0] == "BeginUndo"
 
 
 def test_undo_is_refused_if_the_survivor_becomes_unreachable_during_the_prompt(world: World) -> None:
     world.meanwhile = lambda: setattr(world.fleet.node("n1"), "accessible", False)
     with pytest.raises(Refused, match="cannot tell what clients have written"):
-        undo.undo_run(world.means, RUN)
+        undo.undo_run(world.env, RUN)
     assert world.done == []
 
 
@@ -193,7 +193,7 @@ def test_undo_is_refused_if_clients_write_more_during_the_prompt(world: World) -
 
     world.meanwhile = written
     with pytest.raises(Refused, match="changed"):
-        undo.undo_run(world.means, RUN)
+        undo.undo_run(world.env, RUN)
     assert world.done == []
 
 

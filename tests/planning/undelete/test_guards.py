@@ -13,7 +13,8 @@ from fleetrecover.kubernetes.encoding import object_fields_at, replace_object_fi
 from fleetrecover.planning.undelete.planner import Wanted
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import WIDGETS, Story, key_of, nested, stored
-from tests.planning.undelete.test_overwrites import (
+from tests.planning.undelete.builders import (
+    ENCRYPTED,
     EVERYTHING,
     NODE,
     SECRET,
@@ -21,14 +22,16 @@ from tests.planning.undelete.test_overwrites import (
     V2,
     WEB,
     WIDGET,
+    conflicts,
+    left_out,
     live,
+    names,
     only,
+    planned,
     record,
     rescue,
     screen,
 )
-from tests.planning.undelete.test_planner import conflicts, left_out, names, planned
-from tests.planning.undelete.test_rules import ENCRYPTED
 
 FRONT, MAIN = "services/specs/shop/front", "widgets.lab.test/shop/main"
 RULE = {"x-kubernetes-validations": [{"rule": "self >= oldSelf"}]}

@@ -4,7 +4,6 @@ from datetime import UTC, datetime
 
 import pytest
 
-from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
@@ -12,39 +11,12 @@ from fleetrecover.flows.undelete.selection import UndeleteOptions, has_keys_miss
 from fleetrecover.kubernetes.deletions import Scope, list_deletions_in_scope
 from fleetrecover.kubernetes.objects import pod_ordinals
 from fleetrecover.planning.undelete.planner import Wanted, format_key_name, plan_undelete
-from fleetrecover.report.history import print_history
 from fleetrecover.util.moments import Moment
-from tests.fakes.history import COMPLETE, Story, nested, printed
+from tests.fakes.history import COMPLETE, Story, nested
+from tests.planning.undelete.builders import Cluster
 
 CLAIM, VOLUME = "persistentvolumeclaims/shop/data-db-0", "persistentvolumes/disk"
 WIDGET = "lab.test/widgets/shop/main"
-
-
-class Cluster(Story):
-    def __init__(self, *names):
-        super().__init__()
-        self.seconds = 1000
-        for name in ("namespaces/shop", *names):
-            self.put(name)
-
-    def later(self, *names):
-        """Delete objects a minute later, and return the revision of their row."""
-        self.seconds += 60
-        before = self.tick(self.seconds)
-        for name in names:
-            self.delete(name)
-        return before
-
-    def screen(self, *namespaces):
-        opened, scope = OpenHistory(self.history, "nightly", "etcd1", replayed=True), Scope(namespaces)
-        found = list_deletions_in_scope(self.history, opened.clock, scope)
-        return printed(
-            print_history, "prod", opened, found, whole=False, begun=list_terminating_objects(self.history), scope=scope
-        )
-
-    def offer(self, *namespaces):
-        lines = [line for line in self.screen(*namespaces).splitlines() if line.startswith("Next:")]
-        return lines[0].split("`")[1].removeprefix("fleetrecover undelete ") if lines else None
 
 
 def test_two_unrelated_deletions_offer_no_command_and_ask_for_a_choice():

@@ -7,7 +7,6 @@ import pytest
 
 from fleetrecover.etcd.protobuf import encode_number_field
 from fleetrecover.flows.history import OpenHistory
-from fleetrecover.flows.undelete.flow import UndeleteReport
 from fleetrecover.flows.undelete.selection import (
     UndeleteOptions,
     has_keys_missing_from_cluster,
@@ -16,18 +15,33 @@ from fleetrecover.flows.undelete.selection import (
 )
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.encoding import object_fields_at, replace_object_fields
-from fleetrecover.kubernetes.objects import ObjectName, object_name_of, parse_object_metadata
+from fleetrecover.kubernetes.objects import ObjectName, parse_object_metadata
 from fleetrecover.planning.undelete.planner import Wanted
-from fleetrecover.report.history import print_undelete_plan
 from fleetrecover.util.moments import Moment
-from tests.fakes.history import WIDGETS, Story, key_of, nested, printed, stored
-from tests.planning.undelete.test_planner import conflicts, left_out, names, planned
-from tests.planning.undelete.test_rules import ENCRYPTED, volume_spec
-
-WEB, SECRET, WIDGET = "deployments/shop/web", "secrets/shop/db", "lab.test/widgets/shop/main"
-CLAIM, VOLUME, NODE = "persistentvolumeclaims/shop/data", "persistentvolumes/disk", "minions/worker"
-V1, V2, V3 = (f"secrets/shop/sh.helm.release.v1.web.v{number}" for number in (1, 2, 3))
-EVERYTHING = Wanted(prefix=b"/registry/")
+from tests.fakes.history import WIDGETS, Story, key_of, nested, stored
+from tests.planning.undelete.builders import (
+    CLAIM,
+    ENCRYPTED,
+    EVERYTHING,
+    NODE,
+    SECRET,
+    V1,
+    V2,
+    V3,
+    VOLUME,
+    WEB,
+    WIDGET,
+    conflicts,
+    left_out,
+    live,
+    names,
+    only,
+    planned,
+    record,
+    rescue,
+    screen,
+    volume_spec,
+)
 
 
 @pytest.fixture
@@ -35,25 +49,6 @@ def story():
     made = Story()
     made.put("namespaces/shop")
     return made
-
-
-def only(name):
-    return Wanted(object=object_name_of(key_of(name)))
-
-
-def rescue(story, *arguments, **options):
-    plan, history = planned(story, *arguments, **options), story.history
-    for write in plan.writes:
-        story.put(write.key.decode(), plan.value_to_write(history, write, history.value_at(write.key)))
-    return plan
-
-
-def live(story, name):
-    return story.history.value_at(key_of(name))
-
-
-def screen(plan):
-    return printed(print_undelete_plan, "prod", UndeleteReport(plan, "", "", "planned"), whole=False)
 
 
 def test_a_replaced_deployment_keeps_its_uid_and_status_and_rolls_to_its_old_replica_set(story):
@@ -237,10 +232,6 @@ def test_the_token_of_a_service_account_that_was_made_again_stays_away(story):
     assert names(planned(story, at=at)) == [SECRET]
     story.put(account, uid="new")
     assert left_out(planned(story, at=at)) == {"token": [SECRET]}
-
-
-def record(story, name, status, **more):
-    return story.put(name, labels={"status": status}, **more)
 
 
 @pytest.mark.parametrize(

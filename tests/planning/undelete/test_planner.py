@@ -10,23 +10,9 @@ from fleetrecover.kubernetes.deletions import Scope, list_deletions, list_deleti
 from fleetrecover.kubernetes.objects import ObjectName, parse_object_metadata
 from fleetrecover.planning.undelete.history_listing import build_deletion_listing
 from fleetrecover.planning.undelete.order import split_into_transactions
-from fleetrecover.planning.undelete.planner import Wanted, find_last_deletion_revision, format_key_name, plan_undelete
+from fleetrecover.planning.undelete.planner import Wanted
 from tests.fakes.history import COMPLETE, WIDGETS, Story, key_of
-
-SHOP = Wanted("shop")
-
-
-def planned(story, wanted=SHOP, at=None, missing_key=lambda value: "", **options):
-    revision = at or find_last_deletion_revision(story.history, wanted) - 1
-    return plan_undelete(story.history, wanted, revision, story, missing_key, **options)
-
-
-def names(plan):
-    return [format_key_name(each.key) for each in plan.writes]
-
-
-def left_out(plan):
-    return {obstacle.code: [format_key_name(key) for key in keys] for obstacle, keys in plan.left_out.items()}
+from tests.planning.undelete.builders import SHOP, conflicts, left_out, names, planned
 
 
 @pytest.fixture
@@ -110,10 +96,6 @@ def test_lost_volumes_and_taken_ports_and_addresses_are_reported(story):
     assert "persistentvolumes/deleted had the reclaim policy Delete" in volume
     assert left_out(plan) == {"address-taken": ["services/shop/web", "endpoints/shop/web"]} and plan.is_partial
     assert "(10.43.0.9, 30080) belongs to services/shop-2/taker" in obstacle.reason
-
-
-def conflicts(plan):
-    return {format_key_name(each.earlier.key): (each.state, bool(each.protected)) for each in plan.conflicts}
 
 
 @pytest.mark.parametrize(

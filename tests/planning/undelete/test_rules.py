@@ -24,10 +24,10 @@ from fleetrecover.planning.undelete.planner import format_key_name, plan_undelet
 from fleetrecover.report.history import print_undelete_plan, print_undelete_result
 from fleetrecover.util.moments import Moment
 from tests.fakes.history import Story, key_of, nested, printed, stored
+from tests.planning.undelete.builders import ENCRYPTED, volume_spec
 
 SEEDS = range(80)
 NAMESPACES = ("shop", "mail")
-ENCRYPTED = b"k8s:enc:aescbc:v1:one:"
 
 
 @dataclass
@@ -40,12 +40,6 @@ class Object:
     claim: str = ""
     policy: str = ""
     grants: bool = False
-
-
-def volume_spec(claim, policy):
-    __, namespace, name = claim.split("/")
-    reference = nested(2, namespace) + nested(3, name) + nested(4, claim)
-    return nested(3, "ReadWriteOnce") + nested(3, "ReadOnlyMany") + encode_bytes_field(4, reference) + nested(5, policy)
 
 
 def service(address, port):
