@@ -67,7 +67,7 @@ def test_another_name_without_default_data_is_the_member():
 
 def test_the_data_directory_of_an_unidentified_etcd_is_not_read():
     [facts] = surveyed(OWN, fleet=SHOP_FLEET, data_listing=f"{LISTING}keep=/var/lib/etcd.fleetrecover/r1\n").nodes
-    assert (facts.data, facts.keeps, facts.unidentified[0].spec) == (None, (), None)
+    assert (facts.data, facts.run_dirs, facts.unidentified[0].spec) == (None, (), None)
 
 
 def test_rkes_helpers_and_the_control_plane_belong_to_the_container_etcd():

@@ -82,7 +82,7 @@ def with_kept(survey: Survey, data: KeptData) -> Survey:
     def one(node: Any) -> Any:
         if node.name != "n1":
             return node
-        return replace(node, keeps=tuple(replace(keep, kept=(data,)) for keep in node.keeps))
+        return replace(node, keeps=tuple(replace(keep, kept=(data,)) for keep in node.run_dirs))
 
     return replace(survey, nodes=tuple(one(node) for node in survey.nodes))
 
