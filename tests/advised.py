@@ -68,7 +68,8 @@ def _in_call(call):
 def _functions(owner):
     module = inspect.getmodule(owner)
     for name, function in inspect.getmembers(owner, inspect.isfunction):
-        if inspect.getmodule(function) is module and not name.startswith("_") and name not in PROSE:
+        is_own = inspect.getmodule(function) is module and function.__name__ == name  # not an import or an old name
+        if is_own and not name.startswith("_") and name not in PROSE:
             yield f"{owner.__name__.rpartition('.')[2]}.{name}", inspect.getsource(function)
 
 
