@@ -92,7 +92,7 @@ def test_every_gettext_call_has_a_literal_template_that_babel_finds(
 
 def _passes_a_template_on(module: str, call: ast.Call) -> bool:
     """Return whether the call is given a template that is marked somewhere else."""
-    if call.func.id == "suggest":
+    if call.func.id == "render_advice":
         return not isinstance(call.args[0], ast.Constant | ast.JoinedStr)
     return module in ("language/message.py", "diagnosis/finding.py")
 
@@ -116,7 +116,7 @@ def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str
         f"{name}:{call.lineno}"
         for name, module in modules.items()
         if not name.startswith("_legacy/")
-        for call in calls(module, *takers, "FindingType", "prose", "formatted")
+        for call in calls(module, *takers, "FindingType", "print_wrapped", "format_text")
         for argument in (*call.args, *(keyword.value for keyword in call.keywords if keyword.arg != "source"))
         if isinstance(argument, ast.Constant | ast.JoinedStr) and _is_sentence(argument)
     ]
