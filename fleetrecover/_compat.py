@@ -134,6 +134,9 @@ def _serve_moved_names(module: ModuleType, key: str) -> None:
 def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
     """Give a class its old names. A subclass that overrides a method under its old name overrides it under both."""
     for old, new in renames.items():
+        if "." in new:
+            setattr(owner, old, _forward_to_field(owner, *new.split(".")))
+            continue
         value = vars(owner).get(new)
         belongs_to_class = hasattr(value, "__get__") or new.isupper()
         setattr(owner, old, value if belongs_to_class else _forward_attribute(new))
@@ -149,6 +152,18 @@ def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
 
 def _forward_attribute(name: str) -> property:
     return property(lambda self: getattr(self, name), lambda self, value: setattr(self, name, value))
+
+
+def _forward_to_field(owner: Any, field: str, name: str) -> Any:
+    """Return a method or property that stands for `name` of the object in a dataclass's field."""
+
+    def read(self: object) -> Any:
+        return getattr(getattr(self, field), name)
+
+    method = getattr(owner.__dataclass_fields__[field].default_factory, name, None)
+    if callable(method):
+        return wraps(method)(lambda self, *args, **kwargs: read(self)(*args, **kwargs))
+    return property(read, lambda self, value: setattr(getattr(self, field), name, value))
 
 
 # --- parameters ---

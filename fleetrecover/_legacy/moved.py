@@ -2158,11 +2158,13 @@ MOVED: dict[str, dict[str, str]] = {
     },
     "reach": {"flows.hosts": "document=ssh_settings_document lines=format_ssh_settings targets=resolve_ssh_targets"},
     "reading": {
+        "survey.cache": "Memory=ReadCache",
+        "survey.prefetch": "AROUND CONTENTS",
         "survey.reader": (
-            "AROUND BESIDE CONTENTS DATA HEAD IMAGES METAS Memory=ReadCache Reader=NodeReader STEADY T VERSION "
+            "BESIDE DATA HEAD IMAGES METAS Reader=NodeReader STEADY T VERSION "
             "database_head=database_head_probe never_written=is_database_empty read_last_writes read_remote_db "
             "run=map_results_to_commands stamped=file_time_probes"
-        )
+        ),
     },
     "records.documents": {
         "records.documents": (
@@ -2724,7 +2726,8 @@ MOVED: dict[str, dict[str, str]] = {
             "REREADS begin_survey=start_background_survey certificate_files just_started=find_just_started_nodes "
             "read_again=reread_lagging_nodes read_early=find_nodes_read_too_early take_survey"
         ),
-        "survey.reader": "Memory=ReadCache Reader=NodeReader T read_remote_db",
+        "survey.cache": "Memory=ReadCache",
+        "survey.reader": "Reader=NodeReader T read_remote_db",
         "survey.status": (
             "live_members=to_live_members running_container=find_running_etcd when_it_serves=probes_after_restart"
         ),
@@ -2764,11 +2767,13 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "survey.reader": {
+        "survey.cache": "ReadCache",
+        "survey.prefetch": "AROUND CONTENTS",
         "survey.reader": (
             "database_head=database_head_probe failure_of=probe_failure_entries first_pages=first_database_probe "
             "never_written=is_database_empty remote_pages=make_remote_page_reader run=map_results_to_commands "
             "stamped=file_time_probes"
-        )
+        ),
     },
     "survey.search": {"survey.search": "instance_of=format_instance_selector"},
     "survey.status": {

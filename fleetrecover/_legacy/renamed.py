@@ -3,7 +3,7 @@
 Modules, classes and functions are listed under their present names. A class stands for its constructor.
 """
 
-# {module: {class: "old_name=new_name ..."}}
+# {module: {class: "old_name=new_name ..."}}. The new name `field.name` is in the object that a dataclass has in that field.
 ATTRIBUTES: dict[str, dict[str, str]] = {
     "apply.controllers": {"Controllers": "exist=are_running"},
     "apply.driver": {
@@ -421,16 +421,21 @@ ATTRIBUTES: dict[str, dict[str, str]] = {
         "ReleaseUnit": "release=unblock_action",
         "StopUnit": "told=describe_result",
     },
+    "survey.cache": {
+        "ReadCache": (
+            "along=prefetcher.extra_probes awaited=hints.awaited begun=prefetcher.background_survey "
+            "by_the_way=prefetcher.pop_extra_results changing=prefetcher.commands_to_refresh "
+            "foretell=prefetcher.set_next_survey_commands give=prefetcher.store_prefetched keep=store_data_facts "
+            "likely=prefetcher.expected_commands meanwhile=hooks.while_waiting note=prefetcher.record_sent_commands "
+            "of=cached_facts_if_unchanged on_instances=hooks.on_instances outdate=mark_outdated "
+            "places=hints.data_dirs probes=change_detection_probes read=read_caching_images reader=make_reader "
+            "responded=hints.responded stopped=prefetcher.note_etcd_stopped"
+        ),
+    },
     "survey.live": {"RunningMember": "contents=read_all_keys key_revisions=list_key_revisions stored=read_keys"},
     "survey.reader": {
         "NodeReader": (
             "attempt=try_parse batch=run_batch expect=prefetch_commands foresee=prefetch tried=catch_parse_problem"
-        ),
-        "ReadCache": (
-            "by_the_way=pop_extra_results changing=commands_to_refresh foretell=set_next_survey_commands "
-            "give=store_prefetched keep=store_data_facts likely=expected_commands note=record_sent_commands "
-            "of=cached_facts_if_unchanged outdate=mark_outdated probes=change_detection_probes "
-            "read=read_caching_images reader=make_reader stopped=note_etcd_stopped"
         ),
     },
     "survivor.candidates": {
@@ -935,6 +940,7 @@ KEYWORDS: dict[str, dict[str, str]] = {
     },
     "steps.base": {"build_explanation": "did=sent_actions"},
     "steps.labels": {"list_step_classes": "of=base"},
+    "survey.cache": {"ReadCache.cached_facts_if_unchanged": "apart=wal_dir"},
     "survey.collect": {"start_background_survey": "memory=cache", "take_survey": "memory=cache"},
     "survey.data_files": {"first_data_probes": "memory=cache", "read_wal_and_database": "memory=cache"},
     "survey.node": {
@@ -944,7 +950,6 @@ KEYWORDS: dict[str, dict[str, str]] = {
     },
     "survey.reader": {
         "NodeReader.catch_parse_problem": "asked=query_name named=prefix_name",
-        "ReadCache.cached_facts_if_unchanged": "apart=wal_dir",
         "file_time_probes": "apart=wal_dir",
     },
     "survey.status": {"collect_etcd_status": "asked=probe"},
@@ -982,4 +987,5 @@ ADAPTED: dict[str, dict[str, tuple[str, tuple[int, type] | None]]] = {
     "etcd.log": {"Log": ("log", (18, frozenset))},
     "lab.fleet": {"HostStatus": ("host_status", None)},
     "remote.retry": {"Policy": ("policy", None)},
+    "survey.cache": {"ReadCache": ("read_cache", None)},
 }

@@ -1,4 +1,4 @@
-"""The first release's signatures of names that still exist. Each adapter passes its arguments on to `call`, the present one.
+"""The released signatures of names that still exist. Each adapter passes its arguments on to `call`, the present one.
 
 See `_compat.old_arguments`. The parameter names and their order are the interface; the types are those of the present signature.
 """
@@ -7,13 +7,16 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from typing import Any
 
 from fleetrecover.limits import Tries
 from fleetrecover.model import Fleet
+from fleetrecover.survey.cache import HostHints, SurveyHooks
+from fleetrecover.survey.prefetch import Prefetcher
 
 _Call = Callable[..., Any]
+_UNSET: Any = object()
 
 
 def policy(
@@ -101,3 +104,45 @@ def applier(
     given = {"outcomes": outcomes, "moments": moments, "_ctl": _ctl, "_lock": _lock}
     optional = {name: value for name, value in given.items() if value is not None}
     call(survey, transport, token, journal, events, sleep, clock, **optional)
+
+
+def read_cache(
+    call: _Call,
+    begun: Any = _UNSET,
+    along: Any = _UNSET,
+    _by_the_way: Any = _UNSET,
+    _steady: Any = _UNSET,
+    _given: Any = _UNSET,
+    _lasting: Any = _UNSET,
+    _asked: Any = _UNSET,
+    _data: Any = _UNSET,
+    _images: Any = _UNSET,
+    _lock: Any = _UNSET,
+    places: Any = _UNSET,
+    *,
+    responded: Any = _UNSET,
+    awaited: Any = _UNSET,
+    on_instances: Any = _UNSET,
+    meanwhile: Any = _UNSET,
+    **present: Any,
+) -> None:
+    """Construct a `ReadCache` from arguments that are now in its parts. `dataclasses.replace` also passes the parts."""
+    prefetching = _given_only(
+        background_survey=begun,
+        extra_probes=along,
+        _extra_results=_by_the_way,
+        _steady=_steady,
+        _prefetched=_given,
+        _reusable=_lasting,
+        _commands=_asked,
+    )
+    hooks = _given_only(on_instances=on_instances, while_waiting=meanwhile)
+    hints = _given_only(data_dirs=places, awaited=awaited, responded=responded)
+    present["prefetcher"] = replace(present.get("prefetcher", Prefetcher()), **prefetching)
+    present["hooks"] = replace(present.get("hooks", SurveyHooks()), **hooks)
+    present["hints"] = replace(present.get("hints", HostHints()), **hints)
+    call(**present, **_given_only(_data=_data, _images=_images, _lock=_lock))
+
+
+def _given_only(**arguments: Any) -> dict[str, Any]:
+    return {name: value for name, value in arguments.items() if value is not _UNSET}

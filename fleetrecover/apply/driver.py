@@ -48,7 +48,8 @@ from fleetrecover.records.journal import Journal
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import FENCE_POLICY, RECONNECT_POLICY, Policy, fan_out, probe_hosts
 from fleetrecover.runtime import Runtime, runtime_of
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.background import start_in_background
 

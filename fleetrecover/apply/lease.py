@@ -39,7 +39,8 @@ from fleetrecover.facts import Lease as HoldFacts, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, probe_hosts
-from fleetrecover.survey.reader import NodeReader, ReadCache, map_results_to_commands
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader, map_results_to_commands
 from fleetrecover.util.clock import utc_now_iso
 
 
@@ -238,14 +239,14 @@ class NodeLease:
                 raise outcome
 
     def _commands_to_prefetch(self, node: str) -> tuple[Command, ...]:
-        return self._cache.commands_to_refresh(node) if self._cache is not None else ()
+        return self._cache.prefetcher.commands_to_refresh(node) if self._cache is not None else ()
 
     def _prefetch_next_survey(self, host: Host) -> None:
         """Prefetch the next survey's probes from a locked node. Errors are ignored here: the survey reports them."""
         wanted, begun = self._commands_to_prefetch(host.name), time.time()
         if self._cache is not None and wanted:
             with suppress(RemoteError):
-                self._cache.store_prefetched(
+                self._cache.prefetcher.store_prefetched(
                     host.name, map_results_to_commands(wanted, self.transport.batch(host, wanted)), begun
                 )
 
@@ -259,7 +260,9 @@ class NodeLease:
             result, quiet, *prefetched = self._send_with_retries(node.host, action.command, still, *wanted)
             if result.exit_code == 0:
                 if self._cache is not None and wanted and parse_blocking_action(quiet) is None:
-                    self._cache.store_prefetched(node.name, map_results_to_commands(wanted, prefetched), begun)
+                    self._cache.prefetcher.store_prefetched(
+                        node.name, map_results_to_commands(wanted, prefetched), begun
+                    )
                 self._locked_hosts.append(node.host)
                 self._busy_checks[node.name] = quiet
                 return

@@ -32,7 +32,7 @@ if TYPE_CHECKING:
     from fleetrecover.planning.plan import Plan
     from fleetrecover.remote.credentials import Credentials
     from fleetrecover.remote.etcd_login import LoginTransport
-    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.survey.cache import ReadCache
     from fleetrecover.util.moments import Moment
 
 
@@ -255,7 +255,7 @@ def build_recover_environment(
 ) -> RecoverEnvironment:
     """Build the environment of a recovery."""
     from fleetrecover.flows.recovery.observe import RecoverEnvironment
-    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.survey.cache import ReadCache
 
     return RecoverEnvironment(
         fleet,

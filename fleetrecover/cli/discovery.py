@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
     from fleetrecover.model import Fleet, Transport
     from fleetrecover.snapshots.catalogue import SnapshotCopy
-    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.survey.cache import ReadCache
     from fleetrecover.survey.search import SearchResult
 
 _INSPECTED_SNAPSHOTS = 3

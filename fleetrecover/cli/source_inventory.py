@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from fleetrecover.facts import NodeFacts
     from fleetrecover.inventory.draft import Draft
     from fleetrecover.model import Fleet, Host, Transport
-    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.survey.cache import ReadCache
 
 
 @dataclass(frozen=True)
@@ -119,14 +119,14 @@ def _discover_and_write_inventory(
     """
     from fleetrecover.inventory.draft import hoist_shared_settings, render_inventory_toml
     from fleetrecover.inventory.from_node import configured_peer_addresses
-    from fleetrecover.survey.reader import ReadCache
+    from fleetrecover.survey.cache import ReadCache, SurveyHooks
     from fleetrecover.util.files import write_private
 
     def connect_to_peers(node: NodeFacts) -> None:
         for address in configured_peer_addresses(node):
             connect_early(replace(node.host, name=address, address=address))
 
-    cache = ReadCache(on_instances=connect_to_peers)
+    cache = ReadCache(hooks=SurveyHooks(on_instances=connect_to_peers))
     draft = hoist_shared_settings(
         draft_inventory_from_file(source)
         if source.is_file
@@ -164,7 +164,7 @@ def _record_jump_host_if_needed(written: WrittenInventory, fleet: Fleet, transpo
     survey = take_survey(fleet, transport, cache=written.cache)
     hidden = [each.host for each in survey.sightings if each.ssh == "open"]
     if not hidden:
-        written.cache.begun = lambda: survey
+        written.cache.prefetcher.background_survey = lambda: survey
         return False
     gateway, draft = format_gateway_setting(fleet, fleet.host(written.given)), written.draft
     rows = tuple(replace(row, gateway=gateway) if row.name in hidden else row for row in draft.rows)

@@ -54,7 +54,8 @@ from fleetrecover.snapshots.bucket import resolve_s3_url
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
 from fleetrecover.snapshots.transfer import download_from_node, extract_and_inspect_db, sha256_of
 from fleetrecover.steps import AssemblePair
-from fleetrecover.survey.reader import METAS, NodeReader, ReadCache, make_remote_page_reader, read_remote_db
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import METAS, NodeReader, make_remote_page_reader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survey.wal import received_snapshot_file_name
@@ -86,7 +87,7 @@ def check_data_files_for_damage(
         raise InputError(
             _("--base {base}: there is no such file on this machine", base=options.base), hint=_("name a snapshot file")
         )
-    cache.responded.update(node.name for node in survey.nodes if node.status is not None)
+    cache.hints.responded.update(node.name for node in survey.nodes if node.status is not None)
     run = find_open_run(survey)
     if run is not None and any(is_reset_copy_installed(node, run.run) for node in survey.nodes):
         return survey  # the data in place was checked and proven before it was put there
@@ -94,7 +95,7 @@ def check_data_files_for_damage(
     nodes = (replace(node, check=deleted) if is_leader_on_restarted_wal(node) else node for node in survey.nodes)
     survey = replace(survey, nodes=tuple(nodes))
     silent = {node.name for node in survey.nodes if _has_files_but_no_response(node)}
-    due = {name for name in silent if name not in cache.responded or _describe_visible_damage(survey.node(name))}
+    due = {name for name in silent if name not in cache.hints.responded or _describe_visible_damage(survey.node(name))}
     due |= {name for name in silent if _has_stale_database(survey, survey.node(name))}
     with _open_member_file_cache(transport) as files_of:
         while True:

@@ -40,8 +40,8 @@ from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.ending import FinalState, describe_stopped_run
 from fleetrecover.records.documents import losses_field
 from fleetrecover.records.journal import Journal
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.status import probe_which_members_commit
 from fleetrecover.util.run_names import parse_run_start_time
 

@@ -19,7 +19,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
 from fleetrecover.snapshots.listing import has_readable_wal, list_snapshots
-from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.cache import ReadCache
 
 NEWEST = 2
 """How many snapshots of each node are opened. Reading all of them would prolong the outage."""

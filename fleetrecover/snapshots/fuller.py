@@ -20,7 +20,8 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.store import ContentCache, HostStore, fetch_first_readable_copy, is_snapshot_name
 from fleetrecover.snapshots.transfer import ignore_progress
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
 from fleetrecover.util.signals import scratch_directory
 
@@ -82,7 +83,9 @@ def _find_snapshots_ahead(
 ) -> list[KeptData]:
     assert node.status_if_healthy is not None
     directory, offset = survey.fleet.etcd.snapshots, node.clock_offset or 0.0
-    listed = NodeReader(node.host, transport, cache.pop_extra_results(node.name)).read(list_snapshot_dir(directory))
+    listed = NodeReader(node.host, transport, cache.prefetcher.pop_extra_results(node.name)).read(
+        list_snapshot_dir(directory)
+    )
     files = sorted((file for file in listed.files if is_snapshot_name(file.name)), key=lambda file: file.mtime)
     earlier = [file.name for file in files if wal_created_at is None or file.mtime <= wal_created_at + offset]
     latest = [file.name for file in files] if node.status_if_healthy.commit < _YOUNG else []

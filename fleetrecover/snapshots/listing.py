@@ -33,7 +33,8 @@ from fleetrecover.snapshots.catalogue import (
 )
 from fleetrecover.snapshots.store import ContentCache, HostStore, StoreError, list_local_snapshots
 from fleetrecover.snapshots.transfer import Progress, ignore_progress
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.parsing import clamp_timestamp
 
 

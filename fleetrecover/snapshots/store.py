@@ -36,7 +36,8 @@ from fleetrecover.snapshots.transfer import (
     upload_to_node,
     with_content,
 )
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from fleetrecover.util.files import read_bytes, write_private
 from fleetrecover.util.parsing import load_json
@@ -271,7 +272,7 @@ class HostStore:
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
-        reader = NodeReader(self.host, self.transport, self.cache.pop_extra_results(self.host.name))
+        reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
         try:
             directory = reader.read(commands.list_snapshot_dir(self.directory))
         except FormatError as error:

@@ -34,6 +34,7 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.fanout import Lookout
 from fleetrecover.survey.addresses import discover_etcd_addresses
 from fleetrecover.survey.binaries import read_binaries
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_failure_causes
 from fleetrecover.survey.etcd_users import collect_etcd_users
 from fleetrecover.survey.node import (
@@ -50,11 +51,7 @@ from fleetrecover.survey.prerequisites import (
     prerequisite_probes,
     probe_instance_prerequisites,
 )
-from fleetrecover.survey.reader import (
-    NodeReader,
-    ReadCache,
-    read_remote_db,
-)
+from fleetrecover.survey.reader import NodeReader, read_remote_db
 from fleetrecover.survey.second_opinion import probe_unseen_members, start_reprobing_silent, with_peer_sightings
 from fleetrecover.survey.status import (
     collect_etcd_status,
@@ -91,9 +88,9 @@ def take_survey(
     has not changed is not read again.
     """
     cache = cache or ReadCache()
-    begun, cache.begun = cache.begun, None
-    if begun is not None:
-        return begun()
+    await_survey, cache.prefetcher.background_survey = cache.prefetcher.background_survey, None
+    if await_survey is not None:
+        return await_survey()
     return _take_fresh_survey(fleet, transport, cache, logs=logs, sleep=sleep, clock=clock)
 
 
@@ -122,7 +119,7 @@ def _take_fresh_survey(
     survey = read_after_election()
     for each in answering():
         del cache.silent[each.probe_key]
-    meanwhile = cache.meanwhile if lookout.has_late_hosts else None
+    meanwhile = cache.hooks.while_waiting if lookout.has_late_hosts else None
     finish = start_in_background(partial(meanwhile, survey)) if meanwhile is not None else list
     sightings = probe_unseen_members(
         survey, transport, cache, only_doubtful=not logs
@@ -245,15 +242,15 @@ def start_background_survey(fleet: Fleet, transport: Transport, cache: ReadCache
     The nodes then respond while the rest of the program is imported, which takes about as long. Their snapshots are
     listed too, because they will be needed if quorum is lost.
     """
-    cache.along = (list_snapshot_dir(fleet.etcd.snapshots),)
+    cache.prefetcher.extra_probes = (list_snapshot_dir(fleet.etcd.snapshots),)
 
     def run_survey() -> Survey:
         try:
             return _take_fresh_survey(fleet, transport, cache)
         finally:
-            cache.along = ()
+            cache.prefetcher.extra_probes = ()
 
-    cache.begun = start_in_background(run_survey)
+    cache.prefetcher.background_survey = start_in_background(run_survey)
 
 
 def _refresh_etcd_status(survey: Survey, transport: Transport, only: Set[str] | None = None) -> Survey:
@@ -280,8 +277,8 @@ def _read_all_nodes(
 
     def read_node_instances(host: Host) -> NodeFacts:
         node = read_instances(fleet, readers[host.name], cache, logs=logs)
-        if cache.on_instances is not None:
-            cache.on_instances(node)
+        if cache.hooks.on_instances is not None:
+            cache.hooks.on_instances(node)
         return node
 
     first = lookout.probe_without_late_hosts(fleet.hosts, read_node_instances)
@@ -302,7 +299,7 @@ def _read_all_nodes(
         reader = readers.pop(host.name, None)
         if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
-        places = _data_and_wal_dirs(fleet, node) or cache.places.get(node.name, default)
+        places = _data_and_wal_dirs(fleet, node) or cache.hints.data_dirs.get(node.name, default)
 
         def read_own_member(cache: ReadCache | None) -> NodeFacts:
             member = read_member(fleet, reader, node, places, cache)
@@ -316,7 +313,7 @@ def _read_all_nodes(
                 *cause_probes_to_prefetch(fleet, node),
                 *filter(None, [notable_log_lines_probe(fleet, node)]),
                 *prerequisite_probes(fleet, host, own_container_in_fleet(fleet, node)).values(),
-                *cache.along,
+                *cache.prefetcher.extra_probes,
             )
             reader.prefetch([*soon, *probes_to_prefetch(fleet, reader, node, places)])
             seen = collect_host_environment(fleet, reader, read_own_member(cache), peers)
@@ -328,7 +325,7 @@ def _read_all_nodes(
         else:
             reader.prefetch(probes_to_prefetch(fleet, reader, node, places))
             seen = read_own_member(None)
-        cache.record_sent_commands(reader, logs=logs)
+        cache.prefetcher.record_sent_commands(reader, logs=logs)
         return seen
 
     second = probe_hosts([host for host in fleet.hosts if host.name in identified_nodes], read_node_details)

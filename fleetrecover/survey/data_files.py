@@ -18,14 +18,9 @@ from fleetrecover.facts import (
     RunDir,
 )
 from fleetrecover.language import _
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.live_file import read_member_db
-from fleetrecover.survey.reader import (
-    NodeReader,
-    ReadCache,
-    file_time_probes,
-    first_database_probe,
-    has_no_commit,
-)
+from fleetrecover.survey.reader import NodeReader, file_time_probes, first_database_probe, has_no_commit
 from fleetrecover.survey.wal import read_remote_log, received_snapshot_indexes, wal_probes_to_prefetch
 
 

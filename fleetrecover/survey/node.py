@@ -31,17 +31,13 @@ from fleetrecover.model import Fleet
 from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, passwords_of_definition, runtime_of
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_wal_and_database
 from fleetrecover.survey.prerequisites import (
     instance_certificate_files,
     parse_node_certificates,
 )
-from fleetrecover.survey.reader import (
-    NodeReader,
-    ReadCache,
-    file_time_probes,
-    probe_failure_entries,
-)
+from fleetrecover.survey.reader import NodeReader, file_time_probes, probe_failure_entries
 from fleetrecover.survey.status import (
     collect_etcd_status,
     probes_after_status,
@@ -59,7 +55,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
     listing = rt.listing(configured_instance_name(fleet, reader.host))
     before = reader.since or time.time()
     if reader.since is None:
-        reader.prefetch_commands(cache.expected_commands(reader.host.name, logs=logs))
+        reader.prefetch_commands(cache.prefetcher.expected_commands(reader.host.name, logs=logs))
     programs = node_programs.find_missing_programs()
     results = reader.run_batch([machine, version, listing, programs])
     after = time.time()

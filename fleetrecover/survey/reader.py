@@ -1,28 +1,47 @@
-"""Read from one node: run probes, prefetch results, and cache what has not changed between surveys."""
+"""Read from one node: run probes in batches, parse their results, and fetch the pages of its database."""
 
 from __future__ import annotations
 
-import threading
-import time
-from collections.abc import Callable, Hashable, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
-from fleetrecover import bounds, limits
+from fleetrecover import bounds
 from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, SIGNALLED, TIMED_OUT, Probe
 from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.errors import FormatError, MissingProgram, OddAnswer
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd.salvage import Salvaged
-from fleetrecover.etcd.wal import Bookmark
-from fleetrecover.facts import UNREAD, NodeFacts, Problem, Sighting, Survey
+from fleetrecover.facts import UNREAD, Problem
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
 from fleetrecover.remote import PROBE_POLICY, Policy
 from fleetrecover.util.parsing import parse_or_raise_format_error
 
 T = TypeVar("T")
+
+IMAGES = "images"
+VERSION = "cli-version"
+BESIDE = (VERSION, "programs", "certificates", "peer-ports", "local-addresses")
+"""Probes whose result does not depend on whether etcd runs, or is more accurate while it does."""
+STEADY = (*BESIDE, "starters", "recent-log")
+"""Probes whose results a second survey reuses if it immediately follows the first."""
+DATA = (
+    "read-keys",
+    "value-page",
+    "wal-file",
+    "ranges",
+    "file-part",
+    "tree-check",
+    "leased-keys",
+    "seed-contents",
+    "seed-send",
+    "server-configuration",
+)
+"""Probes that print cluster data, including secrets. Their output is never quoted in a message."""
+HEAD = bounds.MIB
+"""A database of at most so many bytes is fetched whole, in one request."""
+METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
 
 
 @dataclass(frozen=True)
@@ -140,168 +159,6 @@ def map_results_to_commands(commands: Sequence[Command], results: Sequence[Resul
     return {c: r for c, r in zip(commands, results, strict=False) if r.exit_code != NOT_RUN}
 
 
-@dataclass
-class ReadCache:
-    """Caches reads between the surveys of one process. Thread-safe.
-
-    Files count as unchanged if their number, sizes and times are the same. A file written just before it was read is
-    not cached, because it may have been written again within one tick of the node's clock. `begun` returns the survey
-    that is running in the background, once. The probes in `along` are sent with each survey, and `pop_extra_results` returns
-    their results.
-    """
-
-    begun: Callable[[], Survey] | None = None
-    along: tuple[Probe[Any], ...] = ()
-    responded: set[str] = field(default_factory=set, kw_only=True)  # hosts whose etcd has responded so far
-    checked: dict[Hashable, str] = field(default_factory=dict, kw_only=True)  # results of full database checks
-    paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict, kw_only=True)
-    awaited: dict[str, Policy] = field(default_factory=dict, kw_only=True)  # hosts that a survey waits for if lost
-    silent: dict[str, Sighting] = field(default_factory=dict, kw_only=True)  # what the nodes found silent, by place
-    outdated: Survey | None = field(default=None, kw_only=True)  # the next survey tries its silent addresses again
-    on_instances: Callable[[NodeFacts], None] | None = field(default=None, kw_only=True)  # before its data is read
-    meanwhile: Callable[[Survey], None] | None = field(default=None, kw_only=True)  # runs while a host is waited for
-    attached: Any = field(default=None, kw_only=True)  # the `Attachments` of the latest snapshot, once they are read
-    _marks: dict[str, Bookmark] = field(default_factory=dict, kw_only=True)
-    _by_the_way: dict[str, dict[Command, Result]] = field(default_factory=dict)
-    _steady: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
-    _given: dict[str, tuple[dict[Command, Result], float]] = field(default_factory=dict)
-    _lasting: dict[str, dict[Command, Result]] = field(default_factory=dict)
-    _asked: dict[tuple[str, bool], tuple[Command, ...]] = field(default_factory=dict)
-    _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
-    _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
-    _lock: threading.Lock = field(default_factory=threading.Lock)
-    places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
-    """The data and WAL directories of hosts that have no etcd definition to name them."""
-
-    def bookmark(self, name: str) -> Bookmark:
-        """Return where the reading of a node's WAL ended."""
-        with self._lock:
-            return self._marks.setdefault(name, Bookmark())
-
-    def with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
-        """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
-        return ReadCache(_marks={new_name: self.bookmark(name)})
-
-    def expected_commands(self, name: str, *, logs: bool) -> tuple[Command, ...]:
-        """Return the commands that the next survey will send to an unchanged node, with or without logs."""
-        with self._lock:
-            return self._asked.get((name, logs), ())
-
-    def commands_to_refresh(self, name: str) -> tuple[Command, ...]:
-        """Return the `expected_commands` commands, without the STEADY ones if their results are still fresh."""
-        with self._lock:
-            steady = self._fresh_steady_results(name)
-        return tuple(each for each in self.expected_commands(name, logs=True) if each not in steady)
-
-    def store_prefetched(self, name: str, results: dict[Command, Result], since: float) -> None:
-        """Store results of the `commands_to_refresh` commands, which came with another batch, for the next survey."""
-        with self._lock:
-            self._given[name] = self._fresh_steady_results(name) | results, since
-
-    def mark_outdated(self, survey: Survey) -> None:
-        """Note that time has passed since `survey`. The next one reads everything again, but does not test the programs."""
-        self.outdated = survey
-        with self._lock:
-            for name, (known, __) in self._steady.items():
-                self._lasting[name] = {
-                    each: known[each] for each in known if each.name == "programs" and known[each].ok
-                }
-
-    def note_etcd_stopped(self) -> None:
-        """Note that every etcd was just stopped, so that the next survey reuses the fresh BESIDE results."""
-        with self._lock:
-            for name in self._steady:
-                if known := self._fresh_steady_results(name):
-                    self._lasting[name] = {each: known[each] for each in known if each.name in BESIDE}
-
-    def _fresh_steady_results(self, name: str) -> dict[Command, Result]:
-        """Return a node's STEADY results, or none if they are too old to be reused."""
-        known, at = self._steady.get(name, ({}, 0.0))
-        return known if time.monotonic() - at < limits.FRESH else {}
-
-    def make_reader(self, host: Host, transport: Transport) -> NodeReader:
-        """Return a node's reader for a new survey, preloaded with the results from `store_prefetched` if they are fresh."""
-        with self._lock:
-            results, since = self._given.pop(host.name, ({}, 0.0))
-            lasting = self._lasting.pop(host.name, {})
-        policy = self.awaited.get(host.name)
-        if time.time() - since > limits.FRESH:
-            return NodeReader(host, transport, lasting, policy=policy)
-        return NodeReader(host, transport, dict(results), dict.fromkeys(results), since, policy=policy)
-
-    def record_sent_commands(self, reader: NodeReader, *, logs: bool) -> None:
-        """Record the commands that a survey sent to a node, except CONTENTS, which are read only after a change."""
-        came = {each.command: reader.ahead.pop(each.command) for each in self.along if each.command in reader.ahead}
-        with self._lock:
-            self._by_the_way[reader.host.name] = came
-            asked = tuple(each for each in reader.asked if each.name not in CONTENTS and each not in came)
-            self._asked[reader.host.name, logs] = asked
-            if logs and reader.since is None:
-                self._steady[reader.host.name] = (
-                    self._version_and_program_results(reader.host.name) | reader.steady,
-                    time.monotonic(),
-                )
-
-    def pop_extra_results(self, name: str) -> dict[Command, Result]:
-        """Return a node's results for the `along` probes, and forget them."""
-        with self._lock:
-            return self._by_the_way.pop(name, {})
-
-    def set_next_survey_commands(self, name: str, wanted: Sequence[Probe[Any]]) -> None:
-        """Set the commands of the next survey without logs: the node's identity and instances, and `wanted` for its
-        etcd.
-
-        The runtime's version and the missing programs are reused from the first survey.
-        """
-        with self._lock:
-            self._lasting[name] = self._version_and_program_results(name)
-            known = (each for each in self._asked.get((name, True), ()) if each.name not in AROUND)
-            wanted_now = (*known, *(probe.command for probe in wanted))
-            self._asked[name, False] = tuple(each for each in wanted_now if each not in self._lasting[name])
-
-    def _version_and_program_results(self, name: str) -> dict[Command, Result]:
-        steady = self._steady.get(name, ({}, 0.0))[0]
-        return {each: steady[each] for each in steady if each.name in (VERSION, "programs")}
-
-    def read_caching_images(self, reader: NodeReader, probe: Probe[T]) -> T:
-        """Run a probe. Results about images are cached, because images are immutable."""
-        if probe.command.name != IMAGES:
-            return reader.read(probe)
-        key = (reader.host.name, probe.command)
-        with self._lock:
-            result = self._images.get(key)
-        if result is None:
-            [result] = reader.run_batch([probe])
-            if result.exit_code == 0:  # every image was found
-                with self._lock:
-                    self._images[key] = result
-        return reader.parse(probe, result)
-
-    def change_detection_probes(self, name: str) -> tuple[Probe[Any], ...]:
-        """Return the probes that show whether a node's cached data has changed."""
-        with self._lock:
-            known = self._data.get(name)
-        return file_time_probes(known[0], known[1]) if known else ()
-
-    def cached_facts_if_unchanged(self, reader: NodeReader, root: str, wal_dir: str) -> NodeFacts | None:
-        """Return the cached facts of the data at `root`; None if it has changed or was not read from there."""
-        with self._lock:
-            known = self._data.get(reader.host.name)
-        if known is None or known[:2] != (root, wal_dir):
-            return None
-        probe = probes.read_file_stamps(root, wal_dir)
-        [result] = reader.run_batch([probe])
-        reader.ahead[probe.command] = result  # keep it, so that each survey sends it only once
-        return known[3] if result.stdout == known[2] else None
-
-    def store_data_facts(self, node: NodeFacts, stamps: bytes) -> None:
-        """Cache the facts of a node's data, with the stamps that were taken before it was read."""
-        with self._lock:
-            self._data.pop(node.name, None)
-            if stamps:
-                self._data[node.name] = node.log_path or "", node.log_wal or "", stamps, node
-
-
 def file_time_probes(root: str, wal_dir: str) -> tuple[Probe[Any], ...]:
     """Return the three probes for a `member` directory's file times. `wal_dir` is its separate WAL directory, if any."""
     return (
@@ -309,40 +166,6 @@ def file_time_probes(root: str, wal_dir: str) -> tuple[Probe[Any], ...]:
         evidence.read_last_write_times(root, wal_dir),
         evidence.read_wal_creation_time(root, wal_dir),
     )
-
-
-IMAGES = "images"
-VERSION = "cli-version"
-BESIDE = (VERSION, "programs", "certificates", "peer-ports", "local-addresses")
-"""Probes whose result does not depend on whether etcd runs, or is more accurate while it does."""
-STEADY = (*BESIDE, "starters", "recent-log")
-"""Probes whose results a second survey reuses if it immediately follows the first."""
-CONTENTS = (IMAGES, "wal-file", "ranges")
-"""Probes that read content which rarely changes between surveys."""
-DATA = (
-    "read-keys",
-    "value-page",
-    "wal-file",
-    "ranges",
-    "file-part",
-    "tree-check",
-    "leased-keys",
-    "seed-contents",
-    "seed-send",
-    "server-configuration",
-)
-"""Probes that print cluster data, including secrets. Their output is never quoted in a message."""
-AROUND = (
-    *("endpoint-status", "endpoint-health", "member-list", "alarm-list"),
-    *("stamps", "signs", "made", "certificates", "peer-ports", "starters", "programs"),
-    *("local-addresses", "other-databases", "container-logs", "service-logs"),
-    *("launcher", "kubelet-log", "pod-setup", "changed-files", "kubeadm-certificates"),
-    *("recent-log", "flush-times", "stoppers", "foreign-files"),
-)
-"""Probes about the etcd from before the run and its environment, which `foretell` drops."""
-HEAD = bounds.MIB
-"""A database of at most so many bytes is fetched whole, in one request."""
-METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
 
 
 def database_head_probe(path: str) -> Probe[list[bytes]]:
@@ -459,7 +282,7 @@ def read_remote_db(reader: NodeReader, file: probes.WalFile, *, attempts: int = 
 def read_last_writes(
     reader: NodeReader, path: str, spans: Sequence[tuple[bytes, bytes]] = ((b"", b"\xff"),)
 ) -> dict[bytes, bytes]:
-    """Return a database's latest writes, optionally within revision ranges (`bbolt.plan_write_digests_read`). Raises OddAnswer."""
+    """Return the digests of a database's latest writes by revision, optionally within `spans`. Raises OddAnswer."""
     plan = bbolt.merge_read_plans([bbolt.plan_write_digests_read(path, *span) for span in spans])
     try:
         found = bbolt.run_read_plan(plan, make_remote_page_reader(reader, path))

@@ -19,8 +19,9 @@ from fleetrecover.facts import Container, PodSetup, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text
 from fleetrecover.model import EtcdSettings, Fleet, Host, Transport
 from fleetrecover.runtime import KINDS, list_all_etcd_containers, runtime_name_of, runtime_of, uses_systemd_unit
+from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 
 _STATIC_POD = "static-pod"
 _OF_KUBELET = "k8s_"
@@ -125,7 +126,7 @@ def _choose_host_etcd(
     if process is None or _is_etcd_running(best) or _is_control_plane_etcd(best, on_kubelet=on_kubelet):
         return found
     bare = next((survey for survey in surveys if not survey.nodes[0].containers), first)
-    cache = ReadCache(places={first.nodes[0].name: (process.data, process.wal)})
+    cache = ReadCache(hints=HostHints(data_dirs={first.nodes[0].name: (process.data, process.wal)}))
     return replace(found, survey=take_survey(bare.fleet, transport, cache=cache), unmanaged=_describe_process(process))
 
 

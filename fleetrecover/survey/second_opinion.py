@@ -22,7 +22,8 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.remote.reach import NotReady
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, Listener, belongs_to_cluster
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background
 
 _SSH_PORT = 22

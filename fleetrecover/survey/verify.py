@@ -28,10 +28,11 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import AddMember, RemoveMember, SeedData, UpdateMember
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.contents import compare_keys
 from fleetrecover.survey.live import RunningMember
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd, probes_after_restart
 
 FUTURE = "future revision"
@@ -81,11 +82,11 @@ def verify_cluster(
 
 def prepare_verification_batch(cache: ReadCache, before: Survey, hosts: Sequence[str]) -> None:
     """Make the next survey without logs query each of these hosts in one batch, including its current hash."""
-    cache.along = ()
+    cache.prefetcher.extra_probes = ()
     for name in hosts:
         asked = probes_after_restart(before, name, etcd_version_of(before, before.node(name)))
-        cache.set_next_survey_commands(name, asked)
-        cache.along += asked[-1:]
+        cache.prefetcher.set_next_survey_commands(name, asked)
+        cache.prefetcher.extra_probes += asked[-1:]
 
 
 def collect_member_hashes(
@@ -106,7 +107,9 @@ def collect_member_hashes(
         return None
     readers = {}
     for node in survey.healthy_nodes:
-        readers[node.name] = NodeReader(node.host, transport, cache.pop_extra_results(node.name) if cache else {})
+        readers[node.name] = NodeReader(
+            node.host, transport, cache.prefetcher.pop_extra_results(node.name) if cache else {}
+        )
     ask = partial(_hash_members, survey, readers)
 
     revision = max(serving.revision for serving in survey.healthy_statuses)

@@ -19,7 +19,8 @@ from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
 from fleetrecover.facts import Lease, NodeFacts
 from fleetrecover.flows import session
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.cache import ReadCache
+from fleetrecover.survey.reader import NodeReader
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed
 
@@ -65,7 +66,7 @@ def test_probes_for_the_next_survey_are_sent_with_the_lock_request() -> None:
     for node in nodes:
         reader = NodeReader(node.host, transport)
         reader.prefetch([probe])
-        memory.record_sent_commands(reader, logs=True)
+        memory.prefetcher.record_sent_commands(reader, logs=True)
     with h.NodeLease(transport, nodes, lambda _: PATHS, h.build_lock_holder("r1"), cache=memory):
         asked = len(transport.asked)
         for node in nodes:
@@ -82,7 +83,7 @@ def surveyed_long_ago(monkeypatch, **answers):
     reader.run_batch([probes.read_machine_identity(), find_missing_programs()])
     with monkeypatch.context() as earlier:
         earlier.setattr("time.monotonic", lambda: -2 * limits.FRESH)
-        memory.record_sent_commands(reader, logs=True)
+        memory.prefetcher.record_sent_commands(reader, logs=True)
     assert reader.steady
     transport.asked.clear()
     return transport, memory

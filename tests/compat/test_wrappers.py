@@ -11,7 +11,7 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.commands import election
+from fleetrecover.commands import election, probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Refused, StoppedPartWay
@@ -21,6 +21,7 @@ from fleetrecover.lab import HostStatus
 from fleetrecover.limits import Tries
 from fleetrecover.model import Command, Result
 from fleetrecover.remote import MEMBER_ADD_POLICY, Policy, SshTransport, WaitTimeout
+from fleetrecover.survey.collect import take_survey
 from tests.apply import test_quarantine_checks as isolated
 from tests.apply.test_membership import ADD, JOIN, PATHS, PROMOTE, START, URL, Bench
 from tests.apply.test_steps import BASE, FORCED, SPEC
@@ -29,7 +30,7 @@ from tests.fakes import surveys
 from tests.fakes.cluster import Cluster, Engine, Listed
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
-from tests.fakes.transport import failed
+from tests.fakes.transport import FakeTransport, failed
 from tests.planning.builders import plan_for_fleet
 
 JOINER = Member(7, "", (URL[2],), (), True)
@@ -42,6 +43,30 @@ def released(module, name):
 
 
 # --- signatures ---
+
+
+def test_a_read_cache_hands_its_old_arguments_and_attributes_to_its_parts():
+    survey, places = surveys.survey(surveys.node(1)), {"etcd1": ("/data", "")}
+    cache = released("survey.reader", "ReadCache")(lambda: survey, meanwhile=print, places=places, checked={1: ""})
+    assert (cache.hooks.while_waiting, cache.hints.data_dirs, cache.checked) == (print, places, {1: ""})
+    assert take_survey(survey.fleet, FakeTransport({}), cache=cache) is survey
+    assert cache.begun is None
+
+    cache.on_instances = repr
+    changed = replace(cache, meanwhile=None)
+    assert (changed.hooks.on_instances, changed.meanwhile, changed.places) == (repr, None, places)
+    assert cache.meanwhile is print
+
+
+def test_a_read_cache_prefetches_through_its_old_methods():
+    cache, host, probe = released("reading", "Memory")(), surveys.node(1).host, probes.read_machine_identity()
+    cache.awaited = {host.name: MEMBER_ADD_POLICY}
+    reader = cache.reader(host, FakeTransport({host.name: {"*": b""}}))
+    assert reader.policy is MEMBER_ADD_POLICY
+    reader.foresee([probe])
+    cache.note(reader, logs=True)
+    assert cache.likely(host.name, logs=True) == (probe.command,)
+    assert cache.prefetcher.expected_commands(host.name, logs=True) == (probe.command,)
 
 
 def test_a_policy_takes_its_limits_as_separate_arguments():

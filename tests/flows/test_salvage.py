@@ -41,8 +41,9 @@ from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec
 from fleetrecover.records.redact import Redactor, iter_strings, redact_survey
 from fleetrecover.report.losses import loss_rows_for_prompt
 from fleetrecover.steps import AssemblePair
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.data_files import _read_data_unless_cached
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import parse_version_numbers
 from tests.etcd import binaries, damage

@@ -18,6 +18,7 @@ from fleetrecover.errors import FormatError, RemoteError, Unreachable
 from fleetrecover.facts import AWAITS_QUORUM, RESET, RESTORE, LastWrite, NodeFacts, Problem, RunDir, RunManifest
 from fleetrecover.model import Fleet, Host
 from fleetrecover.survey import collect
+from fleetrecover.survey.cache import ReadCache, SurveyHooks
 from fleetrecover.survey.collect import (
     REREADS,
     find_just_started_nodes,
@@ -25,7 +26,7 @@ from fleetrecover.survey.collect import (
     reread_lagging_nodes,
     take_survey,
 )
-from fleetrecover.survey.reader import NodeReader, ReadCache, read_remote_db
+from fleetrecover.survey.reader import NodeReader, read_remote_db
 from tests.etcd.writers import etcd_db
 from tests.fakes.local import LocalTransport
 from tests.fakes.logs import log
@@ -272,7 +273,7 @@ def test_other_work_is_done_while_a_host_is_waited_for_and_only_then(monkeypatch
             return super().batch(host, commands)
 
     hosts = (Host("etcd1", "10.0.0.1"), Host("etcd2", "10.0.0.2"))
-    transport, memory = Late({"etcd1": sound(1)}), ReadCache(meanwhile=lambda _: worked.set())
+    transport, memory = Late({"etcd1": sound(1)}), ReadCache(hooks=SurveyHooks(while_waiting=lambda _: worked.set()))
     take_survey(Fleet("prod", hosts[:1]), transport, cache=memory)
     assert not worked.is_set()
     take_survey(Fleet("prod", hosts), transport, cache=memory)

@@ -13,8 +13,8 @@ import pytest
 
 from fleetrecover.facts import Survey
 from fleetrecover.model import Command, Fleet, Host
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import start_background_survey, take_survey
-from fleetrecover.survey.reader import ReadCache
 from tests.etcd.writers import WalWriter, etcd_db, put
 from tests.fakes.counting import Counting, in_series
 from tests.fakes.transport import Answer, FakeTransport, Reply

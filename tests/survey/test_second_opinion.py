@@ -13,8 +13,8 @@ from fleetrecover.flows import session
 from fleetrecover.flows.session import Observation
 from fleetrecover.model import Fleet, Host
 from fleetrecover.remote.reach import NotReady, _NoGreeting
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.reader import ReadCache
 from fleetrecover.survey.second_opinion import with_peer_sightings
 from tests.fakes import surveys
 from tests.fakes.transport import FakeTransport, failed

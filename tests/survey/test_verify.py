@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
 from fleetrecover.diagnosis.verification import expect_all_hosts_as_members, run_verification_checks
 from fleetrecover.facts import Hashes, Proof, Survey
 from fleetrecover.model import Command, Host, Result
-from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.verify import collect_member_hashes, prepare_verification_batch
 from tests.diagnosis.builders import healthy_survey
 
@@ -148,8 +148,8 @@ def test_prefetched_hashes_are_used_unless_there_was_a_write_since(surveyed: int
     prepare_verification_batch(memory, survey, list(REVISIONS))
     for node in survey.nodes:
         reader = memory.make_reader(node.host, etcds)
-        reader.prefetch_commands(memory.expected_commands(node.name, logs=False)[-1:])
-        memory.record_sent_commands(reader, logs=False)
+        reader.prefetch_commands(memory.prefetcher.expected_commands(node.name, logs=False)[-1:])
+        memory.prefetcher.record_sent_commands(reader, logs=False)
     found = collect_member_hashes(survey, etcds, None, memory)
     assert found is not None
     assert (set(found.found.values()), len(etcds.asked)) == ({(7, -1)}, 3 + more)

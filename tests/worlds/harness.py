@@ -42,7 +42,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
 from tests.worlds.step_effects import Hands

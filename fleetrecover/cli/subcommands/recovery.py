@@ -396,8 +396,8 @@ def _recover_and_print_report(
     options: RecoverOptions, saved_plan: SavedPlan | None, yes: str | None, written: WrittenInventory | None = None
 ) -> None:
     with open_fleet_with_cache(written) as (fleet, transport, surveyed):
+        from fleetrecover.survey.cache import ReadCache
         from fleetrecover.survey.collect import start_background_survey
-        from fleetrecover.survey.reader import ReadCache
 
         cache = surveyed or ReadCache()
         if surveyed is None:

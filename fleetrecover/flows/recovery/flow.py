@@ -59,7 +59,7 @@ from fleetrecover.planning.recovery.fingerprint import (
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan
-from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import join_host_messages
 
@@ -75,7 +75,7 @@ def recover(env: RecoverEnvironment, options: RecoverOptions, *, agreed: SavedPl
         options = replace(
             options, keep_revision=retains_revision, always_learners=agreed.always_learners, saved_bump=agreed.bump
         )
-    env.cache.meanwhile = partial(precheck_databases, transport=env.transport, cache=env.cache)
+    env.cache.hooks.while_waiting = partial(precheck_databases, transport=env.transport, cache=env.cache)
     return run_flow(_Recover(env, options, agreed), env)
 
 

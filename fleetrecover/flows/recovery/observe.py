@@ -65,10 +65,11 @@ from fleetrecover.records.journal import read_events, read_highest_journaled_rev
 from fleetrecover.snapshots import advice
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.fuller import probe_snapshots_ahead
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.link import measure_link
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.loss import last_entry_time
 from fleetrecover.util.clock import utc_now_iso
@@ -223,7 +224,7 @@ def survey_for_recovery(
     survey = survey_until_settled(fleet, transport, sleep, cache)
     places = data_dirs_from_like_file(survey, _build_definition_finder(fleet, transport, options))
     if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
-        cache.places = places
+        cache.hints.data_dirs = places
         survey = survey_until_settled(fleet, transport, sleep, cache)
     attached = partial(_download_attachments_if_needed, survey, transport, cache)
     survey = collect_missing_certificates(

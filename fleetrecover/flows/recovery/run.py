@@ -319,7 +319,7 @@ class RecoveryRun:
         """Choose the survivor again, now that every etcd is stopped and its log is final. `agreed` is the confirmed
         choice.
         """
-        self.env.cache.note_etcd_stopped()
+        self.env.cache.prefetcher.note_etcd_stopped()
         # The fence can make less seem enough: an instance that it created could be started, and a final WAL can complete
         # a proof. The run still does what was confirmed.
         survey, diagnosis, fresh = self._plan_again_with_options(plan, with_confirmed_choices(self.options, plan))
@@ -333,7 +333,9 @@ class RecoveryRun:
         if self._attempt is not None:
             # A host of the plan that is lost now may be rebooting. One that has failed was waited for already.
             reconnect = self._build_driver(self._attempt.survey).reconnect_policy
-            self.env.cache.awaited = {step.node: reconnect for step in plan.steps if step.node not in self.failures}
+            self.env.cache.hints.awaited = {
+                step.node: reconnect for step in plan.steps if step.node not in self.failures
+            }
         try:
             return self._replanner.survey_and_replan(replace(options, confirmed_survivor=plan.survivor), plan.run, {})
         except (Undetermined, Refused) as error:
@@ -346,7 +348,7 @@ class RecoveryRun:
                 hint=error.hint,
             ).record_failures({}, undoable=plan.undoable) from error
         finally:
-            self.env.cache.awaited = {}
+            self.env.cache.hints.awaited = {}
 
     def run_stages(self, driver: Driver, plan: Plan) -> None:
         """Run the stages in order. A host that has failed is left alone, and the others continue."""

@@ -66,9 +66,10 @@ from fleetrecover.snapshots.listing import (
     resolve_local_file,
 )
 from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
+from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch_directory
@@ -123,7 +124,9 @@ class RestorePlanner:
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        survey = take_survey(self.env.fleet, self.env.transport, cache=ReadCache(places=self.places))
+        survey = take_survey(
+            self.env.fleet, self.env.transport, cache=ReadCache(hints=HostHints(data_dirs=self.places))
+        )
         refuse_missing_permissions(survey.nodes)
         survey = check_unresponsive_for_damage(survey, self.env.transport)
         transport, like, attached = self.env.transport, self.options.like, partial(self.read_attachments_once, survey)

@@ -1,0 +1,118 @@
+"""What one survey leaves for the next in the same process: the cached reads, and the caller's hooks and hints."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Hashable, Mapping
+from dataclasses import dataclass, field
+from typing import Any, TypeVar
+
+from fleetrecover.commands import probes
+from fleetrecover.commands.base import Probe
+from fleetrecover.etcd.salvage import Salvaged
+from fleetrecover.etcd.wal import Bookmark
+from fleetrecover.facts import NodeFacts, Sighting, Survey
+from fleetrecover.model import Command, Host, Result, Transport
+from fleetrecover.remote import Policy
+from fleetrecover.survey.prefetch import Prefetcher
+from fleetrecover.survey.reader import IMAGES, NodeReader, file_time_probes
+
+_T = TypeVar("_T")
+
+
+@dataclass(kw_only=True)
+class SurveyHooks:
+    """Functions that a survey calls, so that its caller can start other work early."""
+
+    on_instances: Callable[[NodeFacts], None] | None = None  # a node's instances are listed, and its data is read next
+    while_waiting: Callable[[Survey], None] | None = None  # runs in the background while a late host is waited for
+
+
+@dataclass(kw_only=True)
+class HostHints:
+    """What a flow knows about the hosts that a single survey cannot see."""
+
+    data_dirs: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # (data, WAL), if no definition names them
+    awaited: dict[str, Policy] = field(default_factory=dict)  # hosts that a survey waits for if they are lost
+    responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded so far
+
+
+@dataclass(kw_only=True)
+class ReadCache:
+    """Caches reads between the surveys of one process. Thread-safe.
+
+    Files count as unchanged if their number, sizes and times are the same. A file written just before it was read is
+    not cached, because it may have been written again within one tick of the node's clock.
+
+    The `prefetcher`, `hooks` and `hints` serve the same surveys, so they are passed along with the cache.
+    """
+
+    prefetcher: Prefetcher = field(default_factory=Prefetcher)
+    hooks: SurveyHooks = field(default_factory=SurveyHooks)
+    hints: HostHints = field(default_factory=HostHints)
+
+    checked: dict[Hashable, str] = field(default_factory=dict)  # results of full database checks
+    paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict)  # database with WAL
+    attached: Any = None  # the `Attachments` of the latest snapshot, once they are read
+    silent: dict[str, Sighting] = field(default_factory=dict)  # the addresses that the nodes found silent
+    outdated: Survey | None = None  # the next survey tries its silent addresses again
+    _marks: dict[str, Bookmark] = field(default_factory=dict)
+    _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
+    _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
+    _lock: threading.Lock = field(default_factory=threading.Lock)
+
+    def make_reader(self, host: Host, transport: Transport) -> NodeReader:
+        """Return a node's reader for a new survey, with the results that are already there."""
+        return self.prefetcher.make_reader(host, transport, self.hints.awaited.get(host.name))
+
+    def mark_outdated(self, survey: Survey) -> None:
+        """Note that time has passed since `survey`. The next one reads everything again, but does not test the programs."""
+        self.outdated = survey
+        self.prefetcher.reuse_program_results()
+
+    def bookmark(self, name: str) -> Bookmark:
+        """Return where the reading of a node's WAL ended."""
+        with self._lock:
+            return self._marks.setdefault(name, Bookmark())
+
+    def with_bookmark_only(self, name: str, new_name: str) -> ReadCache:
+        """Return a new cache that reads a node's WAL on from here, for an inventory that gives the node another name."""
+        return ReadCache(_marks={new_name: self.bookmark(name)})
+
+    def read_caching_images(self, reader: NodeReader, probe: Probe[_T]) -> _T:
+        """Run a probe. Results about images are cached, because images are immutable."""
+        if probe.command.name != IMAGES:
+            return reader.read(probe)
+        key = (reader.host.name, probe.command)
+        with self._lock:
+            result = self._images.get(key)
+        if result is None:
+            [result] = reader.run_batch([probe])
+            if result.exit_code == 0:  # every image was found
+                with self._lock:
+                    self._images[key] = result
+        return reader.parse(probe, result)
+
+    def change_detection_probes(self, name: str) -> tuple[Probe[Any], ...]:
+        """Return the probes that show whether a node's cached data has changed."""
+        with self._lock:
+            known = self._data.get(name)
+        return file_time_probes(known[0], known[1]) if known else ()
+
+    def cached_facts_if_unchanged(self, reader: NodeReader, root: str, wal_dir: str) -> NodeFacts | None:
+        """Return the cached facts of the data at `root`; None if it has changed or was not read from there."""
+        with self._lock:
+            known = self._data.get(reader.host.name)
+        if known is None or known[:2] != (root, wal_dir):
+            return None
+        probe = probes.read_file_stamps(root, wal_dir)
+        [result] = reader.run_batch([probe])
+        reader.ahead[probe.command] = result  # keep it, so that each survey sends it only once
+        return known[3] if result.stdout == known[2] else None
+
+    def store_data_facts(self, node: NodeFacts, stamps: bytes) -> None:
+        """Cache the facts of a node's data, with the stamps that were taken before it was read."""
+        with self._lock:
+            self._data.pop(node.name, None)
+            if stamps:
+                self._data[node.name] = node.log_path or "", node.log_wal or "", stamps, node
