@@ -319,7 +319,7 @@ def stopping_at_failures() -> Iterator[None]:
     run = fleetrecover.flows.recovery.run.RecoveryRun
     with (
         mock.patch.object(run, "_plan_after_failures", return_value=None),
-        mock.patch.object(run, "_await_unhealthy_members"),
+        mock.patch.object(fleetrecover.flows.recovery.run, "await_unhealthy_members"),
     ):
         yield
 

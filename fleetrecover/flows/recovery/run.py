@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field, replace
+from functools import partial
 
-from fleetrecover import limits
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.driver import Driver, build_stage_failure_error
 from fleetrecover.apply.handlers import RECOVER
 from fleetrecover.apply.membership import remove_failed_learner
-from fleetrecover.apply.start import failed_on_recreated_containers, unblock_held_units
+from fleetrecover.apply.start import failed_on_recreated_containers
 from fleetrecover.checks.kubernetes import with_kubernetes_health
 from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
@@ -39,6 +39,7 @@ from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, jou
 from fleetrecover.flows.losses import compute_survivor_choice_losses
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.recovery.replan import Replanner, with_confirmed_choices
+from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
 from fleetrecover.flows.salvage import assemble_database_and_wal
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.kubernetes.losses import Losses
@@ -51,7 +52,7 @@ from fleetrecover.planning.conclusion import (
     explain_excluded_hosts,
 )
 from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
-from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, await_unhealthy_stage, writable_members
+from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import require_plan_still_holds, require_survivor_caught_up
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
@@ -276,14 +277,10 @@ class RecoveryRun:
         )
 
     def block_units_and_replan(self, driver: Driver, plan: Plan) -> tuple[Survey, Diagnosis, Plan]:
-        """Block the units, so that none can recreate a container, then survey again and require the same plan.
-
-        If the plan differs or anything fails, the units are unblocked. Nothing has been stopped at that point.
-        """
+        """Block the units, then survey again and require the same plan. If it differs, they are unblocked."""
         held = plan.find_stage(HOLD)
         assert held is not None
-        try:
-            driver.run_stage(held)
+        with block_units_for_replanning(driver, held):
             survey, diagnosis, fresh = self.plan_again(plan)
             if (
                 fresh is None
@@ -297,9 +294,6 @@ class RecoveryRun:
                     ),
                     hint=_("run the same command again"),
                 )
-        except Exception:
-            unblock_held_units(driver, held)
-            raise
         return survey, diagnosis, fresh
 
     def fence_all_members(self, survey: Survey, plan: Plan, fence: Stage, serving_survivor: str | None) -> None:
@@ -521,28 +515,22 @@ class RecoveryRun:
     def verify_with_retries(
         self, build_expectation: Callable[[Survey], Expectation], *, logs: bool
     ) -> tuple[Survey, Verification]:
-        """Verify the cluster, and retry a few times while it is settling, such as when a member has yet to publish
-        itself.
-        """
+        """Verify the cluster, and retry while it settles. Raises StoppedPartWay if a member has failed."""
         current, transport = self._attempt, self.env.transport
         if current is not None:
             transport = self._left_out.stop_and_back_up_hosts(current.survey)
         fleet, cache = self.env.fleet, self.env.cache
-        for attempt in range(limits.VERIFY_ATTEMPTS):
-            survey = take_survey(fleet, transport, logs=logs, cache=cache)
-            latest_survey, verification = verify_cluster(fleet, transport, build_expectation, survey, cache)
-            if verification.ok or attempt == limits.VERIFY_ATTEMPTS - 1:
-                break
-            if attempt == 1 and current is not None and not self.exact:
-                self._await_unhealthy_members(latest_survey, build_expectation(latest_survey).hosts, current.plan)
-            self.env.sleep(limits.VERIFY_PAUSE)
-        return latest_survey, verification
 
-    def _await_unhealthy_members(self, latest_survey: Survey, hosts: Sequence[str], plan: Plan) -> None:
-        """Wait for the members that are still unhealthy. Raises StoppedPartWay if one has failed."""
-        waiting = await_unhealthy_stage(latest_survey, hosts, plan.run)
-        if waiting is not None:
-            self.build_driver_for_plan(latest_survey, plan).run_stage(waiting)
+        def verify() -> tuple[Survey, Verification]:
+            survey = take_survey(fleet, transport, logs=logs, cache=cache)
+            return verify_cluster(fleet, transport, build_expectation, survey, cache)
+
+        def await_members(survey: Survey) -> None:
+            if current is not None and not self.exact:
+                build_driver = partial(self.build_driver_for_plan, survey, current.plan)
+                await_unhealthy_members(survey, build_expectation(survey).hosts, current.plan.run, build_driver)
+
+        return verify_until_settled(verify, await_members, self.env.sleep)
 
 
 # --- the result ---

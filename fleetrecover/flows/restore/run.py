@@ -8,7 +8,7 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
-from fleetrecover import limits, steps as s
+from fleetrecover import steps as s
 from fleetrecover.apply.driver import REFUSALS, Driver, build_stage_failure_error
 from fleetrecover.apply.handlers import RESTORE
 from fleetrecover.apply.restore import send_snapshot, trial_boot_snapshot
@@ -49,6 +49,7 @@ from fleetrecover.flows.recovery.observe import RecoverEnvironment, survey_and_p
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestorePlanner
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
+from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
 from fleetrecover.flows.session import RunHandle, generate_run_id
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
@@ -61,7 +62,6 @@ from fleetrecover.planning.failed_hosts import (
     Stakes,
     Voters,
     await_leader_stage,
-    await_unhealthy_stage,
     find_hosts_at_fault,
     find_reason_not_to_continue,
     has_every_acknowledged_write,
@@ -262,18 +262,14 @@ class RestoreRun:
     def block_units_and_replan(
         self, driver: Driver, hold_stage: s.Stage, plan: RestorePlan
     ) -> tuple[Survey, RestorePlan]:
-        """Block the units and survey again. No unit can recreate a container from here on, so container ids are stable."""
-        try:
-            driver.run_stage(hold_stage)
+        """Block the units, then survey again and require the same targets. If they differ, the units are unblocked."""
+        with block_units_for_replanning(driver, hold_stage):
             survey, fresh = self.planner.survey_and_plan(plan.run, plan.token)
             if fresh.targets != plan.targets or fresh.find_stage(HOLD) is not None:
                 raise StoppedPartWay(
                     _("the plan changed after the units were blocked; nothing was stopped or moved"),
                     hint=_("run the same command again"),
                 )
-        except Exception:
-            unblock_held_units(driver, hold_stage)
-            raise
         return survey, fresh
 
     def run_stages(self, driver: Driver, plan: RestorePlan, hold_stage: s.Stage | None) -> None:
@@ -451,30 +447,28 @@ class RestoreRun:
             rest = _plan_without_failed_hosts(plan, self._left_out.errors)
             return expect_hosts_as_members(latest_survey, tuple(rest.targets), dict(rest.left_out), trial)
 
-        transport = self._remove_left_out_members(plan)
-        for attempt in range(limits.VERIFY_ATTEMPTS):
-            latest_survey, verification = verify_cluster(self.env.fleet, transport, build_expectation)
-            if verification.ok or attempt == limits.VERIFY_ATTEMPTS - 1:
-                return latest_survey, verification
-            if attempt == 1 and self._await_or_leave_out_members(latest_survey, plan):
+        def await_members(latest_survey: Survey) -> tuple[Survey, Verification] | None:
+            if self._await_or_leave_out_members(latest_survey, plan):
                 return self.verify_with_retries(plan, trial)
-            self.env.sleep(limits.VERIFY_PAUSE)
-        raise AssertionError("unreachable")
+            return None
+
+        transport = self._remove_left_out_members(plan)
+        verify = partial(verify_cluster, self.env.fleet, transport, build_expectation)
+        return verify_until_settled(verify, await_members, self.env.sleep)
 
     def _await_or_leave_out_members(self, latest_survey: Survey, plan: RestorePlan) -> bool:
         """Wait for the members that are still unhealthy, and return whether one has failed and was left out."""
-        waiting = await_unhealthy_stage(
-            latest_survey, _plan_without_failed_hosts(plan, self._left_out.errors).targets, plan.run
-        )
-        if waiting is None:
-            return False
-        driver = self.build_driver(latest_survey)
-        driver.is_expendable = lambda host: self._can_continue_without(latest_survey, plan, {host, *driver.lost})
-        try:
-            driver.run_stage(waiting)
-        except StoppedPartWay as error:
-            if not self._try_leave_out_failed_hosts(latest_survey, plan, waiting, error.failures):
-                raise
+
+        def build_driver() -> Driver:
+            driver = self.build_driver(latest_survey)
+            driver.is_expendable = lambda host: self._can_continue_without(latest_survey, plan, {host, *driver.lost})
+            return driver
+
+        def try_leave_out(driver: Driver, stage: s.Stage, failures: Failures) -> bool:
+            if not self._try_leave_out_failed_hosts(latest_survey, plan, stage, failures):
+                return False
             self._regain_quorum(driver, plan)
             return True
-        return False
+
+        hosts = _plan_without_failed_hosts(plan, self._left_out.errors).targets
+        return await_unhealthy_members(latest_survey, hosts, plan.run, build_driver, try_leave_out)
