@@ -1640,9 +1640,8 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "flows.undo": {
-        "flows.undo.flow": (
-            "SLACK UndoEnvironment UndoReport clean=delete_run_backups preview=build_dry_run_report undo=undo_run"
-        )
+        "flows.undo.cleanup": "clean=delete_run_backups",
+        "flows.undo.flow": "SLACK UndoEnvironment UndoReport preview=build_dry_run_report undo=undo_run",
     },
     "frozen": {"_legacy.values": "frozen"},
     "hold": {
@@ -2862,7 +2861,8 @@ MOVED: dict[str, dict[str, str]] = {
     "trial": {"flows.recovery.trial": "Trial candidates=list_trial_candidates try_all=trial_boot_candidates"},
     "undo": {
         "_legacy.appliers": "Undoer",
-        "flows.undo.flow": "Means=UndoEnvironment SLACK Undone=UndoReport clean=delete_run_backups undo=undo_run",
+        "flows.undo.cleanup": "clean=delete_run_backups",
+        "flows.undo.flow": "Means=UndoEnvironment SLACK Undone=UndoReport undo=undo_run",
     },
     "util.clock": {"util.clock": "now=utc_now_iso"},
     "util.codec": {"util.codec": "decode=decode_json_value encode=encode_json_value hints_of=field_type_hints"},

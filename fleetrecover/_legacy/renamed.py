@@ -729,10 +729,8 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "run_flow": "means=env",
     },
     "flows.undelete.flow": {"undelete_keys": "means=env"},
-    "flows.undo.flow": {
-        "delete_run_backups": "accepted=accepted_loss means=env wanted=run_name",
-        "undo_run": "accepted=accepted_loss means=env wanted=run_name",
-    },
+    "flows.undo.cleanup": {"delete_run_backups": "accepted=accepted_loss means=env wanted=run_name"},
+    "flows.undo.flow": {"undo_run": "accepted=accepted_loss means=env wanted=run_name"},
     "inventory.draft": {
         "renamed_host_notes": "given=original_name",
         "sanitize_cluster_name": "given=original_name",

@@ -16,7 +16,8 @@ from fleetrecover.flows.recovery import flow as recover_flow
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.restore import flow as restore, run as restore_run
-from fleetrecover.flows.undo.flow import delete_run_backups, undo_run
+from fleetrecover.flows.undo.cleanup import delete_run_backups
+from fleetrecover.flows.undo.flow import undo_run
 from fleetrecover.steps.labels import list_step_classes
 from tests.planning.builders import plan_restore, with_node
 from tests.worlds.builders import off, product, say, serving, stopped, wiped  # noqa: F401 - product is a fixture

@@ -21,6 +21,7 @@ import fleetrecover.flows.recovery.observe
 import fleetrecover.flows.recovery.run
 import fleetrecover.flows.restore.observe
 import fleetrecover.flows.salvage
+import fleetrecover.flows.undo.cleanup
 import fleetrecover.flows.undo.flow
 import fleetrecover.inventory.loader
 import fleetrecover.planning.restore.planner
@@ -138,7 +139,8 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
         fleetrecover.flows.undo.flow,
         fleetrecover.flows.restore.observe,
     )
-    for module in (observe, recover, undo, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
+    clean = fleetrecover.flows.undo.cleanup
+    for module in (observe, recover, undo, clean, restore, fleetrecover.survey.verify, fleetrecover.survey.collect):
         yield module, "take_survey", survey
     for module in (observe, fleetrecover.flows.salvage, fleetrecover.flows.losses, fleetrecover.survey.verify):
         yield module, "collect_member_hashes", hashes
@@ -148,7 +150,8 @@ def _exchanged(situation: Situation) -> Iterator[tuple[Any, str, Any]]:
     yield fleetrecover.survey.collect, "start_background_survey", lambda *_: None
     yield observe, "survey_until_settled", lambda fleet, transport, *_: settled(fleet, transport, lambda _s: None)
     yield observe, "read_survivor_work_dir", lambda *_: situation.work_dir
-    yield undo, "probe_run_backups", lambda found, *_: found
+    for module in (undo, clean):
+        yield module, "probe_run_backups", lambda found, *_: found
     yield fleetrecover.flows.losses, "_diff_keys_into_losses", _compared
     yield undo, "NodeReader", type("States", (_States,), {"situation": situation})
     yield secrets, "token_hex", lambda _n=8: "70ce"
@@ -177,7 +180,7 @@ def _connected(_fleet: object, _asked: object) -> Iterator[Nobody]:
 _PLANNERS = (
     (fleetrecover.flows.recovery.observe, "make_plan"),
     (fleetrecover.planning.undo.planner, "make_undo_plan"),
-    (fleetrecover.flows.undo.flow, "make_clean_plan"),
+    (fleetrecover.flows.undo.cleanup, "make_clean_plan"),
     (fleetrecover.planning.restore.planner, "make_restore_plan"),
 )
 

@@ -25,6 +25,7 @@ import fleetrecover.flows.recovery.replan
 import fleetrecover.flows.recovery.run
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
+import fleetrecover.flows.undo.cleanup
 import fleetrecover.flows.undo.flow
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
@@ -261,9 +262,7 @@ _IN_OBSERVE |= {"collect_lost_keys_for_diagnosis": lambda _survey, _transport, d
 _IN_RECOVER: dict[str, Any] = {"remove_stale_locks": nothing, "collect_survivor_leased_keys": lambda plan, *_: plan}
 _IN_RECOVER |= dict.fromkeys(("diagnosis_document", "plan_document", "report_document"), nothing)
 _IN_RECOVER |= {"read_backups_for_undelete_advice": lambda *_: []}
-_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "Driver": Hands, "probe_run_backups": kept_of}
-_IN_UNDO |= {"stages_document": nothing}
-_IN_UNDO |= {"add_lost_keys_to_refusal": lambda *_: nullcontext()}
+_IN_UNDO: dict[str, Any] = {"take_survey": survey_of, "probe_run_backups": kept_of, "stages_document": nothing}
 _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.recovery.observe: _IN_OBSERVE,
     fleetrecover.flows.recovery.flow: {
@@ -277,7 +276,8 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },
     fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
-    fleetrecover.flows.undo.flow: {**_IN_UNDO, "compute_undo_losses": lambda *_: None},
+    fleetrecover.flows.undo.flow: {**_IN_UNDO, "Driver": Hands, "compute_undo_losses": lambda *_: None},
+    fleetrecover.flows.undo.cleanup: {**_IN_UNDO, "add_lost_keys_to_refusal": lambda *_: nullcontext()},
     fleetrecover.flows.new_hosts: {"download_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {"_read_from_earlier_run": lambda *_: None},  # nor files to read
     fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
@@ -430,7 +430,7 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
-    done = fleetrecover.flows.undo.flow.delete_run_backups(_means(world, answer), command.run or "")
+    done = fleetrecover.flows.undo.cleanup.delete_run_backups(_means(world, answer), command.run or "")
     answer.message = done.outcome
 
 

@@ -100,7 +100,7 @@ def clean(
     dry_run: _DryRun = False,
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
-    from fleetrecover.flows.undo.flow import delete_run_backups as work
+    from fleetrecover.flows.undo.cleanup import delete_run_backups as work
     from fleetrecover.report.tables import print_wrapped
 
     wanted = _require_run_or_option(run, "" if finished else None, "--finished")

@@ -1,7 +1,6 @@
-"""`undo` restores the state from before a run. `clean` deletes a run's backups once the cluster is healthy.
+"""`undo` restores the state from before a run, and checks the result with a final survey.
 
-Both use the loop in `session.py`, and both can be interrupted and repeated. `undo` checks its result with a final
-survey.
+It uses the loop in `session.py`, and can be interrupted and repeated. `cleanup.py` shares its environment and report.
 """
 
 from __future__ import annotations
@@ -30,7 +29,6 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.losses import compute_undo_losses
-from fleetrecover.flows.lost_writes import add_lost_keys_to_refusal
 from fleetrecover.flows.session import (
     Environment,
     Flow,
@@ -44,14 +42,11 @@ from fleetrecover.flows.session import (
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice, reconnect_advice
+from fleetrecover.planning.ending import FinalState, reconnect_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     CleanPlan,
-    make_clean_plan,
-    plan_backup_removal,
-    refuse_unaccepted_loss,
 )
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal, find_original_run, list_continuation_runs
@@ -60,8 +55,10 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
-from fleetrecover.survey.verify import verify_cluster
 from fleetrecover.util.text import join_host_messages
+
+SLACK = 1000
+"""The number of revisions that clients may write while the operator reads the plan, before the confirmation is void."""
 
 
 @dataclass(frozen=True)
@@ -109,7 +106,7 @@ def undo_run(env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | 
 
 def _resolve_run_to_undo(survey: Survey, run_name: str) -> str:
     """Return the first run of the command that `run_name` belongs to. Half of that command's undo would leave no quorum."""
-    run = _resolve_run_on_nodes(survey, run_name)
+    run = resolve_run_on_nodes(survey, run_name)
     first = find_original_run(survey.fleet.cluster, run)
     return first if _is_run_in_effect(survey, first) else run
 
@@ -170,7 +167,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             survey = take_survey(env.fleet, env.transport)
         if seen.plan.later:
             survey, plan = self.plan_next_undo(survey, seen.run)
-        driver = _build_undo_driver(env, survey, handle.token, handle.journal)
+        driver = build_undo_driver(env, survey, handle.token, handle.journal)
         failed = driver.run_stages_despite_failures(plan.stages)
         report = _verify_undo_and_report(env, plan, driver, failed)
         return replace(
@@ -187,7 +184,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         with open_run_journal(
             survey.fleet.cluster, run, self.command, {"survivor": plan.survivor}, self.stopped
         ) as journal:
-            driver = _build_undo_driver(self.env, survey, handle.token, handle.journal)
+            driver = build_undo_driver(self.env, survey, handle.token, handle.journal)
             failed = driver.run_stages_despite_failures(u.suffix_stage_names_with_run(plan))
             report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed)
             journal.write("end", **self.build_end_record(report))
@@ -212,7 +209,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         return FinalState(survey=survey, if_gone=_hosts_gone_advice(u.unresponsive_hosts(survey)))
 
 
-def _resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
+def resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
     """Resolve a run id. Raises InputError, or Undetermined if the run may be on an inaccessible node."""
     away = [node.name for node in survey.nodes if not node.is_accessible]
     known = any(run_dir.run.startswith(run_name) for node in survey.nodes for run_dir in node.run_dirs)
@@ -297,10 +294,6 @@ def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) ->
         )
 
 
-SLACK = 1000
-"""The number of revisions that clients may write while the operator reads the plan, before the confirmation is void."""
-
-
 def _is_same_undo_plan(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
@@ -356,91 +349,8 @@ def _verify_undo_and_report(
     return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(driver.outcomes), not_started)
 
 
-def delete_run_backups(
-    env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | None = None, *, confirmed: bool = False
-) -> UndoReport:
-    """Delete a run's backups. `accepted_loss` is the data loss that the operator explicitly accepted.
-
-    Raises Refused unless the run is closed, the cluster is complete and healthy, and no backup is ahead of it. This is
-    checked before the prompt, and again once the nodes are locked. If an earlier prompt has `confirmed` the run, the
-    first of the two is skipped.
-    """
-    return run_flow(_Clean(env, run_name, accepted_loss or AcceptedLoss(), confirmed), env)
-
-
-@dataclass(frozen=True)
-class _Clean(Flow[CleanPlan, UndoReport]):
-    env: UndoEnvironment
-    run_name: str
-    accepted: AcceptedLoss
-    confirmed: bool
-    command = "clean"
-
-    def survey_and_plan(self, agreed: Observation[CleanPlan] | None) -> Observation[CleanPlan]:
-        """Run every check again under the lock, because the cluster may have failed while the prompt was open."""
-        if agreed is None and self.confirmed:  # only the nodes to lock are needed
-            survey = take_survey(self.env.fleet, self.env.transport, logs=False)
-            run = _resolve_run_on_nodes(survey, self.run_name)
-            return Observation(survey, run, plan_backup_removal(survey, run))
-        survey, run, plan = _survey_and_plan_clean(self.env, agreed.run if agreed else self.run_name, self.accepted)
-        return Observation(survey, run, plan)
-
-    def confirm(self, seen: Observation[CleanPlan]) -> None:
-        self.env.confirm(seen.survey, seen.plan)
-
-    def refuse_changed_plan(self, agreed: Observation[CleanPlan], fresh: Observation[CleanPlan]) -> None:
-        if set(fresh.plan.frees) != set(agreed.plan.frees):
-            raise Refused(
-                _("the cluster changed while you reviewed the plan; nothing was removed"),
-                hint=_("run the same command again"),
-            )
-
-    def build_begin_record(self, seen: Observation[CleanPlan]) -> Mapping[str, Any]:
-        return {"plan": stages_document(seen.survey, seen.plan.stages)}
-
-    def apply_plan(self, seen: Observation[CleanPlan], handle: RunHandle) -> UndoReport:
-        driver = _build_undo_driver(self.env, seen.survey, handle.token, handle.journal)
-        failed = driver.run_stages_despite_failures(seen.plan.stages)
-        if failed:
-            raise StoppedPartWay(
-                _(
-                    "not everything was removed: {error}",
-                    error=join_text("; ", (error.message for error in failed.values())),
-                ),
-            ).record_failures(failed)
-        return UndoReport(
-            seen.run, "cleaned", tuple(seen.plan.frees), seen.plan.freed_bytes, None, tuple(driver.outcomes)
-        )
-
-    def build_end_record(self, result: UndoReport) -> Mapping[str, Any]:
-        return {"outcome": result.outcome, "bytes": result.bytes}
-
-
-def _survey_and_plan_clean(
-    env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss
-) -> tuple[Survey, str, CleanPlan]:
-    """Survey the cluster and the run's backups. Raises Refused if they may still be needed."""
-    survey, verification = verify_cluster(env.fleet, env.transport, None, take_survey(env.fleet, env.transport))
-    refuse_missing_permissions(survey.nodes, _("nothing was removed"))
-    with raise_held_if_run_is_active(env, survey):
-        run = _resolve_run_on_nodes(survey, run_name)
-        plan = make_clean_plan(survey, run)
-        if not verification.ok:
-            bad, __ = failed_checks_detail_and_advice(verification.checks)
-            raise Refused(
-                _(
-                    "the cluster is not healthy, so the backups may still be needed; nothing was removed ({failed_checks})",
-                    failed_checks=bad,
-                ),
-                hint=_("see `fleetrecover verify`"),
-            )
-        survey = probe_run_backups(survey, env.transport, run)
-        with add_lost_keys_to_refusal(survey, env.transport, [run]):
-            refuse_unaccepted_loss(survey, run, accepted_loss)
-        return survey, run, plan
-
-
-def _build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+def build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
+    """Return a driver for the steps of an undo or a clean, which cannot themselves be undone."""
     driver = Driver(survey, env.transport, token, journal, env.events, env.sleep, env.clock, handlers=UNDO)
     driver.undoable = False
     return driver

@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import Refused
 from fleetrecover.facts import KeptData, Survey
 from fleetrecover.flows import session
-from fleetrecover.flows.undo import flow as undo
+from fleetrecover.flows.undo import cleanup, flow as undo
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.steps import BeginUndo
@@ -35,10 +35,11 @@ class World:
         self.meanwhile: Callable[[], None] = lambda: None
         self.shown: Callable[[Survey], Survey] = lambda survey: survey
         monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path / "state"))
-        monkeypatch.setattr(undo, "take_survey", lambda *_, **__: self.survey())
-        monkeypatch.setattr(undo, "verify_cluster", lambda *_, **__: (self.survey(), self.judged()))
+        for module in (undo, cleanup):
+            monkeypatch.setattr(module, "take_survey", lambda *_, **__: self.survey())
+            monkeypatch.setattr(module, "build_undo_driver", lambda *_: self)
+        monkeypatch.setattr(cleanup, "verify_cluster", lambda *_, **__: (self.survey(), self.judged()))
         monkeypatch.setattr(session, "lock_nodes", lambda *_: contextlib.nullcontext(SimpleNamespace(token="t")))
-        monkeypatch.setattr(undo, "_build_undo_driver", lambda *_: self)
 
     def run_stages_despite_failures(self, stages: Any) -> dict[str, Any]:
         for part in stages:
@@ -91,14 +92,14 @@ def with_kept(survey: Survey, data: KeptData) -> Survey:
 
 
 def test_clean_removes_the_backups_of_a_finished_run(world: World) -> None:
-    assert undo.delete_run_backups(world.means, RUN).outcome == "cleaned"
+    assert cleanup.delete_run_backups(world.means, RUN).outcome == "cleaned"
     assert world.done.count("RemoveRun") == 3
 
 
 def test_clean_is_refused_if_the_cluster_becomes_unhealthy_during_the_prompt(world: World) -> None:
     world.meanwhile = lambda: world.fleet.live.__delitem__(slice(1, None))
     with pytest.raises(Refused, match="not healthy"):
-        undo.delete_run_backups(world.means, RUN)
+        cleanup.delete_run_backups(world.means, RUN)
     assert (world.asked, world.done) == (1, [])
 
 
@@ -108,34 +109,34 @@ def test_clean_compares_the_backups_before_and_after_the_prompt(world: World) ->
 
     world.meanwhile = ahead
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN)
+        cleanup.delete_run_backups(world.means, RUN)
     assert (world.asked, world.done) == (1, [])
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN)
+        cleanup.delete_run_backups(world.means, RUN)
     assert world.asked == 1, "it is not even asked"
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(31)).outcome == "cleaned"
+    assert cleanup.delete_run_backups(world.means, RUN, AcceptedLoss(31)).outcome == "cleaned"
 
 
 def test_a_run_that_is_confirmed_already_has_its_backups_compared_once_under_the_lock(world: World) -> None:
     world.shown = kept_ahead
     with pytest.raises(Refused, match="31 revisions ahead"):
-        undo.delete_run_backups(world.means, RUN, confirmed=True)
+        cleanup.delete_run_backups(world.means, RUN, confirmed=True)
     assert (world.asked, world.done) == (1, []), "it is refused by the second look, not the first"
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(31), confirmed=True).outcome == "cleaned"
+    assert cleanup.delete_run_backups(world.means, RUN, AcceptedLoss(31), confirmed=True).outcome == "cleaned"
 
 
 def test_clean_of_an_unreadable_backup_needs_accept_loss_unknown(world: World) -> None:
     unread = KeptData("/original", problem="not a WAL")
     world.shown = lambda survey: with_kept(survey, unread)
     with pytest.raises(Refused, match="cannot tell whether the backups"):
-        undo.delete_run_backups(world.means, RUN)
-    assert undo.delete_run_backups(world.means, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
+        cleanup.delete_run_backups(world.means, RUN)
+    assert cleanup.delete_run_backups(world.means, RUN, AcceptedLoss(unknown=True)).outcome == "cleaned"
 
 
 def test_clean_is_refused_if_the_backups_change_during_the_prompt(world: World) -> None:
     world.meanwhile = world.fleet.nodes[1].keeps.clear
     with pytest.raises(Refused, match="changed"):
-        undo.delete_run_backups(world.means, RUN)
+        cleanup.delete_run_backups(world.means, RUN)
     assert world.done == []
 
 
