@@ -2,7 +2,8 @@
 
 A WAL entry is a request whose comparison may have failed, so only databases are read: a running member through etcdctl,
 without values, and a stopped one from a temporary copy of its file. The keys are compared in SQLite on disk. The writes of a
-member that missed a recovery come from `_describe_lost_writes`.
+member that missed a recovery come from `lost_writes.py`. The keys of etcd's v2 store are in no database, so a restore and a
+salvage list them from the WAL.
 """
 
 from __future__ import annotations
@@ -51,6 +52,13 @@ _EFFECTS = {
     Difference.OTHER_VALUE: Effect.REVERTED,
     Difference.MISSING: Effect.RESTORED,
 }
+_V2_KIND = "v2 keys"
+_V2_SEGMENTS = 2
+"""How many WAL segments are copied for the names of the v2 keys. More would prolong the outage."""
+_V2_STORE_WARNING = _(
+    "The v2 store is lost with all its keys, and its index starts again. Write the keys again, and restart the v2 clients, "
+    "whose watches would stay silent."
+)
 
 
 @dataclass(frozen=True)
@@ -312,17 +320,6 @@ class _Loader:
         download_from_node(node.host, self.transport, path, size, digest, self.copy)
 
 
-# Add the keys of etcd's v2 store to the losses of a restore or a salvage. Read only.
-
-_KIND = "v2 keys"
-_SEGMENTS = 2
-"""How many WAL segments are copied for the names. More would prolong the outage."""
-_STORE_GOES = _(
-    "The v2 store is lost with all its keys, and its index starts again. Write the keys again, and restart the v2 clients, "
-    "whose watches would stay silent."
-)
-
-
 def _collect_v2_losses_of_restore(
     losses: Losses | None, survey: Survey, transport: Transport, target: str
 ) -> Losses | None:
@@ -348,16 +345,16 @@ def _with_problem(losses: Losses, problem: str) -> Losses:
 
 
 def _collect_v2_key_losses(losses: Losses, node: NodeFacts, log: Log | None, transport: Transport) -> Losses:
-    losses = replace(losses, notes=(*losses.notes, _STORE_GOES))
+    losses = replace(losses, notes=(*losses.notes, _V2_STORE_WARNING))
     try:
         keys = _read_v2_keys(node, log, NodeReader(node.host, transport))
     except (FormatError, RemoteError) as error:
         return _with_problem(losses, _("the v2 keys could not be listed: {reason}", reason=error.reason))
-    if log is not None and log.v2.written > log.snapshot.index and len(log.segments) > _SEGMENTS:
+    if log is not None and log.v2.written > log.snapshot.index and len(log.segments) > _V2_SEGMENTS:
         losses = _with_problem(losses, _("the v2 keys of older WAL segments are not listed"))
     found = summarize_losses("", "", ((key, Effect.REMOVED) for key in sorted(keys)))
-    counts = {replace(group, kind=_KIND): count for group, count in found.counts.items()}
-    names = {replace(group, kind=_KIND): each for group, each in found.names.items()}
+    counts = {replace(group, kind=_V2_KIND): count for group, count in found.counts.items()}
+    names = {replace(group, kind=_V2_KIND): each for group, each in found.names.items()}
     return replace(losses, counts={**losses.counts, **counts}, names={**losses.names, **names})
 
 
@@ -375,6 +372,6 @@ def _read_v2_keys(node: NodeFacts, log: Log | None, reader: NodeReader) -> set[b
             if log.snap_name not in paths:
                 raise FormatError(_("{file} is gone", file=log.snap_name))
             keys = parse_v2_keys_in_snap(log.snap_name, reader.read(probes.read_wal_file(paths[log.snap_name])))
-    for name in segments[-_SEGMENTS:]:
+    for name in segments[-_V2_SEGMENTS:]:
         keys = apply_v2_writes(keys, name, reader.read(probes.read_wal_file(paths[name])), after)
     return keys

@@ -301,7 +301,7 @@ def collect_definition_needs(
 def collect_survivor_definition_needs(
     survey: Survey, diagnosis: Diagnosis, finder: DefinitionFinder, *, attached: Attached = Attachments
 ) -> Survey:
-    """Return `collect_definition_needs` for the survivor's new definition, and for those that the other hosts will derive from it."""
+    """Return `collect_definition_needs` for the survivor's new definition, and for those that other hosts derive from it."""
     if diagnosis.definition is None:
         return survey
     future, host_definitions = with_survivor_instance(survey, diagnosis, "r"), {}

@@ -48,8 +48,9 @@ from fleetrecover.util.text import dump_safe_json
 
 KIND = "fleetrecover-survey"
 SCHEMA = 10
-"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`). Version 3 has
-the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers reject.
+"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`).
+Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers
+reject.
 """
 MOST = bounds.SAVED_FILE
 """The maximum file size in bytes. A member's log takes about six bytes per entry."""

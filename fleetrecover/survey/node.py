@@ -122,7 +122,7 @@ def _listing_and_status_probes(
 def probes_to_prefetch(
     fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str]
 ) -> tuple[Probe[Any], ...]:
-    """Return the listing and status probes, and `probes_needing_leader`. If the status is already prefetched, so are the latter."""
+    """Return the listing and status probes, and also `probes_needing_leader` unless the status is already prefetched."""
     begin = _listing_and_status_probes(fleet, node, data_and_wal_dirs)
     known = not begin or begin[-1].command in reader.ahead
     return begin if known else (*begin, *probes_needing_leader(fleet, node))

@@ -210,7 +210,10 @@ def _is_signed_by_our_ca(theirs: bytes, ours: CertificateBytes) -> bool | None:
 def probe_unseen_members(
     survey: Survey, transport: Transport, cache: ReadCache, *, only_doubtful: bool
 ) -> list[Sighting]:
-    """Ask about the `_list_unseen_member_targets`. A command waits for a silent address only once: see `start_reprobing_silent`."""
+    """Ask the nodes to probe the members that the survey has not seen.
+
+    A command waits for a silent address only once: see `start_reprobing_silent`.
+    """
     places = _list_unseen_member_targets(survey, only_doubtful=only_doubtful)
     known = [cache.silent[each.probe_key] for each in places if each.probe_key in cache.silent]
     found = probe_targets_from_nodes(survey, transport, [each for each in places if each.probe_key not in cache.silent])

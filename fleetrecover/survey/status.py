@@ -1,4 +1,4 @@
-"""Query the etcd that runs on a node: its status, health, members and alarms."""
+"""Query the etcd that runs on a node: its status, health, members and alarms, and whether it takes writes."""
 
 from __future__ import annotations
 
@@ -133,13 +133,13 @@ def to_live_members(found: Iterable[Member]) -> tuple[LiveMember, ...]:
     return tuple(LiveMember(m.id, m.name, m.peer_urls, m.client_urls, m.learner) for m in found)
 
 
-# Find out whether members take writes, without writing a key. A linearizable read needs only the heartbeats of a
-# quorum, so it succeeds beside a voter that receives no entries. `alarm list` goes through the Raft log like a write,
-# and changes nothing.
-
-
 def probe_which_members_commit(survey: Survey, transport: Transport) -> Survey:
-    """Return the survey with `query_alarms` set only for the members that have just committed the request for them."""
+    """Return the survey with `alarms` set only for the members that have just committed the request for them.
+
+    This shows which members take writes, without writing a key: `alarm list` goes through the Raft log like a write, and
+    changes nothing. A linearizable read would not do. It needs only the heartbeats of a quorum, so it succeeds beside a
+    voter that receives no entries.
+    """
 
     def query_alarms(host: Host) -> tuple[str, ...] | None:
         container = find_running_etcd(survey.fleet, survey.node(host.name))

@@ -1,4 +1,7 @@
-"""The read-only half of a recovery: survey the hosts, diagnose the cluster and make the plan."""
+"""The read-only half of a recovery: survey the hosts, diagnose the cluster and make the plan.
+
+The survey is completed with what only this workstation's journals know about earlier runs.
+"""
 
 from __future__ import annotations
 
@@ -350,11 +353,12 @@ def check_and_conclude(
     return with_kubernetes_health(conclude_from_diagnosis(survey, diagnosis, hashes, options), health)
 
 
-# Add to a survey what only this workstation's journals know: the members that a recovery removed in their absence.
-
-
 def read_removals_from_journals(survey: Survey) -> Survey:
-    """Set `removed_by` on the nodes that have a removed member's data. A cluster that serves knows its members itself."""
+    """Set `removed_by` on the nodes that have a removed member's data.
+
+    Only this workstation's journals show that a recovery removed a member in its absence. A cluster that serves knows its
+    members itself.
+    """
     if survey.healthy_nodes:
         return survey
     # The nodes themselves show what an open or undone run has done.

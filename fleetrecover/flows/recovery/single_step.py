@@ -1,6 +1,7 @@
 """Run a recovery one task at a time, with the same plan, handlers and lock as `recover`.
 
-A step runs only if everything before it in the plan is done, so this is as safe as `recover`.
+A step runs only if everything before it in the plan is done, so this is as safe as `recover`. A plan that an earlier
+`fab` task has confirmed is not confirmed again.
 """
 
 from __future__ import annotations
@@ -34,6 +35,8 @@ TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote"
 """The tasks, in runbook order. Each step class lists the tasks that run it."""
 _LOOP = ("member-add", "join", "start", "promote")
 """The tasks that are repeated for each member."""
+_REPLACING = (s.Fence, s.KeepData, s.RemoveMember, s.AddMember)
+"""The steps that stop or replace a member. A new one needs a new confirmation."""
 
 
 def run_task_steps(
@@ -250,12 +253,6 @@ def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options:
             ),
         )
     return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")
-
-
-# Whether an earlier `fab` task has already confirmed a plan.
-
-_REPLACING = (s.Fence, s.KeepData, s.RemoveMember, s.AddMember)
-"""The steps that stop or replace a member. A new one needs a new confirmation."""
 
 
 def was_plan_confirmed_earlier(plan: Plan) -> bool:

@@ -1,4 +1,4 @@
-"""What `undelete` advises for the objects that it does not replace, and for those that it never deletes."""
+"""What `undelete` advises for the objects that it does not replace, never deletes, or finds only in an earlier snapshot."""
 
 from __future__ import annotations
 
@@ -57,12 +57,11 @@ def with_created_objects_caution(plan: UndeletePlan, options: UndeleteOptions) -
     return replace(plan, cautions=(*plan.cautions, _CREATED_STAYS))
 
 
-# Search the snapshots from before a history for the objects that it lacks, and advise `undelete --from`. Opening a
-# snapshot ends the open history, so each search comes last.
-
-
 def open_snapshot_history(reader: HistoryReader, name: str) -> OpenHistory:
-    """Return the revisions that a snapshot has itself. Raises InputError, Refused."""
+    """Return the revisions that a snapshot has itself. Raises InputError, Refused.
+
+    Opening a snapshot ends the history that is open, so a search of the snapshots must come last.
+    """
     with scratch_directory() as directory:
         finder = SnapshotFinder(reader.survey.fleet, reader.transport, reader.events, reader.progress)
         return reader.open_snapshot_only(finder.find_and_fetch(name, directory)[1])

@@ -1,4 +1,7 @@
-"""Turn the options of `undelete` into keys and revisions of a history, and find what that selection misses."""
+"""Turn the options of `undelete` into keys and revisions of a history, and find what that selection misses.
+
+It can miss other keys of the same deletion, and changes that were made just before it.
+"""
 
 from __future__ import annotations
 
@@ -301,9 +304,6 @@ def _choose_revision_to_restore(history: OpenHistory, options: UndeleteOptions, 
             )
         raise history.build_out_of_range_error(problem, hint)
     return began - 1
-
-
-# Widen the selection of an `undelete` by the changes just before the deletion.
 
 
 def with_late_change_cautions(plan: UndeletePlan, history: OpenHistory, options: UndeleteOptions) -> UndeletePlan:
