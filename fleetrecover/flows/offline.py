@@ -38,7 +38,7 @@ from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import add_snapshot_finding, list_latest_snapshots
 from fleetrecover.snapshots.catalogue import Catalogue
 from fleetrecover.steps import AddMember, StartNew
-from fleetrecover.survey.reader import ReadCache
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.util.codec import decode_json_value, encode_json_value
 from fleetrecover.util.documents import parse_json
@@ -48,8 +48,9 @@ from fleetrecover.util.text import dump_safe_json
 
 KIND = "fleetrecover-survey"
 SCHEMA = 10
-"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`). Version 3 has
-the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers reject.
+"""Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`).
+Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 9 added facts that earlier readers
+reject.
 """
 MOST = bounds.SAVED_FILE
 """The maximum file size in bytes. A member's log takes about six bytes per entry."""

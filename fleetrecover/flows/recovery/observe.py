@@ -1,4 +1,7 @@
-"""The read-only half of a recovery: survey the hosts, diagnose the cluster and make the plan."""
+"""The read-only half of a recovery: survey the hosts, diagnose the cluster and make the plan.
+
+The survey is completed with what only this workstation's journals know about earlier runs.
+"""
 
 from __future__ import annotations
 
@@ -65,10 +68,11 @@ from fleetrecover.records.journal import read_events, read_highest_journaled_rev
 from fleetrecover.snapshots import advice
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.fuller import probe_snapshots_ahead
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import query_control_plane
 from fleetrecover.survey.link import measure_link
-from fleetrecover.survey.reader import NodeReader, ReadCache
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.survivor.loss import last_entry_time
 from fleetrecover.util.clock import utc_now_iso
@@ -223,7 +227,7 @@ def survey_for_recovery(
     survey = survey_until_settled(fleet, transport, sleep, cache)
     places = data_dirs_from_like_file(survey, _build_definition_finder(fleet, transport, options))
     if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
-        cache.places = places
+        cache.hints.data_dirs = places
         survey = survey_until_settled(fleet, transport, sleep, cache)
     attached = partial(_download_attachments_if_needed, survey, transport, cache)
     survey = collect_missing_certificates(
@@ -349,11 +353,12 @@ def check_and_conclude(
     return with_kubernetes_health(conclude_from_diagnosis(survey, diagnosis, hashes, options), health)
 
 
-# Add to a survey what only this workstation's journals know: the members that a recovery removed in their absence.
-
-
 def read_removals_from_journals(survey: Survey) -> Survey:
-    """Set `removed_by` on the nodes that have a removed member's data. A cluster that serves knows its members itself."""
+    """Set `removed_by` on the nodes that have a removed member's data.
+
+    Only this workstation's journals show that a recovery removed a member in its absence. A cluster that serves knows its
+    members itself.
+    """
     if survey.healthy_nodes:
         return survey
     # The nodes themselves show what an open or undone run has done.
