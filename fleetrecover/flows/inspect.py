@@ -32,7 +32,7 @@ def _inspect_uncompressed(path: Path, full: bool) -> Inspection:
         return local.inspect_path(path, full=full)
     except FormatError:
         known = path.is_dir() or ".wal" in path.name or ".snap" in path.name
-        if not known:  # `recognise` gives a more useful error than "not a database"
+        if not known:  # `identify_archive_kind` gives a more useful error than "not a database"
             with path.open("rb") as file:
                 archive.identify_archive_kind(file.read(archive.HEAD), path.stat().st_size, path.name)
         raise

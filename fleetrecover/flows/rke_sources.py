@@ -126,7 +126,7 @@ def _read_pki_bundle_beside(survey: Survey, transport: Transport, file: Snapshot
 
 
 def download_latest_attachments(survey: Survey, transport: Transport) -> Attachments:
-    """Download the latest snapshot, and return `read_snapshot_attachments` it."""
+    """Download the latest snapshot, and return its attachments."""
     try:
         row = list_snapshots(without_unreachable_hosts(survey.fleet, survey), transport, newest=1).newest_intact
         if row is None:

@@ -79,7 +79,7 @@ def wait_for_servers_ready(
 
 
 def collect_pod_setups(survey: Survey, transport: Transport) -> Survey:
-    """Add `read_pod_setup` for the hosts whose etcd a run has created. A survey reads it only for a host without any."""
+    """Add `pod_setup` for the hosts whose etcd a run has created. A survey reads it only for a host without any."""
     hosts = [
         node.host
         for node in survey.nodes

@@ -104,7 +104,7 @@ def _survey_each_runtime(first: Survey, transport: Transport, etcd_traces: EtcdT
 def _choose_host_etcd(
     surveys: Sequence[Survey], transport: Transport, etcd_traces: EtcdTraces | None, problem: str
 ) -> SearchResult:
-    """Choose the host's etcd. `problem` says why its processes were not `etcd_traces`."""
+    """Choose the host's etcd. `problem` says why its processes were not seen."""
     first, on_kubelet = surveys[0], _runs_on_kubelet(surveys[0])
     by_runtime = [
         each for each in surveys if each.fleet.etcd == replace(first.fleet.etcd, runtime=each.fleet.etcd.runtime)

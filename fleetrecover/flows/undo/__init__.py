@@ -1,1 +1,1 @@
-"""`undo` and `clean`, the two commands that act on the backups of a run."""
+"""`undo` and `clean`, which act on the backups of a run. `flow` has the first, and `cleanup` the second."""
