@@ -146,7 +146,7 @@ def bench(tmp_path):
 
 
 def arguments(bench):
-    driver = bench.applier
+    driver = bench.driver
     return driver.survey, driver.transport, driver.token, driver.journal, driver.events, driver.sleep, driver.clock
 
 
@@ -167,7 +167,7 @@ def answer(bench, answers):
 
 @pytest.mark.parametrize("name", [("apply", "Applier"), ("snapshots.restore", "RestoreApplier")])
 def test_the_type_of_an_appliers_tenth_argument_tells_the_releases_apart(bench, name):
-    outcomes, clients, lock, heritage = [], {}, threading.Lock(), bench.applier.heritage
+    outcomes, clients, lock, heritage = [], {}, threading.Lock(), bench.driver.heritage
     old = released(*name)(*arguments(bench), outcomes, {}, clients, lock)
     assert old.outcomes is outcomes and old.clients is clients and old._lock is lock
     assert released(*name)(*arguments(bench), [], {}, heritage).heritage is heritage

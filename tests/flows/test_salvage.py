@@ -75,17 +75,17 @@ class Shell:
     survey: Survey
     transport: LocalTransport
 
-    def act(self, step, action, sent=b""):
+    def run_action(self, step, action, sent=b""):
         result = self.transport.run(self.survey.node(step.node).host, action.command, sent)
         if not result.ok:
             raise CommandFailed(step.node, result.error_text, exit_code=result.exit_code)
 
-    def push(self, step, action, open_it):
+    def run_action_with_upload(self, step, action, open_it):
         with open_it() as content:
-            self.act(step, action, content.read())
+            self.run_action(step, action, content.read())
 
-    def relay(self, step, source, command, action, *_, **__):
-        self.act(step, action, self.transport.run(self.survey.node(source).host, command, b"").stdout)
+    def pipe_between_hosts(self, step, source, command, action, *_, **__):
+        self.run_action(step, action, self.transport.run(self.survey.node(source).host, command, b"").stdout)
 
 
 class Hosts:

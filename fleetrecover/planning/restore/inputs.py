@@ -115,6 +115,11 @@ class RestorePlan:
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
 
     @property
+    def hosts_unable_to_join(self) -> tuple[str, ...]:
+        """`unable`, under the name that `Plan` has for it."""
+        return self.unable
+
+    @property
     def steps(self) -> tuple[Step, ...]:
         """All steps except the closing ones."""
         return tuple(step for part in self.stages for step in part.steps)
