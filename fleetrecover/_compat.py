@@ -19,6 +19,7 @@ from fleetrecover._legacy.renamed import ADAPTED, ATTRIBUTES, KEYWORDS
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Callable, Sequence
+    from inspect import Signature
     from types import ModuleType
     from typing import Any, TypeVar
 
@@ -95,6 +96,8 @@ def _add_old_names(module: ModuleType) -> None:
         _decorate(module, path, partial(_accept_old_keywords, keywords=_parse_renames(entries)))
     for path, (adapter, clash) in ADAPTED.get(key, {}).items():
         _decorate(module, path, partial(_accept_old_arguments, adapter=adapter, clash=clash))
+        if isinstance(vars(module).get(path), type):
+            vars(module)[path].__signature__ = _AdapterSignature(vars(module)[path], adapter)
     for name, entries in ATTRIBUTES.get(key, {}).items():
         _alias_attributes(vars(module)[name], _parse_renames(entries))
     if key in MOVED:
@@ -226,6 +229,21 @@ def _accept_old_arguments(present: Any, adapter: str, clash: tuple[int, type] | 
 
     vars(call)["adapter"] = adapter
     return call
+
+
+class _AdapterSignature:
+    """What `inspect.signature` shows for a class whose adapter takes every call: the old parameters, and any keyword."""
+
+    def __init__(self, owner: type, adapter: str) -> None:
+        self._owner, self._adapter = owner, adapter
+
+    def __get__(self, instance: object, owner: type) -> Signature:
+        inspect = import_module("inspect")  # slow, so not at start-up
+        adapt = getattr(import_module(f"{PACKAGE}._legacy.signatures"), self._adapter)
+        if owner is not self._owner or inspect.getfullargspec(adapt).varkw is None:
+            raise AttributeError("__signature__")
+        signature: Signature = inspect.signature(partial(adapt, None))
+        return signature
 
 
 _install()

@@ -1,5 +1,6 @@
 """Each kind of old name that the import hook serves."""
 
+import inspect
 from dataclasses import replace
 
 from fleetrecover import steps as s
@@ -38,3 +39,10 @@ def test_a_star_import_has_the_old_names():
     namespace = {}
     exec("from fleetrecover.util.text import *", namespace)
     assert namespace["visible"] is namespace["escape_control_chars"]
+
+
+def test_a_constructor_that_takes_old_arguments_shows_them_in_its_signature():
+    cache = released("survey.reader", "ReadCache")
+    arguments = inspect.signature(cache).bind(None, (), places={"n1": ("/d", "/w")}, attached="known")
+    made = cache(*arguments.args, **arguments.kwargs)
+    assert (made.hints.data_dirs, made.attached) == ({"n1": ("/d", "/w")}, "known")
