@@ -41,6 +41,14 @@ class SafeConsole(Console):
             width=None if stream.isatty() else PLAIN_WIDTH,
         )
 
+    def __exit__(self, exc_type: Any, exc_value: Any, traceback: Any) -> None:
+        """Write the buffered output. If Ctrl-C interrupts that, drop it: Rich would write it again with the next line."""
+        try:
+            super().__exit__(exc_type, exc_value, traceback)
+        except KeyboardInterrupt:
+            with self.capture():  # the end of a capture empties the buffer
+                raise
+
     def render_str(self, text: str, **how: Any) -> Text:
         """Render a string in the current language, with control characters shown as their codes."""
         return super().render_str(escape_control_chars(translate(text)), **how)

@@ -327,3 +327,19 @@ def test_findings_that_differ_only_by_node_are_merged() -> None:
         f.advice
         for f in judging.merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])
     ] == ["switch it on"]
+
+
+def test_a_line_that_ctrl_c_interrupts_is_not_printed_again() -> None:
+    class Interrupted(io.StringIO):
+        presses = 1
+
+        def flush(self) -> None:
+            if self.presses:
+                self.presses -= 1
+                raise KeyboardInterrupt
+
+    console = SafeConsole(file=Interrupted())
+    with pytest.raises(KeyboardInterrupt):
+        console.print("querying 3 nodes")
+    console.print("interrupted")
+    assert console.file.getvalue() == "querying 3 nodes\ninterrupted\n"
