@@ -119,7 +119,7 @@ def _serve_moved_names(module: ModuleType, key: str) -> None:
         namespace.setdefault(old, namespace[new])
     own_lookup = namespace.get("__getattr__")
 
-    def look_up(name: str) -> object:
+    def find_moved_name(name: str) -> object:
         if not name.startswith("_") and name in (homes := _find_homes(key)):
             home, new_name = homes[name]
             return getattr(import_module(f"{PACKAGE}.{home}"), new_name)
@@ -128,7 +128,7 @@ def _serve_moved_names(module: ModuleType, key: str) -> None:
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
 
     if MOVED[key].keys() - {key}:
-        namespace["__getattr__"] = look_up
+        namespace["__getattr__"] = find_moved_name
 
 
 # --- methods and attributes ---
@@ -190,7 +190,7 @@ def _accept_old_keywords(present: Any, keywords: dict[str, str]) -> Any:
 
     @wraps(present)
     def call(*args: Any, **kwargs: Any) -> Any:
-        for old in kwargs.keys() & keywords.keys() if kwargs else ():
+        for old in kwargs.keys() & keywords.keys():
             kwargs[keywords[old]] = kwargs.pop(old)
         return present(*args, **kwargs)
 
