@@ -152,7 +152,7 @@ def _survey_after_election(
     if not survey.healthy_nodes and any(map(_has_read_timed_out, survey.nodes)):
         # A member names its leader before the read. If the quorum was only just lost, it has noticed by now.
         survey = read()
-    if any(_may_have_started(node, began) for node in survey.nodes):
+    if any(_may_have_written_between_reads(node, began) for node in survey.nodes):
         survey = read()
     electing = may_be_electing(survey)
     young = frozenset() if electing else find_just_started_nodes(survey)
@@ -189,14 +189,15 @@ def _has_read_timed_out(node: NodeFacts) -> bool:
     return node.status is not None and "deadline exceeded" in (node.status.problem or "")
 
 
-def _may_have_started(node: NodeFacts, since: float) -> bool:
-    """Return whether an etcd that did not respond may have written between the reads of its WAL and its database.
+def _may_have_written_between_reads(node: NodeFacts, since: float) -> bool:
+    """Return whether an unhealthy member may have written between the reads of its WAL and its database.
 
-    That looks like a WAL that has lost entries, for which the advice is a restore.
+    It may have just started, or received entries that a partition had delayed. That looks like a WAL that has lost
+    entries, for which the advice is a restore.
     """
     on_its_clock = since + (node.clock_offset or 0.0) - limits.JUST_STARTED
     has_written = any(file.mtime >= on_its_clock for file in node.signs)
-    return has_written and node.status is None and Replica.from_node(node).has_lost_wal_entries
+    return has_written and Replica.from_node(node).has_lost_wal_entries
 
 
 def _may_have_exited(node: NodeFacts) -> bool:

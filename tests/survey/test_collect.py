@@ -77,16 +77,16 @@ def test_a_member_that_seems_to_skip_writes_is_asked_for_its_commit_index_again(
     assert (seen.status and seen.status.commit, Replica.from_node(seen).is_skipping_writes) == (commit_then, skips)
 
 
+@pytest.mark.parametrize("state", [STOPPED, {"status": status(1)}], ids=["stopped", "leaderless"])
 @pytest.mark.parametrize(("applied", "written", "read_twice"), [(20, 2**40, False), (22, 0, False), (22, 2**40, True)])
-def test_a_stopped_member_that_writes_its_database_past_its_wal_is_read_again(
-    monkeypatch, applied, written, read_twice
-):
+def test_a_member_that_writes_its_database_past_its_wal_is_read_again(monkeypatch, state, applied, written, read_twice):
     db = database(6, applied=applied, stable=True)
-    stopped = survey(node(1, log(1, [(2, 20)]), db=db, signs=(LastWrite("db", written),), **STOPPED))
-    started = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
-    surveys = iter([stopped, started])
+    first = survey(node(1, log(1, [(2, 20)]), db=db, signs=(LastWrite("db", written),), **state))
+    second = survey(node(1, log(1, [(2, 25)]), status=status(1, healthy=True, leader=1)))
+    surveys = iter([first, second])
     monkeypatch.setattr(collect, "_read_nodes_and_cross_check", lambda *_: next(surveys))
-    assert bool(take_survey(stopped.fleet, FakeTransport({})).healthy_nodes) is read_twice
+    monkeypatch.setattr("fleetrecover.survivor.evidence.may_be_electing", lambda _: False)
+    assert bool(take_survey(first.fleet, FakeTransport({})).healthy_nodes) is read_twice
 
 
 class TestReadAgain:
