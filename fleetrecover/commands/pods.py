@@ -219,19 +219,24 @@ def build_pod_exec_argv(name: str, environment: Sequence[tuple[str, str]], words
 # --- changes ---
 
 
-def refuse_etcd_using_data(data: str) -> list[str]:
-    """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the data directory `data`.
+def refuse_etcd_using_data(data: str, wal: str = "") -> list[str]:
+    """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the directory `data` or `wal`.
 
-    They read /proc instead of asking a runtime, and compare the directory as the process sees it.
+    They read /proc instead of asking a runtime, and compare inodes, because a pod can see a directory under another path.
+    An etcd counts if its `--data-dir=` names the directory, or if it has the database or a WAL segment open.
     """
+    files = quote(f"{data}/member/snap/db") + (f" {quote(wal)}/*.wal" if wal else "")
     return [
         f"data_id=$(stat -L -c %d:%i {quote(data)} 2>/dev/null) || data_id=none",
         "for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do",
         "  process=${process%/comm}",
-        '  data_flag=$(tr "\\000" "\\n" <"$process/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)',
+        '  data_flag=$(tr "\\000" "\\n" 2>/dev/null <"$process/cmdline" | sed -n "s/^--*data-dir=//p" | tail -n 1)',
         '  if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then',
         f"    exit {STILL_RUNNING}",
         "  fi",
+        f"  for data_file in {files}; do",
+        f'    for opened in "$process"/fd/*; do [ ! "$opened" -ef "$data_file" ] || exit {STILL_RUNNING}; done',
+        "  done",
         "done",
     ]
 

@@ -265,7 +265,7 @@ class StaticPods(ContainerDefinitions):
 
     def quiet(self, data: str, wal: str) -> list[str]:
         """Return script lines that exit with STILL_RUNNING if an etcd is running on that data."""
-        return pods.refuse_etcd_using_data(data)
+        return pods.refuse_etcd_using_data(data, wal)
 
     def record(self, paths: RunPaths, ids: Sequence[str], data: str) -> Action:
         """Record the manifests, and which of them are running."""

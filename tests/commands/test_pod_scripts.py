@@ -18,7 +18,9 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.commands import pods
+from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.model import Command, Result
+from fleetrecover.runtime.static_pod import StaticPods
 from tests.commands.shells import EACH_SHELL, program, run
 
 pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
@@ -262,3 +264,28 @@ esac
             assert (world.etcd.wait(10), other.poll()) == (-signal.SIGTERM, None)
         finally:
             other.kill()
+
+
+@pytest.mark.parametrize(
+    ("flags", "opened", "in_use"),
+    [
+        ("--data-dir={}/data", "other/member/snap/db", True),
+        ("--data-dir {}/data", "data/member/snap/db", True),
+        ("--config-file={}/etcd.yaml", "data/member/snap/db", True),
+        ("--data-dir={}/other", "wal/0000000000000000-0000000000000000.wal", True),
+        ("--data-dir={}/other", "other/member/snap/db", False),
+        ("--data-dir {}/other", "other/member/snap/db", False),
+    ],
+)
+def test_data_is_in_use_if_an_etcd_names_it_or_has_its_files_open(shell, tmp_path, flags, opened, in_use):
+    for file in ("data/member/snap/db", "other/member/snap/db", "wal/0000000000000000-0000000000000000.wal"):
+        (tmp_path / file).parent.mkdir(parents=True)
+        (tmp_path / file).touch()
+    (tmp_path / "etcd").symlink_to(shutil.which("dash"))
+    lines = StaticPods().quiet(f"{tmp_path}/data", f"{tmp_path}/wal")
+    argv = [tmp_path / "etcd", "-c", "read line", "etcd", *flags.format(tmp_path).split()]
+
+    with (tmp_path / opened).open("a") as file, subprocess.Popen(argv, stdin=subprocess.PIPE, stdout=file):
+        done = run(shell, Command("guard", "\n".join(["set -eu", *lines])))
+
+    assert (done.returncode, done.stderr) == (STILL_RUNNING if in_use else 0, b"")

@@ -450,7 +450,7 @@ def _pods() -> Iterator[Made]:
     yield "logs", pods.read_pod_logs("etcd", 5)
     yield "place", pods.activate_manifest("1f", "etcd", start=True)
     yield "place stopped", pods.activate_manifest("1f", "etcd", start=False)
-    yield "quiet", pods.refuse_etcd_using_data("/d")
+    yield "quiet", pods.refuse_etcd_using_data("/d", "/fast/wal")
     yield "record", pods.record_manifests(PLAIN, ["1f", "2e"], "/d")
     yield "remove", pods.remove_run_pod("etcd-quarantine-r1", "r1")
     yield "remove_kept", pods.remove_backup_manifest("1f", "etcd.fleetrecover-r1")

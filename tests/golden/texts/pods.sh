@@ -266,10 +266,13 @@ undo: move the manifest out of the kubelet's directory again
 data_id=$(stat -L -c %d:%i /d 2>/dev/null) || data_id=none
 for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do
 process=${process%/comm}
-data_flag=$(tr "\000" "\n" <"$process/cmdline" 2>/dev/null | sed -n "s/^--*data-dir=//p" | tail -n 1)
+data_flag=$(tr "\000" "\n" 2>/dev/null <"$process/cmdline" | sed -n "s/^--*data-dir=//p" | tail -n 1)
 if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then
 exit 71
 fi
+for data_file in /d/member/snap/db /fast/wal/*.wal; do
+for opened in "$process"/fd/*; do [ ! "$opened" -ef "$data_file" ] || exit 71; done
+done
 done
 
 === record
