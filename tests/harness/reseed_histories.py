@@ -107,7 +107,7 @@ def reseed(world: World, acknowledged: set[str], control: bool) -> None:
     log, source = logs[choice.survivor], world.directory / "original"
     before = inspect_path(world.member(choice.survivor).data).db
     assert isinstance(before, DbFacts)
-    # what decide/reseed.py refuses from 3.6 on; before 3.5.20 a promotion is not written there
+    # what reseed_preflight.py refuses from 3.6 on; before 3.5.20 a promotion is not written there
     assert parse_version_tuple(world.version) < (3, 5, 20) or diff_wal_and_db_members(log, before) == Differences()
     world.count.snap = bool(log.snap_name) or log.by_record
     world.count.pending = bool(log.conf_changes_above_commit)
