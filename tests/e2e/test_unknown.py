@@ -21,6 +21,8 @@ pytestmark = pytest.mark.lab
 DATA = "/var/lib/etcd"
 EVERY = (*(each.name for each in PROGRAMS if each.need is not Need.RUNTIME and each.name != "sh"), "docker")
 """Without `sh` there is no login, which has its own tests."""
+GROUPS = 4
+"""Each program takes four diagnoses. On a busy machine, all of them in one test would exceed a test's time limit."""
 
 
 @contextmanager
@@ -80,14 +82,16 @@ def lose_quorum_with_a_lagging_member(lab):
 
 
 @pytest.mark.slow
-def test_a_missing_program_adds_no_false_finding_and_is_named(fleet, request):
+@pytest.mark.parametrize("group", range(GROUPS))
+def test_a_missing_program_adds_no_false_finding_and_is_named(fleet, request, group):
     lab, tool = fleet(3)
+    programs = EVERY[group::GROUPS]
     lab.shell("etcd1", "sed -i /^root:/s,/bin/bash,/bin/sh, /etc/passwd")  # without its login shell there is no login
     request.addfinalizer(lambda: lab.shell("etcd1", "sed -i /^root:/s,/bin/sh,/bin/bash, /etc/passwd"))
     lab.client().fill("/before/", 300, size=4000)  # a database and a WAL that are read in parts
-    faults = faults_without(lab, tool, EVERY)
+    faults = faults_without(lab, tool, programs)
     lose_quorum_with_a_lagging_member(lab)
-    faults |= faults_without(lab, tool, EVERY)
+    faults |= faults_without(lab, tool, programs)
     assert not faults, "\n".join(map(str, faults.items()))
 
 
