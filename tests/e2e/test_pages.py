@@ -148,6 +148,9 @@ ELSEWHERE = {
     "snapshot restore before-upgrade --replace-living",
 }
 
+MENTIONED = {"clean", "init", "recover --dead", "support", "survey", "undelete", "undo"}
+"""Commands that a sentence names without their arguments. The pages also have a complete line for each."""
+
 
 def said() -> set[str]:
     """Every command in the written pages."""
@@ -159,7 +162,7 @@ def said() -> set[str]:
 def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path: Path) -> None:
     """One cluster goes through setup, two lost disks, recoveries and undos, a dead host and snapshot restores."""
     lab, tool = fleet(3)
-    left = said() - ELSEWHERE
+    left = said() - ELSEWHERE - MENTIONED
     now, backups, yes = str(tmp_path / "now.json"), tmp_path / "backups", ("--yes", lab.name)
 
     def typed(line: str, *argv: str, codes: tuple[int, ...] = (0,), more: tuple[str, ...] = ()) -> Ran:
@@ -199,6 +202,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
 
     lab.client().fill("/k/", 20, 20)
     backups.mkdir()
+    typed("snapshot save")
     typed("snapshot save everything")
     typed(
         "snapshot save before-upgrade --fetch ./backups", "snapshot", "save", "before-upgrade", "--fetch", str(backups)
@@ -234,6 +238,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("report ab12 --html report.html", "report", run[-4:], "--html", str(tmp_path / "report.html"))
     typed("support RUN", "support", run, "-o", str(tmp_path / "support.tar.gz"))
     typed("undo --last", more=yes)
+    typed("recover --method reseed", more=("--dry-run",))
     typed("recover --method reset", more=yes)
     lab.wipe("etcd2")
     typed("recover", more=yes)
