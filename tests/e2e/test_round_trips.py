@@ -26,6 +26,8 @@ FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 FOR_ROLLING_SNAPSHOTS = 3
 """RKE's snapshot container is started again at the end: the run's record is read, it is started, and it is checked."""
+FOR_COMPARING_BACKUPS = 8
+"""If a member besides the survivor had data, the finished run surveys the hosts again, and reads the backups as `clean` will."""
 
 
 @pytest.mark.slow
@@ -34,7 +36,7 @@ def test_a_reseed_stays_within_its_round_trip_budget(
     fleet: Fleet, members: int, keep: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     lab, tool = fleet(members, "3.4.23")
-    acknowledged, _, _ = lose_most(lab)
+    acknowledged, _, lost = lose_most(lab)
     monkeypatch.setenv("FLEETRECOVER_STATE", str(tmp_path))
     inventory = load_fleet(lab.inventory)
     with in_series(monkeypatch) as row, closing(open_transport(inventory)) as transport:
@@ -42,5 +44,9 @@ def test_a_reseed_stays_within_its_round_trip_budget(
         report = recover(means, RecoverOptions(method="reseed", keep_revision=keep))
     assert report.outcome == "recovered"
     waited = [each for each, _ in groupby(row.named)]
-    assert len(waited) <= MOST + FOR_ROLLING_SNAPSHOTS + (0 if keep else FOR_THE_BUMP), "\n".join(waited)
+    closed = max(number for number, each in enumerate(waited) if "mark-finished" in each)
+    comparing = waited[closed + 1 : -1]  # the last one releases the lock
+    budget = MOST + FOR_ROLLING_SNAPSHOTS + (0 if keep else FOR_THE_BUMP)
+    assert len(waited) - len(comparing) <= budget, "\n".join(waited)
+    assert len(comparing) <= (FOR_COMPARING_BACKUPS if members - len(lost) > 1 else 0), "\n".join(waited)
     assert_whole(lab, tool, acknowledged)
