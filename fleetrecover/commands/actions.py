@@ -446,6 +446,19 @@ def mark_run_state(paths: RunPaths, state: str, proof: Mapping[str, object] | No
     return action.with_outline()
 
 
+def inherit_stopped_dependents(paths: RunPaths, earlier: RunPaths) -> Action:
+    """Add the containers that an earlier run has stopped to those that this run has to start again."""
+    theirs, ours = quote(earlier.path_of("stopped")), quote(paths.path_of("stopped"))
+    lines = [
+        f"if [ -s {theirs} ]; then",
+        f"  mkdir -p {quote(paths.root)}; touch {ours}",
+        f'  while read -r name; do grep -qxF "$name" {ours} || echo "$name" >>{ours}; done <{theirs}',
+        f"  {flush_path(paths.root)}",
+        "fi",
+    ]
+    return Action.from_lines("inherit-stopped", lines).with_outline()
+
+
 def restore_original_data(in_use_guard: Quiet, paths: RunPaths, data: str) -> Action:
     """Move out the data that the run installed and restore the original, using renames within one filesystem.
 

@@ -61,7 +61,7 @@ class FinishRun(ActionStep):
 
 @dataclass(frozen=True)
 class CloseEarlier(ActionStep):
-    """Mark an earlier run that has no work left as finished on the node."""
+    """Mark an earlier run that has no work left as finished on the node. This run starts the containers that it stopped."""
 
     words: ClassVar[str] = _("close an earlier run")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
@@ -69,7 +69,11 @@ class CloseEarlier(ActionStep):
     earlier: RunPaths
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (*reunite_wal_actions(self, rt), actions.mark_run_state(self.earlier, "finished"))
+        return (
+            *reunite_wal_actions(self, rt),
+            actions.inherit_stopped_dependents(self.paths, self.earlier),
+            actions.mark_run_state(self.earlier, "finished"),
+        )
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("mark the earlier run {run} as finished", run=self.earlier.run)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
@@ -9,9 +10,11 @@ import pytest
 from fleetrecover.commands import actions, containers
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.etcd.log import Append, HardState
 from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
+from fleetrecover.steps import ROLLING, CloseEarlier
 from tests.commands.shells import EACH_SHELL, program, run
 
 pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
@@ -344,3 +347,19 @@ def test_finishing_a_run_clears_its_undoing_marker(shell: list[str], paths: RunP
     assert code(shell, actions.mark_run_state(paths, "finished")) == 0
     assert not Path(paths.path_of("undoing")).exists()
     assert Path(paths.path_of("finished")).exists()
+
+
+@pytest.mark.parametrize("stopped", [(ROLLING,), ()], ids=["stopped", "left-running"])
+def test_a_run_that_closes_an_earlier_one_has_to_start_what_that_one_stopped(
+    shell: list[str], data: Path, paths: RunPaths, stopped: tuple[str, ...]
+) -> None:
+    later = replace(paths, run="r2")
+    Path(paths.path_of("stopped")).write_text("".join(f"{name}\n" for name in stopped))
+    closing = CloseEarlier("n1", later, str(data), paths).actions(Containers("docker"))
+    for action in (*closing, *closing):  # a step is repeated if its answer is lost
+        assert code(shell, action) == 0
+    assert Path(paths.path_of("finished")).exists()
+    assert Path(later.root).exists() == bool(stopped)
+
+    assert code(shell, actions.create_run_dir(later, {"run": "r2"})) == 0
+    assert run(shell, read_restore_progress(later).command).stdout.decode().split() == [f"stopped={n}" for n in stopped]

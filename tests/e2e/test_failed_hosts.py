@@ -7,6 +7,7 @@ import signal
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.steps import ROLLING
 from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
@@ -27,6 +28,10 @@ def lose_disks(lab: Lab, witness: Witness, *hosts: str) -> None:
     witness.loses_disks(*hosts)
     for host in hosts:
         lab.shell(host, "rm -rf /var/lib/etcd/member")
+
+
+def stopped_containers(lab: Lab, host: str) -> list[str]:
+    return lab.shell(host, "docker ps --filter status=exited --format '{{.Names}}'").split()
 
 
 def assert_left_out(witness: Witness, ran: Ran, failed: tuple[str, ...], cause: str, keys: set[str]) -> None:
@@ -96,6 +101,7 @@ def test_the_survivor_serves_alone_if_all_others_fail(fleet: Fleet, kind: str, r
             ran = witness.run(tool, *words, "--yes", lab.name)
             keys = keys if kind == "restore" else witness.acknowledged
             assert_left_out(witness, ran, ("etcd2", "etcd3"), "address already in use", keys)
+        assert ROLLING not in stopped_containers(lab, "etcd1")
         assert_all_come_back(lab, tool, witness)
 
 
@@ -145,6 +151,7 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
         words = ["recover", "--method", "reset"]
     with etcd_exits(lab, "etcd2", "etcd3"):
         assert tool.run(*words, "--yes", lab.name).code == 10
+    assert ROLLING not in stopped_containers(lab, "etcd1")
     first, *later = (each["run"] for each in tool.run("runs", "--json").document["runs"])
     assert later and first in tool.run("report", "--last", "--json").out
     undone = tool.run("undo", "--last" if kind == "restore" else first, "--yes", lab.name)

@@ -110,6 +110,7 @@ def _actions() -> Iterator[Made]:
     yield "mark", a.mark_run_state(PLAIN, "finished")
     yield "mark undone", a.mark_run_state(PLAIN, "undone")
     yield "mark undoing", a.mark_run_state(PLAIN, "undoing")
+    yield "inherit_stopped", a.inherit_stopped_dependents(PLAIN, replace(PLAIN, run="r0"))
     yield "open_run", a.create_run_dir(PLAIN, {"run": "r1", "survivor": "n1"})
     yield "probe_reflink", a.probe_reflink(PLAIN)
     yield "release_hold", a.release_lock(PLAIN, "token")

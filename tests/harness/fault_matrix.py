@@ -53,6 +53,8 @@ HOSTS = (SURVIVOR, CORRUPT, WIPED)
 SNAPSHOT, LATER = "snap", "/later/"
 ALL = "all"
 WANTED = 150
+CONTINUED = "has backups of its own"
+"""What a run says if the fault has cost it the quorum, and a second run has rebuilt the cluster."""
 
 
 @dataclass(frozen=True)
@@ -356,7 +358,7 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         hashed = before.read_text() if before.exists() else ""
     acknowledged |= trickle.acknowledged
     lost = count_lost(lab, acknowledged) if code == 0 else 0
-    kept = original_of(lab, cell.shape)
+    kept = original_of(lab, cell.shape, runs=2 if CONTINUED in first[1] else 1)
     intact = bool(hashed) and kept is not None and hash_tree(kept) == hashed
     left = leftovers(lab, SHAPES[cell.shape].look) if code == 0 else ()
     if codes[-1] == 20:
@@ -426,10 +428,10 @@ def all_finished(lab: Lab) -> bool:
     return len({path.name for path in found}) == 1 and all((path / "finished").exists() for path in found)
 
 
-def original_of(lab: Lab, shape: str) -> Path | None:
-    """The survivor's kept data; there must be one."""
+def original_of(lab: Lab, shape: str, runs: int) -> Path | None:
+    """The survivor's first backup; None unless each of the `runs` has made one."""
     found = sorted(lab.host(SURVIVOR).path(f"{SHAPES[shape].home}.fleetrecover").glob("*/original/member"))
-    return found[0] if len(found) == 1 else None
+    return found[0] if len(found) == runs else None
 
 
 def patiently(work: Callable[[], T]) -> T:

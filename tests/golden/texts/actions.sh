@@ -998,6 +998,17 @@ umask 077
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: -
 
+=== inherit_stopped
+inherit-stopped: at most 60.0 s, 8388608 bytes, exit codes 0
+set -eu
+umask 077
+if [ -s /d.keep/r0/stopped ]; then
+  mkdir -p /d.keep/r1; touch /d.keep/r1/stopped
+  while read -r name; do grep -qxF "$name" /d.keep/r1/stopped || echo "$name" >>/d.keep/r1/stopped; done </d.keep/r0/stopped
+  sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+undo: -
+
 === open_run
 open-run: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: mkdir -p /d.keep/r1; write /d.keep/r1/run.json
