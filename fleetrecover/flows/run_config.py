@@ -125,6 +125,8 @@ def _list_candidate_instances(fleet: Fleet, reader: NodeReader) -> tuple[str, ..
     """Return the names of the instances that may be an etcd; None if they cannot be listed."""
     rt = runtime_of(fleet, reader.host)
     try:
-        return tuple(rt.names(reader.read(rt.listing(configured_instance_name(fleet, reader.host)))))
+        listed = reader.read(rt.listing(configured_instance_name(fleet, reader.host)))
     except RemoteError:
         return None
+    helpers = dict(rt.helpers(listed))
+    return tuple(name for name in rt.names(listed) if name not in helpers)

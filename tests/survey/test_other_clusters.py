@@ -124,7 +124,11 @@ def test_a_starter_is_dropped_only_if_its_etcd_is_shown_to_be_apart(monkeypatch,
     assert (found.starters, found.pod_setup) == (((), None) if is_dropped else ((starter,), PodSetup.STATIC_POD))
 
 
-@pytest.mark.parametrize(("instance", "like"), [(SHOP, "etcd2"), (inspected("blue", "/var/lib/etcd"), "")])
+@pytest.mark.parametrize(
+    ("instance", "like"),
+    [(SHOP, "etcd2"), (ROLLING, "etcd2"), (inspected("blue", "/var/lib/etcd"), "")],
+    ids=["another cluster's", "RKE's snapshot container", "the member"],
+)
 def test_run_config_prints_an_etcd_with_another_name_only_if_it_is_the_member(instance, like):
     def host(number, listed):
         def state(_, command):
