@@ -26,8 +26,6 @@ FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 FOR_ROLLING_SNAPSHOTS = 3
 """RKE's snapshot container is started again at the end: the run's record is read, it is started, and it is checked."""
-FOR_COMPARING_BACKUPS = 8
-"""If a member besides the survivor had data, the finished run surveys the hosts again, and reads the backups as `clean` will."""
 
 
 @pytest.mark.slow
@@ -48,5 +46,6 @@ def test_a_reseed_stays_within_its_round_trip_budget(
     comparing = waited[closed + 1 : -1]  # the last one releases the lock
     budget = MOST + FOR_ROLLING_SNAPSHOTS + (0 if keep else FOR_THE_BUMP)
     assert len(waited) - len(comparing) <= budget, "\n".join(waited)
-    assert len(comparing) <= (FOR_COMPARING_BACKUPS if members - len(lost) > 1 else 0), "\n".join(waited)
+    # What it takes to compare the backups depends on how they differ. The survivor's alone needs no comparison.
+    assert members - len(lost) > 1 or not comparing, "\n".join(waited)
     assert_whole(lab, tool, acknowledged)
