@@ -124,6 +124,12 @@ def routable_peer_urls(instance: Container) -> set[str]:
     return _without_loopback_urls(instance.peer_urls) | _initial_cluster_urls(instance)
 
 
+def lists_as_peer(instance: Container, other: Container) -> bool:
+    """Return whether an instance's initial cluster has the other's peer URL besides its own, even on a loopback address."""
+    listed = instance.config.initial_cluster.values() if instance.config is not None else ()
+    return any(url in other.peer_urls and url not in instance.peer_urls for urls in listed for url in urls)
+
+
 def is_non_static_pod(instance: Container) -> bool:
     """Return whether a kubelet runs it for a pod that is not static. The UID of a static pod is a hash, without dashes."""
     namespace = instance.labels.get("io.kubernetes.pod.namespace", "kube-system")

@@ -14,6 +14,7 @@ from fleetrecover.runtime.identity import (
     belongs_to_cluster,
     has_known_settings,
     is_non_static_pod,
+    lists_as_peer,
     routable_peer_urls,
 )
 from fleetrecover.runtime.rancher_container import is_rancher
@@ -135,17 +136,21 @@ def _infer_members(
     candidates = [one for instances in members.values() for one in instances]
     # Data that none of them uses may be that of the real members, whose containers were removed.
     has_unused_data = has_default_data and all(one.data_path != DEFAULT_DATA for one in candidates)
-    if has_unused_data or not _are_one_cluster(candidates):
+    if has_unused_data or not _are_one_cluster(members):
         return dict.fromkeys(found, ())
     return members
 
 
-def _are_one_cluster(instances: Sequence[Container]) -> bool:
+def _are_one_cluster(by_host: Mapping[str, Sequence[Container]]) -> bool:
     """Return whether names, data paths or peer URLs tie each instance to the first, directly or through others."""
-    tied, rest = list(instances[:1]), list(instances[1:])
+    instances = [one for on_host in by_host.values() for one in on_host]
+    tied, rest = instances[:1], instances[1:]
     for member in tied:  # the list grows
         cluster = ClusterIdentity(remote=(member,))
         peers = [*_select_by_name(rest, member.original_name), *select_instances(rest, cluster, Belongs.YES)]
+        # A loopback URL names a peer only on the same host.
+        beside = [one for on_host in by_host.values() if member in on_host for one in on_host]
+        peers += [one for one in beside if lists_as_peer(member, one)]
         tied += [one for one in rest if one in peers]
         rest = [one for one in rest if one not in peers]
     return not rest

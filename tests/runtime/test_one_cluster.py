@@ -83,6 +83,18 @@ def test_of_two_clusters_without_the_inventorys_name_neither_is_chosen(found):
     assert set(answers(found).values()) == {Belongs.UNKNOWN}
 
 
+def on_loopback(name, port, ports):
+    cluster = ",".join(f"m{each}=https://127.0.0.1:{each}" for each in ports)
+    return etcd(name, f"--network=host -v /srv/{name}:/data", f"{peer('127.0.0.1', port)} --initial-cluster={cluster}")
+
+
+def test_members_on_loopback_are_one_cluster_only_if_they_list_each_other_on_one_host():
+    first, second = on_loopback("a", 1, (1, 2)), on_loopback("b", 2, (1, 2))
+    assert set(answers({"n1": (first, second)}).values()) == {Belongs.YES}
+    assert set(answers({"n1": (first,), "n2": (second,)}).values()) == {Belongs.NO}
+    assert set(answers({"n1": (on_loopback("a", 1, (1,)), on_loopback("b", 1, (1,)))}).values()) == {Belongs.NO}
+
+
 def test_a_name_in_the_hosts_own_table_rules_out_an_etcd_with_other_data():
     assert answers({"n1": (shop(),)}, hosts_with_own_name=["n1"]) == {"n1/shop": Belongs.NO}
     assert answers({"n1": (member("blue"),)}, hosts_with_own_name=["n1"]) == {"n1/blue": Belongs.YES}
