@@ -4,6 +4,7 @@ import pytest
 
 from fleetrecover.commands import causes
 from fleetrecover.model import Result
+from tests.commands.shells import program, run
 
 SYNC = 'E0102 03:04:05.6 7 pod_workers.go:1] "Error syncing pod, skipping" err="{}" pod="kube-system/etcd-node1"'
 OLD_SYNC = (
@@ -28,6 +29,24 @@ def parsed(probe, *lines):
 )
 def test_the_error_that_keeps_etcd_down_is_read_from_the_launchers_log(state, log, error):
     assert parsed(causes.read_launcher_state(["kubelet"]), f"kubelet {state}", *log).error == error
+
+
+@pytest.mark.parametrize(
+    ("substate", "restarts", "state"),
+    [
+        ("start", "3", "failing"),
+        ("start-pre", "3", "failing"),
+        ("start", "0", "stopped"),
+        ("start", "", "stopped"),  # systemd before 235 does not count
+        ("dead", "3", "stopped"),
+    ],
+)
+def test_a_unit_that_is_starting_again_after_an_exit_is_failing(tmp_path, substate, restarts, state):
+    shown = f"LoadState=loaded SubState={substate} NRestarts={restarts} MainPID=0"
+    program(tmp_path, "systemctl", f'[ "$1" = show ] && printf "%s\\n" {shown} | grep "^$3="')
+    tools = program(tmp_path, "journalctl", ":")
+    probe = causes.read_launcher_state(["containerd"])
+    assert parsed(probe, run(["sh"], probe.command, tools).stdout.decode()).state == state
 
 
 @pytest.mark.parametrize(("written", "outdated"), [(100, ()), (150, ("kube-scheduler",)), (999, ())])

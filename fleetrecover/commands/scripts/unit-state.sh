@@ -17,6 +17,7 @@ case $(show LoadState)/$(show SubState) in
   */running) if [ "$(show MainPID)" = "$first" ]; then state=running; else state=failing; fi ;;
   masked/*) state=masked ;;
   */failed* | */auto-restart*) state=failing ;;
+  */start*) case $(show NRestarts) in '' | 0) state=stopped ;; *) state=failing ;; esac ;;
   *) state=stopped ;;
 esac
 echo "$unit $state"
