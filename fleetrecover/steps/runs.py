@@ -61,7 +61,7 @@ class FinishRun(ActionStep):
 
 @dataclass(frozen=True)
 class CloseEarlier(ActionStep):
-    """Mark an earlier run that has no work left as finished on the node. This run starts the containers that it stopped."""
+    """Mark an earlier run that has no work left as finished on the node, and take over its stopped containers."""
 
     words: ClassVar[str] = _("close an earlier run")
     tasks: ClassVar[tuple[str, ...]] = ("fence",)
