@@ -10,8 +10,9 @@ from datetime import UTC, datetime
 
 from cryptography import x509
 from cryptography.exceptions import InvalidSignature, UnsupportedAlgorithm
+from cryptography.hazmat.primitives.asymmetric import ec, ed25519, padding, rsa
 from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-from cryptography.x509.oid import NameOID
+from cryptography.x509.oid import NameOID, SignatureAlgorithmOID
 
 from fleetrecover.cluster.members import addresses_of
 from fleetrecover.cluster.x509 import load_certificates
@@ -182,6 +183,8 @@ def _find_issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certifica
         if authority.subject != cert.issuer:
             continue
         try:
+            if _has_wrong_key_type(authority, cert):
+                continue
             cert.verify_directly_issued_by(authority)
         except InvalidSignature:
             continue
@@ -190,6 +193,22 @@ def _find_issuers(cert: x509.Certificate, bundle: bytes) -> tuple[x509.Certifica
         else:
             found.append(authority)
     return None if is_unchecked and not found else tuple(found)
+
+
+def _has_wrong_key_type(authority: x509.Certificate, cert: x509.Certificate) -> bool:
+    """Return whether the CA's type of key cannot have made the certificate's signature.
+
+    `cryptography` raises the same ValueError for this as for a signature that it cannot check, so another CA with the
+    issuer's name would pass as unchecked. test_a_ca_with_the_issuers_name_and_another_type_of_key_is_not_the_issuer
+    """
+    key, scheme = authority.public_key(), cert.signature_algorithm_parameters
+    if isinstance(scheme, padding.AsymmetricPadding):
+        return not isinstance(key, rsa.RSAPublicKey)
+    if isinstance(scheme, ec.ECDSA):
+        return not isinstance(key, ec.EllipticCurvePublicKey)
+    if cert.signature_algorithm_oid == SignatureAlgorithmOID.ED25519:
+        return not isinstance(key, ed25519.Ed25519PublicKey)
+    return False
 
 
 def _issuer_expiry_if_past(issuers: Iterable[x509.Certificate], now: datetime) -> str:

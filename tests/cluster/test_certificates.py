@@ -132,8 +132,32 @@ def test_a_ca_with_the_serial_number_zero_is_checked_when_cryptography_rejects_i
     assert (itself.subject, itself.problem, itself.ca_matches) == ("kube-ca", None, None)
 
 
-def test_a_sha1_signature_is_unknown_unless_no_ca_has_the_issuers_name(tmp_path) -> None:
-    request = "openssl req -x509 -newkey rsa:2048 -nodes -keyout key.pem -subj /CN=old -sha1"
-    signed = subprocess.run(request.split(), cwd=tmp_path, capture_output=True, check=True).stdout
+RSA, ECDSA = "rsa:2048", "ec -pkeyopt ec_paramgen_curve:P-256"
+
+
+def self_signed(key: str) -> bytes:
+    request = f"openssl req -x509 -newkey {key} -nodes -keyout /dev/null -subj /CN=ca"
+    return subprocess.run(request.split(), capture_output=True, check=True).stdout
+
+
+@pytest.mark.parametrize("key", [f"{RSA} -sha1", f"{ECDSA} -sha1", f"{RSA} -md5"])
+def test_a_signature_with_an_old_hash_is_unknown_unless_no_ca_has_the_issuers_name(key: str) -> None:
+    signed = self_signed(key)
     assert read(signed, pem() + signed).ca_matches is None
     assert read(signed, pem()).ca_matches is False
+
+
+@pytest.mark.parametrize(
+    ("key", "other_key"),
+    [
+        (ECDSA, RSA),
+        (RSA, ECDSA),
+        (f"{RSA} -sigopt rsa_padding_mode:pss", ECDSA),
+        ("ed25519", ECDSA),
+        (ECDSA, "ed25519"),
+    ],
+)
+def test_a_ca_with_the_issuers_name_and_another_type_of_key_is_not_the_issuer(key: str, other_key: str) -> None:
+    signed, other = self_signed(key), self_signed(other_key)
+    assert read(signed, other).ca_matches is False
+    assert read(signed, other + signed).ca_matches is True

@@ -57,10 +57,11 @@ def test_a_custom_cluster_gets_its_certificates_from_its_own_database(fleet, nod
     assert "PRIVATE KEY" not in "".join(path.read_text() for path in tool.state.rglob("*.jsonl"))
 
 
-def test_a_stored_certificate_from_another_ca_is_called_stale_and_not_installed(fleet):
+@pytest.mark.parametrize("use_rsa", [True, False], ids=["same type of key", "another type of key"])
+def test_a_stored_certificate_from_another_ca_is_called_stale_and_not_installed(fleet, use_rsa):
     lab, tool = fleet(1, "3.5.16", kubernetes_version="1.34.3")
     [host] = lab.state.hosts
-    former = Authority()
+    former = Authority(use_rsa=use_rsa)
     pair = former.issue("kube-etcd", [host.address], [])
     bundle = {
         "kube-ca": {"certificatePEM": former.certificate.decode()},
