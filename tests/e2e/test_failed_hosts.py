@@ -18,7 +18,6 @@ from tests.e2e.witness import Witness
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 OLD, NEW = "3.2.21", "3.5.16"
-FIREWALL = "INPUT ! -i lo -p tcp --dport 2380 -j REJECT"
 
 
 def lose_disks(lab: Lab, witness: Witness, *hosts: str) -> None:
@@ -105,17 +104,29 @@ def test_the_survivor_serves_alone_if_all_others_fail(fleet: Fleet, kind: str, r
         assert_all_come_back(lab, tool, witness)
 
 
-def test_a_host_whose_peer_port_is_rejected_is_not_added(fleet: Fleet) -> None:
-    """This firewall answers like a port on which nothing listens."""
+@pytest.mark.parametrize(
+    ("target", "cause"),
+    [
+        pytest.param("REJECT --reject-with tcp-reset", "cannot connect to its peer port {address}:2380", id="rejected"),
+        pytest.param("DROP", "cannot connect to {address}:2380", id="dropped"),
+    ],
+)
+def test_a_host_whose_peer_port_is_blocked_is_not_added(fleet: Fleet, target: str, cause: str) -> None:
+    """The plan finds a dropped connection. A rejected one looks like a stopped etcd, so it is found before the join.
+
+    A plain REJECT acts as either by chance: Linux sends a peer one ICMP error a second, and etcd's own attempts use them up.
+    """
     lab, tool = fleet(3, OLD)
+    rule = f"INPUT ! -i lo -p tcp --dport 2380 -j {target}"
+    cause = cause.format(address=lab.host("etcd2").address)
     with Witness(lab) as witness:
         lose_disks(lab, witness, "etcd2", "etcd3")
-        lab.shell("etcd2", f"iptables -I {FIREWALL}")
+        lab.shell("etcd2", f"iptables -I {rule}")
         try:
             ran = witness.run(tool, "recover", "--method", "reset", "--yes", lab.name)
         finally:
-            lab.shell("etcd2", f"iptables -D {FIREWALL}")
-        assert_left_out(witness, ran, ("etcd2",), "cannot connect to its peer port", witness.acknowledged)
+            lab.shell("etcd2", f"iptables -D {rule}")
+        assert_left_out(witness, ran, ("etcd2",), cause, witness.acknowledged)
         assert "restored the quorum after the failure" not in ran.out, "it was never lost"
 
 
