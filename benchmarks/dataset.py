@@ -1,10 +1,12 @@
 """A database shaped like a Kubernetes cluster's, written once and put back before each round of a benchmark.
 
-Values have 2 to 8 kB and compress to about a quarter. A fifth of the writes are updates, and the first nine tenths of the history
+Values have 2 to 8 kB, of which an eighth is random. A fifth of the writes are updates, and the first nine tenths of the history
 are compacted. The last WAL_TAIL megabytes are single writes after the newest `.snap` file, so a start replays them.
 
 A cluster with etcd's default `--snapshot-count` has a longer WAL, which `churn` writes in place of that tail. Its mix is our
 estimate of Kubernetes' writes: 70% Leases of 500 bytes, 20% Events of 700 and 10% Pods of 8,000, an eighth of each random.
+
+Each host has its own zipped snapshots, as under RKE. They are taken before the `churn`.
 """
 
 from __future__ import annotations
@@ -25,6 +27,7 @@ from pathlib import Path
 from fleetrecover.lab import Lab, rke
 from fleetrecover.lab.client import encode_base64
 from fleetrecover.lab.damage import tear_database
+from tests.e2e.rolling_snapshots import DIRECTORY, KEPT, save_rolling_snapshots
 from tests.etcd.writers import bytes_field, lease
 
 KINDS = ("pods", "configmaps", "secrets", "replicasets", "deployments")
@@ -57,7 +60,7 @@ def _put(number: int) -> dict[str, object]:
     dice = random.Random(number)
     item = dice.randrange(number) if number % 5 == 4 else number
     size = dice.randrange(2000, 8000)
-    value = dice.randbytes(size // 5).hex().ljust(size, " ")[: 2 * size // 5] + FIELDS * (3 * size // 5 // len(FIELDS))
+    value = dice.randbytes(size // 8).hex() + FIELDS * (3 * size // 4 // len(FIELDS))
     key = f"/registry/{KINDS[item % len(KINDS)]}/namespace-{item % 97}/object-{item:07d}"
     return {"request_put": {"key": encode_base64(key), "value": encode_base64(value)}}
 
@@ -111,7 +114,7 @@ def churn(lab: Lab, entries: int, threads: int = 8) -> None:
         list(pool.map(work, range(threads)))
 
 
-def fill(lab: Lab, version: str, megabytes: int, entries: int = 0) -> None:
+def fill(lab: Lab, version: str, megabytes: int, entries: int = 0, snapshots: int = KEPT) -> None:
     """Start a new cluster and grow its database to about that size. `entries` follow its last `.snap` file."""
     count = int(megabytes * 1e6 / ON_DISK / MEAN)
     tail = 0 if entries else min(count // 2, int(WAL_TAIL * 1e6 / MEAN))
@@ -127,6 +130,7 @@ def fill(lab: Lab, version: str, megabytes: int, entries: int = 0) -> None:
         lab.upgrade_etcd(host.name, version)  # the same version, without --snapshot-count
     lab.wait_healthy(timeout=300)
     write(lab, range(count - tail, count), 1, 8)
+    save_rolling_snapshots(lab, snapshots)
     churn(lab, entries)
 
 
@@ -134,7 +138,7 @@ def fill(lab: Lab, version: str, megabytes: int, entries: int = 0) -> None:
 class Dataset:
     """Gives every round the same outage. `lose` kills the filled cluster once, and its members' files are kept in `store`.
 
-    With `torn`, the survivor's last transaction is destroyed too.
+    With `torn`, the survivor's last transaction is destroyed too. `snapshots` is their number on each host.
     """
 
     megabytes: int
@@ -142,6 +146,7 @@ class Dataset:
     lose: Callable[[Lab], Outage]
     torn: bool = False
     entries: int = 0
+    snapshots: int = KEPT
 
     def __call__(self, lab: Lab, version: str) -> Outage:
         acknowledged, survivor = json.loads((self.build(lab, version) / "outage.json").read_text())
@@ -153,23 +158,27 @@ class Dataset:
 
     def build(self, lab: Lab, version: str) -> Path:
         """Write the data unless the store has it, and return its directory. The data names the hosts' addresses."""
-        kept = self.store / f"{version}-{self.megabytes}-{self.entries}-{lab.hosts[-1].address}"
+        kept = self.store / f"{version}-{self.megabytes}-{self.entries}-{self.snapshots}-{lab.hosts[-1].address}"
         if not (kept / "outage.json").exists():
-            fill(lab, version, self.megabytes, self.entries)
+            fill(lab, version, self.megabytes, self.entries, self.snapshots)
             outage = self.lose(lab)
             shutil.rmtree(kept, ignore_errors=True)
             kept.mkdir(parents=True)
             for host in lab.hosts:
                 subprocess.run(["cp", "-a", lab.host(host.name).path(MEMBER), kept / host.name], check=True)
+                if self.snapshots:
+                    shutil.copytree(host.path(DIRECTORY), kept / f"{host.name}-snapshots")
             (kept / "outage.json").write_text(json.dumps(outage))
         return kept
 
     def put_back(self, lab: Lab, version: str, names: Sequence[str]) -> None:
-        """Leave every etcd killed, with its data on these hosts and none on the others."""
+        """Leave every etcd killed, with its data on these hosts and none on the others. All keep their snapshots."""
         kept = self.build(lab, version)
         lab.reset_etcd(version)
         for host in lab.hosts:
             lab.shell(host.name, "docker kill etcd")
             lab.wipe(host.name)
+            if self.snapshots:
+                shutil.copytree(kept / f"{host.name}-snapshots", host.path(DIRECTORY), dirs_exist_ok=True)
         for name in names:
             subprocess.run(["cp", "-a", kept / name, lab.host(name).path(MEMBER)], check=True)

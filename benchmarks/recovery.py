@@ -3,7 +3,7 @@
     python -m benchmarks.recovery [--nodes 3 5] [--etcd 3.4.23 3.5.16] [--rtt 0 50] [--rounds 5]
                                   [--only auto runbook …] [--killed] [--data 100 1000] [--mbit 20] [--torn]
                                   [--entries 60000] [--off] [--follower] [--healthy] [--store DIRECTORY]
-                                  [--against PROGRAM]
+                                  [--snapshots 6] [--against PROGRAM]
 
 | | |
 |-|-|
@@ -24,7 +24,8 @@ contenders take turns. The table has medians, and ratios to the runbook. Memory 
 
 `--data` gives database sizes in megabytes (see dataset.py). `--torn` implies `--killed`, and also destroys the survivor's last
 transaction, which only fleetrecover repairs. `--entries` is the length of the WAL since the last snapshot. `--store` keeps the
-data for the next run. All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
+data for the next run. With `--data`, each host has as many of RKE's zips as `--snapshots` says.
+All SSH goes through one link on loopback, which counts the bytes. `--rtt` (milliseconds) and `--mbit` slow
 it down; if `remote` takes part, they apply to it alone. Each mix of `--nodes`, `--etcd`, `--rtt` and `--data` has a table.
 
 `--off` is the runbook's own outage, and needs `--data`. The machines stay off, and their
@@ -66,6 +67,7 @@ from fleetrecover.lab.client import EtcdFailed, encode_base64
 from fleetrecover.lab.drill import query_leader
 from tests.e2e.conditions import watching
 from tests.e2e.proxy import Line, Proxy, proxied
+from tests.e2e.rolling_snapshots import KEPT
 from tests.e2e.test_networks import inventory
 from tests.terminal import on_terminal
 
@@ -107,6 +109,7 @@ class Scene:
     directory: Path
     memory: int = 0
     confirmed_at: float | None = None  # by time.monotonic()
+    expected_code: int = 0
 
     @property
     def dead(self) -> list[str]:
@@ -131,7 +134,7 @@ class Scene:
 
     def require_success(self, command: Sequence[str], code: int, output: str) -> None:
         """Raise SystemExit unless the command succeeded. A cluster without its dead hosts is degraded."""
-        if code and not (self.dead and code == Verdict.DEGRADED.exit_code):
+        if code != self.expected_code and not (self.dead and code == Verdict.DEGRADED.exit_code):
             raise SystemExit(f"{' '.join(command)} ended with exit code {code}:\n{output}")
 
     def run(self, *command: str, **environment: str) -> None:
@@ -387,7 +390,7 @@ def once(lab: Lab, contender: Callable[[Scene], None], directory: Path, outage: 
     finally:
         ended.set()
     thread.join()
-    lost = len(lab.client().verify(acknowledged, survivor).missing)
+    lost = len(lab.client().verify(acknowledged, survivor).missing) if acknowledged else 0
     [(writable, stall)] = found
     unconfirmed = (scene.confirmed_at or begun) - begun
     first = first_change(scene.state, at + unconfirmed)
@@ -514,6 +517,7 @@ def _arguments() -> argparse.Namespace:
     parser.add_argument("--mbit", type=float, default=0.0, help="the speed of the link to the hosts")
     parser.add_argument("--data", type=int, nargs="+", default=[0], help="megabytes")
     parser.add_argument("--entries", type=int, default=0, help="with --data: WAL entries since the last snapshot")
+    parser.add_argument("--snapshots", type=int, default=KEPT, help="with --data: RKE's snapshots on each host")
     parser.add_argument("--off", action="store_true", help="with --data: all machines but one are off")
     parser.add_argument("--follower", action="store_true", help="the survivor was a follower, not the leader")
     parser.add_argument("--healthy", action="store_true", help="with --data: time diagnose and check instead")
@@ -546,7 +550,7 @@ def main() -> None:
         try:
             for version, rtt, data in product(given.etcd, given.rtt, given.data):
                 with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(*flags):
-                    dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries)
+                    dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries, given.snapshots)
                     start = partial(start_with, data=dataset) if data else Lab.reset_etcd
                     lose: Break = partial(
                         live_outage, start=start, stays_off=given.off, leader_survives=not given.follower
