@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
@@ -27,6 +27,8 @@ NOT_ON_HOST = 64
 EXISTS = 63
 """A file of that name already exists with different content."""
 MAX_FILES = 2000
+CLOCK_SKEW = 300
+"""The seconds by which a snapshot may be dated in the future before its time counts as wrong."""
 
 SHA = (
     "sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi"
@@ -62,14 +64,20 @@ class SnapshotDirectory:
     forbidden: str = ""  # the directory that cannot be read or traversed
     unwritable: str = ""  # the directory that is not writable
     no_engine: str = ""  # why a non-root login cannot become root through the container runtime
+    is_cut: bool = field(default=False, kw_only=True)  # `files` has only the newest MAX_FILES
+    clock: float = field(default=0, kw_only=True)  # the node's Unix time
+
+    def age_sort_key(self, file: SnapshotFile) -> tuple[bool, float]:
+        """Return the key for oldest first. A file from the future had a wrong clock, and must not hide later ones."""
+        return file.mtime <= self.clock + CLOCK_SKEW, file.mtime
 
 
-def list_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
-    """List the snapshot directory, following symbolic links."""
+def list_snapshot_dir(directory: str, only: str = "") -> Probe[SnapshotDirectory]:
+    """List the snapshot directory, or `only` one file of it, following symbolic links."""
     script = (
         define_shell_function("login_facts", WHO)
         + FREE_KIB
-        + load_node_script("snapshot-listing.sh", p=directory, FR_MOST=MAX_FILES)
+        + load_node_script("snapshot-listing.sh", p=directory, only=only, FR_MOST=MAX_FILES)
     )
     return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_snapshot_listing(r.text))
 
@@ -97,6 +105,8 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
         single.get("forbidden", ""),
         single.get("unwritable", ""),
         single.get("no-engine", ""),
+        is_cut="more" in single,
+        clock=parse_bounded_int(single.get("clock") or "0"),
     )
 
 

@@ -85,13 +85,18 @@ class BucketStore:
         for file in self._list_objects()[:_SEARCHED]:
             if own == newest or downloaded == self.downloads:
                 break
-            peers = (self._fetch_object_metadata(file.path) or {}).get("fleetrecover-peers", "").split()
-            if are_members_unknown(survey, named := tuple(Member(0, peer_urls=(url,)) for url in peers)):
+            named = self.read_members_from_metadata(file)
+            if are_members_unknown(survey, named):
                 found.append(replace(file, members=named))
                 continue
             found.append(fetch_and_inspect(self, file))
             own, downloaded = own + (not are_members_unknown(survey, found[-1].members)), downloaded + 1
         return found
+
+    def read_members_from_metadata(self, file: SnapshotCopy) -> tuple[Member, ...]:
+        """Return an object's members without a download. Only the uploads of `snapshot save` name any."""
+        metadata = self._fetch_object_metadata(file.path) or {}
+        return tuple(Member(0, peer_urls=(url,)) for url in metadata.get("fleetrecover-peers", "").split())
 
     def find_object_by_name(self, name: str) -> SnapshotCopy | None:
         """Return the object of that name, not yet inspected; None if there is none."""
@@ -200,7 +205,8 @@ class BucketStore:
                     if name and is_snapshot_name(name):
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
-        return sorted(found, key=lambda file: file.time, reverse=True)
+        # No snapshot was taken after its upload, whatever clock has named it.
+        return sorted(found, key=lambda file: (min(file.time.timestamp(), file.mtime), file.time), reverse=True)
 
     def _fetch_object_metadata(self, url: str) -> dict[str, str] | None:
         """Return an object's metadata, or None if it does not exist."""

@@ -11,6 +11,7 @@ from enum import StrEnum
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT
 from fleetrecover.cluster.bumps import count_revisions_since
+from fleetrecover.commands.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused
@@ -31,6 +32,8 @@ _TIME = re.compile(
 _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """The Unix time at the end of a K3s or RKE2 snapshot's name."""
 _LATEST = "latest"
+_FURTHEST_WEST = timedelta(hours=12)
+"""How far a local time can be behind UTC."""
 
 
 class SnapshotState(StrEnum):
@@ -83,8 +86,8 @@ class SnapshotCopy:
 
     @property
     def time(self) -> datetime:
-        """The time in its name, else the file's modification time."""
-        return parse_time_in_name(self.name) or datetime.fromtimestamp(self.mtime, UTC)
+        """The time that its name gives, else the file's modification time."""
+        return date_by_name(self.name, self.mtime) or datetime.fromtimestamp(self.mtime, UTC)
 
 
 @dataclass(frozen=True)
@@ -157,6 +160,7 @@ class Catalogue:
     rows: tuple[SnapshotRow, ...]
     best: LatestData | None
     problems: tuple[tuple[str, str], ...] = ()
+    cut: tuple[str, ...] = field(default=(), kw_only=True)  # the nodes of which only the newest files are listed
 
     @property
     def newest_intact(self) -> SnapshotRow | None:
@@ -189,12 +193,59 @@ def parse_time_in_name(name: str) -> datetime | None:
     return moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
 
 
+def date_by_name(name: str, mtime: float) -> datetime | None:
+    """Return when a snapshot was taken, if its name has a time. `mtime` is its file's Unix time, or 0 if unknown.
+
+    A time without a zone may be local. East of UTC it would be in the future, so the file's time limits it.
+
+    >>> date_by_name("nightly-19700102-080000", 86400).isoformat()
+    '1970-01-02T00:00:00+00:00'
+    """
+    named = parse_time_in_name(name)
+    if named is None or not mtime or not _has_time_without_zone(name):
+        return named
+    return min(named, datetime.fromtimestamp(mtime, UTC))
+
+
+def _has_time_without_zone(name: str) -> bool:
+    match = _TIME.search(name)
+    return match is not None and not match["zone"]
+
+
+def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
+    """Return whether `row` only looks older than `other`, because its name has a local time west of UTC."""
+    file = row.first_copy
+    if not _has_time_without_zone(file.name) or row.time > other.time:
+        return False
+    at_the_latest = min(datetime.fromtimestamp(file.mtime, UTC), row.time + _FURTHEST_WEST)
+    # A copy of an old snapshot has a late file too, so the revision decides.
+    return at_the_latest >= other.time and (file.revision or 0) > (other.first_copy.revision or 0)
+
+
+def _find_newest_intact(rows: Sequence[SnapshotRow]) -> SnapshotRow | None:
+    """Return this cluster's newest intact snapshot. The rows are sorted by time, latest first."""
+    intact = [row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+    if not intact:
+        return None
+    newer = [row for row in intact if _is_newer_despite_name(row, intact[0])]
+    return max(newer, key=lambda row: row.first_copy.revision or 0, default=intact[0])
+
+
+def describe_cut_listing(nodes: Sequence[str]) -> str:
+    """Return the note for the nodes in `Catalogue.cut`."""
+    return _(
+        "{hosts}: only the newest {count:,} files of the snapshot directory are listed",
+        hosts=", ".join(nodes),
+        count=MAX_FILES,
+    )
+
+
 def age_sort_key(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
     """Return the sort key for oldest first. A time in the future comes from a wrong clock, and sorts as oldest."""
     return lambda row: (row.time <= now + AHEAD, row.time)
 
 
-AHEAD = timedelta(minutes=5)
+AHEAD = timedelta(seconds=CLOCK_SKEW)
 """The clock skew that is tolerated between the nodes and the workstation."""
 
 
@@ -211,7 +262,7 @@ def make_catalogue(
         groups.setdefault(key, []).append(file)
     age = age_sort_key(now or datetime.max.replace(tzinfo=UTC) - AHEAD)
     rows = sorted((SnapshotRow(tuple(group)) for group in groups.values()), key=age, reverse=True)
-    newest = next((row for row in rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster), None)
+    newest = _find_newest_intact(rows)
     done = tuple(SnapshotRow(row.files, row is newest, estimate_restore_loss(row, best)) for row in rows)
     return Catalogue(done, best, tuple(problems))
 
@@ -256,6 +307,8 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
         newest = next(
             (row for row in catalogue.rows if row.state in candidates and not row.is_from_other_cluster), None
         )
+        if newest is not None and newest.state is SnapshotState.WHOLE:
+            newest = _find_newest_intact(catalogue.rows)
         matching = [row for row in catalogue.rows if newest is not None and row.names[0] == newest.names[0]]
     if not matching:
         raise InputError(
@@ -278,6 +331,8 @@ def select_snapshot(catalogue: Catalogue, wanted: str) -> SnapshotRow:
 
 
 def _suggest_similar_names(catalogue: Catalogue, name: str) -> str:
+    if catalogue.cut:
+        return _("{cut}. Give an older file as NODE:PATH", cut=describe_cut_listing(catalogue.cut))
     known = list(dict.fromkeys(known for row in catalogue.rows for known in row.names))
     near = difflib.get_close_matches(name, [*known, *(strip_archive_suffix(each) for each in known)], n=3)
     if near:

@@ -15,6 +15,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import S3, select_snapshot
+from fleetrecover.snapshots.latest import fetch_latest_of_cluster, is_unread_latest
 from fleetrecover.snapshots.listing import (
     bucket_listing_error,
     hosts_by_name,
@@ -68,4 +69,9 @@ class SnapshotFinder:
             found, noted if noted and any(row.first_copy.identity == noted for row in found.rows) else listed
         )
         bucket = BucketStore(fleet.s3, progress, transport) if fleet.s3 else None
+        if bucket is not None and self.survey is not None and is_unread_latest(row, listed):
+            latest = fetch_latest_of_cluster(found, self.survey, bucket, directory, self.events)
+            if isinstance(latest, Obtained):
+                return name, latest
+            row = latest
         return name, fetch_first_readable_copy(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)

@@ -61,10 +61,11 @@ def list_snapshots(
     on the nodes is opened. A file that is in `contents` is not downloaded.
     """
     reads, known = cache or ReadCache(), contents or ContentCache()
+    cut: set[str] = set()
 
     def list_on_host(host: Host) -> list[SnapshotCopy] | str:
         try:
-            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, known, only, inspects)
+            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, known, only, inspects, cut=cut)
             return store.files(newest)
         except StoreError as error:
             return error.message
@@ -105,7 +106,8 @@ def list_snapshots(
         if survey is not None and losses and (files or newest is None)
         else None
     )
-    return make_catalogue(files, best, problems, furthest_ahead_clock_time(survey) if survey is not None else None)
+    now = furthest_ahead_clock_time(survey) if survey is not None else None
+    return replace(make_catalogue(files, best, problems, now), cut=tuple(sorted(cut)))
 
 
 def list_snapshots_at_path(

@@ -269,19 +269,22 @@ class HostStore:
     contents: ContentCache = field(default_factory=ContentCache)
     only: str = ""
     inspects: bool = True
+    cut: set[str] = field(default_factory=set, kw_only=True)  # gets the host's name if its listing is cut
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
         reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
         try:
-            directory = reader.read(commands.list_snapshot_dir(self.directory))
+            directory = reader.read(commands.list_snapshot_dir(self.directory, self.only))
         except FormatError as error:
             raise StoreError(error.message) from error
         if why := describe_read_denial(directory):
             raise StoreError(format_text("{}: {}", self.host.name, why))
+        if directory.is_cut:
+            self.cut.add(self.host.name)
         wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
         if newest is not None:
-            wanted = sorted(wanted, key=lambda file: file.mtime, reverse=True)[:newest]
+            wanted = sorted(wanted, key=directory.age_sort_key, reverse=True)[:newest]
         return [self._inspect_file(reader, file) for file in wanted]
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:

@@ -16,6 +16,18 @@ def snapshot(keys: int = 10) -> bytes:
     return database + hashlib.sha256(database).digest()
 
 
+def snapshot_at(at_revision: int, peer: str = "https://10.0.0.1:2380", member_id: int = 1) -> bytes:
+    """A snapshot of a cluster of one member, at a revision."""
+    member = json.dumps({"id": member_id, "peerURLs": [peer], "name": "etcd"}).encode()
+    buckets = {
+        b"key": {revision(at_revision): bytes_field(1, b"key")},
+        b"meta": {b"consistent_index": (12).to_bytes(8, "big")},
+        b"members": {b"%x" % member_id: member},
+    }
+    database = DbWriter().build(buckets)
+    return database + hashlib.sha256(database).digest()
+
+
 def zip_of(*entries: tuple[str, bytes], method: int = zipfile.ZIP_DEFLATED) -> bytes:
     """A zip with entries of just these names."""
     sink = io.BytesIO()

@@ -66,6 +66,7 @@ def list_(
     """List the snapshots on all nodes (read only). With -v or in a pipe, each distinct content has a row."""
     from fleetrecover.report.snapshots import catalogue_document, print_catalogue
     from fleetrecover.report.tables import print_wrapped
+    from fleetrecover.snapshots.catalogue import describe_cut_listing
     from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
     from fleetrecover.survey.collect import take_survey
 
@@ -76,6 +77,8 @@ def list_(
         print_json(catalogue_document(fleet.cluster, found))
     else:
         print_catalogue(settings.out, found, verbose=settings.verbose or not settings.out.is_terminal)
+    if found.cut:
+        print_message(describe_cut_listing(found.cut))
     if {node for node, __ in found.problems} >= {host.name for host in fleet.hosts}:
         print_wrapped(
             settings.err,

@@ -58,7 +58,7 @@ from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import SnapshotState, parse_time_in_name
+from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
 from fleetrecover.snapshots.kubernetes import read_kubernetes_content
@@ -277,7 +277,7 @@ class RestorePlanner:
             self.file, self.later_writes = self.rebuild_snapshot_at_moment(survey, self.file, note), ()
         content, values = self.file.content, read_kubernetes_content(self.file.path)
         named = (
-            parse_time_in_name(posixpath.basename(self.file.name))
+            date_by_name(posixpath.basename(self.file.name), self.file.modified)
             if sent is None and member is None and at is None
             else None
         )

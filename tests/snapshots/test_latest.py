@@ -1,0 +1,105 @@
+"""`latest` is this cluster's newest intact snapshot, in any time zone, a shared bucket or a crowded directory."""
+
+from __future__ import annotations
+
+import os
+from dataclasses import replace
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from fleetrecover.errors import InputError, Refused
+from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot
+from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.listing import list_snapshots, list_snapshots_at_path
+from fleetrecover.snapshots.transfer import ignore_progress
+from tests.fakes import surveys
+from tests.fakes.bucket import SETTINGS, MemoryBucket
+from tests.fakes.local import LocalTransport, Quiet
+from tests.snapshots.files import snapshot_at
+from tests.snapshots.test_prune import file
+
+NOW = datetime(2026, 3, 1, tzinfo=UTC)
+THEIRS = snapshot_at(99, "https://10.9.9.9:2380", member_id=77)
+
+
+@pytest.mark.parametrize(
+    ("hours_in_name", "zone", "revision", "is_latest"),
+    [
+        pytest.param(8, "", 20, True, id="east"),
+        pytest.param(-8, "", 20, True, id="west"),
+        pytest.param(-8, "", 5, False, id="copied today"),
+        pytest.param(-48, "", 20, False, id="copied from before a wipe"),
+        pytest.param(8, "Z", 20, False, id="wrong clock"),
+    ],
+)
+def test_a_file_just_written_is_the_latest_if_its_name_can_be_a_local_time(hours_in_name, zone, revision, is_latest):
+    name = f"nightly-{NOW + timedelta(hours=hours_in_name):%Y%m%d-%H%M%S}{zone}"
+    written = replace(file("etcd1", name), mtime=NOW.timestamp(), revision=revision)
+    an_hour_ago = replace(file("etcd1", "2026-02-28T23:00:00Z_etcd"), revision=10)
+    latest = select_snapshot(make_catalogue([an_hour_ago, written], now=NOW), "latest")
+    assert (latest.first_copy == written) is is_latest
+
+
+@pytest.fixture
+def survey(tmp_path):
+    """One host that has lost its etcd and its data, and whose snapshots are in `tmp_path/node`."""
+    (tmp_path / "node").mkdir()
+    seen = surveys.survey(surveys.node(1, containers=()))
+    return replace(seen, fleet=replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "node"))))
+
+
+def fetch_revision(survey, directory, wanted="latest"):
+    finder = SnapshotFinder(
+        replace(survey.fleet, s3=SETTINGS), LocalTransport(), Quiet(), ignore_progress, None, survey
+    )
+    return finder.find_and_fetch(wanted, directory)[1].content.revision
+
+
+@pytest.mark.parametrize("later", [THEIRS, snapshot_at(30)[:-1] + b"!"], ids=["another cluster's", "damaged"])
+@pytest.mark.parametrize(("node_time", "expected"), [(50, 10), (150, 20)])
+def test_latest_skips_later_objects_that_are_not_ours_and_intact(
+    survey, tmp_path, monkeypatch, later, node_time, expected
+):
+    bucket = MemoryBucket(monkeypatch)
+    bucket.add("ours", snapshot_at(10), at=100)
+    for number in range(5):
+        bucket.add(f"later-{number}", later, at=200 + number)
+    (tmp_path / "node/mine").write_bytes(snapshot_at(20))
+    os.utime(tmp_path / "node/mine", (node_time, node_time))
+    assert fetch_revision(survey, tmp_path) == expected
+
+
+def test_another_clusters_object_is_fetched_only_by_name(survey, tmp_path, monkeypatch):
+    MemoryBucket(monkeypatch).add("theirs", THEIRS, at=100)
+    with pytest.raises(InputError, match="this cluster's ids"):
+        fetch_revision(survey, tmp_path)
+    assert fetch_revision(survey, tmp_path, "theirs") == 99
+
+
+def test_latest_does_not_pass_over_an_object_that_cannot_be_downloaded(survey, tmp_path, monkeypatch):
+    bucket = MemoryBucket(monkeypatch)
+    bucket.add("older", snapshot_at(10), at=100)
+    bucket.add("newer", snapshot_at(20), at=200)
+    bucket.denied.add("newer")
+    with pytest.raises(Refused, match="access is denied"):
+        fetch_revision(survey, tmp_path)
+
+
+@pytest.mark.parametrize(("limit", "listed", "cut"), [(3, ["b b", "c", "a"], ()), (2, ["b b", "c"], ("etcd1",))])
+def test_a_cut_listing_says_so_and_has_the_newest_files(survey, tmp_path, monkeypatch, limit, listed, cut):
+    monkeypatch.setattr("fleetrecover.commands.snapshots.MAX_FILES", limit)
+    for at, name in enumerate(["a", "c", "b b"], 2):
+        (tmp_path / "node" / name).write_bytes(snapshot_at(at))
+        os.utime(tmp_path / "node" / name, (at, at))
+    found = list_snapshots(survey.fleet, LocalTransport())
+    assert ([row.names[0] for row in found.rows], found.cut) == (listed, cut)
+    [oldest] = list_snapshots_at_path(survey.fleet, LocalTransport(), f"etcd1:{tmp_path}/node/a").rows
+    assert oldest.first_copy.revision == 2
+
+
+def test_a_file_from_the_future_does_not_hide_the_newest_one(survey, tmp_path):
+    for name, at in (("wrong", 4_000_000_000), ("right", 1000)):
+        (tmp_path / "node" / name).write_bytes(snapshot_at(at))
+        os.utime(tmp_path / "node" / name, (at, at))
+    assert list_snapshots(survey.fleet, LocalTransport(), newest=1).newest_intact.names == ("right",)
