@@ -174,7 +174,7 @@ def reset(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = No
 def start(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """8. Start the survivor's container. At the end, start each member's original container."""
+    """8. Start the survivor's container."""
     run_step_command("start", inventory, host, dead, survivor, yes)
 
 
@@ -198,7 +198,7 @@ def join(
 def promote(
     _: Any, inventory: Text = None, host: Text = None, dead: Text = None, survivor: Text = None, yes: Text = None
 ) -> None:
-    """11. Promote the learner when it has caught up. Repeat from 9 for the next member."""
+    """11. Restart and promote the new member. Repeat from 9; the last one finishes the run."""
     run_step_command("promote", inventory, host, dead, survivor, yes)
 
 

@@ -8,7 +8,7 @@ import re
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, nullcontext
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -21,6 +21,7 @@ from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import recovery
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.errors import Refused
 from fleetrecover.flows.recovery import single_step
 from fleetrecover.flows.recovery.single_step import was_plan_confirmed_earlier
 from fleetrecover.planning.plan import RevisionAction, RevisionChange
@@ -32,8 +33,11 @@ from fleetrecover.remote.credentials import Account, Credentials, SecretKind
 from fleetrecover.steps import AddMember
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.recovery import planned
+from tests.flows.builders import recovered_survey, scenario
 from tests.golden.fleets import lost
 from tests.golden.stage import Situation, acted
+
+__all__ = ["scenario"]
 
 ROOT = Path(__file__).parents[1]
 ORDER = [
@@ -264,3 +268,40 @@ def test_a_run_is_confirmed_once_and_again_only_if_its_plan_has_changed(tmp_path
         {"revision": RevisionChange(RevisionAction.KEEP)},
     ):
         assert not was_plan_confirmed_earlier(replace(second, **changed))
+
+
+@pytest.mark.parametrize("version", ["3.3.25", "3.4.23"])
+def test_the_listed_order_completes_the_plan_with_its_last_task(version) -> None:
+    fleet, options = FakeFleet.broken(3, wiped=2, version=version), RecoverOptions(method="reset")
+    completes = []
+    for task in (*single_step.TASKS, "member-add", "join", "promote"):
+        _, plan = planned(fleet, options)
+        chosen, first = single_step.find_ready_task_steps(plan, task, None)
+        assert chosen or (task, version) == ("promote", "3.3.25"), f"{task}: {first}"  # 3.3 has no learners
+        if task == "start":
+            assert not single_step.find_ready_task_steps(plan, "promote", None)[0]
+        completes.append(single_step.does_task_complete_plan(plan, chosen))
+        fleet.do(chosen)
+    assert completes == [False] * 9 + [True]
+
+
+def test_finishing_a_run_does_no_step_that_remains(scenario) -> None:
+    seen = scenario(FakeFleet.broken(3, wiped=2).survey())
+    assert single_step.finish_run(seen.env(), RecoverOptions(method="reset")).find_stage("fence")
+    assert seen.done == []
+
+
+@pytest.mark.parametrize(
+    ("task", "has_run", "is_spare"), [("join", True, True), ("fence", True, False), ("join", False, False)]
+)
+def test_only_the_blocks_spare_tasks_succeed_on_a_healthy_cluster(
+    scenario, monkeypatch, task, has_run, is_spare
+) -> None:
+    survey = recovered_survey()
+    if not has_run:
+        survey = replace(survey, nodes=tuple(replace(node, keeps=()) for node in survey.nodes))
+    monkeypatch.setattr(
+        single_step, "survey_and_plan", lambda *_, **__: (survey, diagnose(survey, RecoverOptions()), None)
+    )
+    with nullcontext() if is_spare else pytest.raises(Refused, match="nothing to do"):
+        assert single_step.run_task_steps(scenario(survey).env(), RecoverOptions(), task) == ()

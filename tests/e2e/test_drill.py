@@ -118,7 +118,7 @@ def fab(tool: Tool, *words: str) -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("nodes", [2, pytest.param(3, marks=pytest.mark.slow)])
 def test_fab_tasks_recover_step_by_step_and_refuse_a_wrong_order(fleet: Fleet, nodes: int) -> None:
-    """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` does the rest."""
+    """Every step by hand, in order; a step that is not its turn is refused and changes nothing. `recover` adds a third."""
     lab, tool = fleet(nodes)
     acknowledged, _, others = lose_disks(lab)
     yes = ("--yes", lab.name)
@@ -131,13 +131,17 @@ def test_fab_tasks_recover_step_by_step_and_refuse_a_wrong_order(fleet: Fleet, n
     first = others[0]
     order = [
         ("keep-data",), ("reset",), ("start",),
-        ("member-add", "--host", first), ("join", "--host", first), ("start", "--host", first), ("promote", "--host", first),
+        ("member-add", "--host", first), ("join", "--host", first), ("promote", "--host", first),
     ]  # fmt: skip
     assert fab(tool, "fence", *yes).returncode == 0
     for task in order:  # what fab runs, without its start-up; test_loss_window.py types the whole runbook
         done = tool.run("step", *task, *yes)
         assert done.code == 0, f"{task}: {done.err}"
-    run = tool.recover(lab.name).document["run"]
+    assert ("the run is finished" in done.out) is (nodes == 2)
+    if nodes > 2:
+        tool.recover(lab.name)
+    [run] = [path.parent.name for path in lab.host(first).path("/var/lib/etcd.fleetrecover").glob("*/finished")]
+    assert all("etcd-rolling-snapshots" in lab.shell(host.name, "docker ps") for host in lab.hosts)
     assert "Dry run" in fab(tool, "--dry", "undo", run, *yes).stderr
     assert fab(tool, "verify").returncode == 0
     assert tool.run("clean", run, *yes).code == 0

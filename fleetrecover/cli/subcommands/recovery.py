@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -40,16 +40,18 @@ from fleetrecover.cli.params import (
 )
 from fleetrecover.cli.source import ClusterName, ClusterSource, Gateway, Group, Instance, Key, Sudo, resolve_key_file
 from fleetrecover.cli.source_inventory import WrittenInventory, open_fleet_with_cache, reuse_or_write_inventory
-from fleetrecover.errors import Undetermined, UsageError
+from fleetrecover.errors import Degraded, Undetermined, UsageError
 from fleetrecover.language import _, code_to_message, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
+    from fleetrecover.flows.recovery.observe import RecoverEnvironment
     from fleetrecover.flows.recovery.trial import Trial
     from fleetrecover.model import Transport
     from fleetrecover.planning.plan import Plan
+    from fleetrecover.records.results import RecoveryReport, StepResult
     from fleetrecover.records.saved_plan import SavedPlan
 
 app = typer.Typer()
@@ -450,6 +452,7 @@ def step(
     """Run one kind of step, as the `fab` tasks do."""
     from fleetrecover.flows.recovery.single_step import (
         describe_next_command,
+        does_task_complete_plan,
         find_ready_task_steps,
         list_step_nodes,
         run_task_steps,
@@ -457,16 +460,17 @@ def step(
     )
     from fleetrecover.report.confirmation import print_summary
     from fleetrecover.report.console import print_stages, print_steps
-    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.steps import AddMember, Stage
 
-    result_text = ""
+    result_text = _("the run is finished")
+    is_last = False
     done: list[str] = []
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
-        nonlocal result_text
+        nonlocal result_text, is_last
         chosen, __ = find_ready_task_steps(plan, task, host)
         result_text = describe_next_command(plan, chosen, settings.fab_options or "")
+        is_last = does_task_complete_plan(plan, chosen)
         if not chosen:
             return
         done[:] = list_step_nodes(chosen)
@@ -492,15 +496,44 @@ def step(
 
     with open_fleet() as (fleet, transport), _rewrite_hints_for_fab(task, survivor):
         with_words = replace(build_recover_environment(fleet, transport, yes, task), confirm=confirm)
-        outcomes = run_task_steps(with_words, build_recover_options(dead, survivor, method="reset"), task, host)
-    if settings.json:
-        from fleetrecover.records.documents import step_result_document
+        options = build_recover_options(dead, survivor, method="reset")
+        outcomes = run_task_steps(with_words, options, task, host)
+        report = None
+        if is_last and not settings.dry_run:
+            report, result_text = _finish_run(build_recover_environment(fleet, transport, yes, f"fab {task}"), options)
+    _print_task_result(task, done, outcomes, result_text, report)
+    # Missing hosts must not end the runbook's block. `verify` has the exit code for them.
+    if report is not None and report.exit_code != Degraded.code:
+        raise typer.Exit(report.exit_code)
 
+
+def _finish_run(env: RecoverEnvironment, options: RecoverOptions) -> tuple[RecoveryReport | None, str]:
+    """Finish the run after its last step. Return the report, or None if steps remain after all, and what comes next."""
+    from fleetrecover.flows.recovery.single_step import describe_next_command, finish_run
+    from fleetrecover.planning.plan import Plan
+
+    result = finish_run(env, options)
+    if isinstance(result, Plan):
+        return None, describe_next_command(result, (), settings.fab_options or "")
+    return result, _("the run is finished")
+
+
+def _print_task_result(
+    task: str, hosts: Sequence[str], outcomes: Sequence[StepResult], following: str, report: RecoveryReport | None
+) -> None:
+    from fleetrecover.records.documents import report_document, step_result_document
+    from fleetrecover.report.console import print_recovery_report
+    from fleetrecover.report.tables import print_wrapped
+
+    if settings.json:
         steps = [step_result_document(outcome) for outcome in outcomes]
-        print_json({"schema": 1, "task": task, "steps": steps, "next": result_text})
-    elif not done:
-        print_wrapped(settings.out, _("{task}: not needed; {details}", task=task, details=result_text))
+        finished = {} if report is None else {"report": report_document(report)}
+        print_json({"schema": 1, "task": task, "steps": steps, "next": following, **finished})
+        return
+    if hosts:
+        line = _("{task}: done on {hosts}; {details}", task=task, hosts=", ".join(hosts), details=following)
     else:
-        print_wrapped(
-            settings.out, _("{task}: done on {hosts}; {details}", task=task, hosts=", ".join(done), details=result_text)
-        )
+        line = _("{task}: not needed; {details}", task=task, details=following)
+    print_wrapped(settings.out, line)
+    if report is not None:
+        print_recovery_report(settings.out, report, verbose=settings.verbose)

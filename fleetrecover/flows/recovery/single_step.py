@@ -1,7 +1,7 @@
 """Run a recovery one task at a time, with the same plan, handlers and lock as `recover`.
 
 A step runs only if everything before it in the plan is done, so this is as safe as `recover`. A plan that an earlier
-`fab` task has confirmed is not confirmed again.
+`fab` task has confirmed is not confirmed again. After the last step, `finish_run` verifies and closes the run.
 """
 
 from __future__ import annotations
@@ -14,12 +14,14 @@ from typing import Any
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import RECOVER
-from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, StoppedPartWay, UsageError
 from fleetrecover.facts import RESEED, Survey
 from fleetrecover.flows.leased_keys import collect_survivor_leased_keys
+from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, diagnose_after_stop, survey_and_plan
 from fleetrecover.flows.session import CHANGED, Environment, Flow, NothingToDo, Observation, RunHandle, run_flow
 from fleetrecover.language import _, format_text
@@ -29,7 +31,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.records.documents import diagnosis_document, plan_document
 from fleetrecover.records.journal import read_events, state_directory
-from fleetrecover.records.results import StepResult
+from fleetrecover.records.results import RecoveryReport, StepResult
 
 TASKS = ("fence", "keep-data", "reset", "start", "member-add", "join", "promote")
 """The tasks, in runbook order. Each step class lists the tasks that run it."""
@@ -54,6 +56,36 @@ def run_task_steps(
     return run_flow(_OneTask(env, options, task, host), env)
 
 
+def does_task_complete_plan(plan: Plan, chosen: Sequence[s.Step]) -> bool:
+    """Return whether no task has anything to do after these steps."""
+    return all(step in chosen for step in plan.steps if step.tasks)
+
+
+class _StepsRemain(Exception):
+    """The nodes show that a task still has work to do."""
+
+    def __init__(self, plan: Plan) -> None:
+        self.plan = plan
+
+
+def finish_run(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport | Plan:
+    """Verify the cluster, start what the run has stopped, and close the run. If steps remain, return their plan instead.
+
+    Raises like `recover`, and the run then stays open. The operator is asked only if the run was not confirmed here.
+    """
+
+    def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+        if not does_task_complete_plan(plan, ()):
+            raise _StepsRemain(plan)
+        if not was_plan_confirmed_earlier(plan):
+            env.confirm(survey, diagnosis, plan)
+
+    try:
+        return recover(replace(env, confirm=confirm), options)
+    except _StepsRemain as remaining:
+        return remaining.plan
+
+
 @dataclass(frozen=True)
 class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
     env: RecoverEnvironment
@@ -73,6 +105,8 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         if plan is None:
             if agreed is not None:
                 raise Refused(CHANGED, hint=_("run the same command again"))
+            if self.task in _LOOP and _is_last_run_finished(survey):  # the runbook's block has spare rounds
+                return NothingToDo(())
             raise Refused(_("nothing to do: {reason}", reason=diagnosis.why))
         if plan.method is not None and plan.method.name == RESEED:
             # A reseed must install nothing until every host is staged, whatever fails meanwhile.
@@ -149,6 +183,10 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         return diagnose_after_stop(self.env, self.options)
 
 
+def _is_last_run_finished(survey: Survey) -> bool:
+    return any(run_dir.finished and not run_dir.undone for run in list_runs(survey)[-1:] for __, run_dir in run.dirs)
+
+
 def _has_task_nothing_to_do(survey: Survey, plan: Plan, task: str, host: str | None) -> bool:
     """Return whether a task of the runbook's loop has its turn and nothing to do. The loop is the same for every cluster."""
     if not plan.resumed or not survey.healthy_nodes or task not in _LOOP:
@@ -198,7 +236,14 @@ def build_task_failure_error(task: str, node: str, error: FleetRecoverError) -> 
 
 def find_ready_task_steps(plan: Plan, task: str, host: str | None, options: str = "") -> tuple[tuple[s.Step, ...], str]:
     """Return this task's steps that are ready, and a description of the step that blocks the others."""
-    return find_ready_steps(plan, lambda step: task in step.tasks and host in (None, step.node), options)
+    # A member that has joined is restarted in its own container. In the order of `fab --list`, `promote` does that.
+    restarts = task == "promote" and plan.resumed and plan.remedy in (Remedy.REPAIR, Remedy.FINISH)
+
+    def is_wanted(step: s.Step) -> bool:
+        is_of_task = task in step.tasks or (restarts and step.tasks == ("start",))
+        return is_of_task and host in (None, step.node)
+
+    return find_ready_steps(plan, is_wanted, options)
 
 
 def find_ready_steps(
