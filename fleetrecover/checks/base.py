@@ -15,7 +15,7 @@ _ORDER = (Severity.INFO, Severity.WARNING, Severity.ERROR)
 
 @dataclass(frozen=True)
 class SnapshotSeen:
-    """A node's newest snapshot. `taken` is in seconds since the epoch, and `whole` means that its checksum is OK.
+    """A place's newest snapshot. `taken` is in seconds since the epoch, and `whole` means that its checksum is OK.
 
     `late` says what is wrong with the node's snapshot schedule, or is "" if nothing is or there is no schedule.
     """
@@ -25,6 +25,8 @@ class SnapshotSeen:
     taken: float | None = None
     whole: bool = False
     late: str = ""
+    is_scheduled: bool = field(default=False, kw_only=True)
+    is_rolling_left_stopped: bool = field(default=False, kw_only=True)  # a run stopped RKE's snapshot container
 
 
 @dataclass(frozen=True)

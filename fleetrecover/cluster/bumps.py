@@ -95,8 +95,7 @@ def count_skipped_revisions(nodes: Sequence[NodeFacts], cluster: int | None, low
 def subtract_guessed_bumps(difference: int) -> int:
     """Return a difference of revisions without the bumps in it, judged by its size alone, since `clean` removes their records.
 
-    It is a guess, and right only up to BUMP_STEP / 2 writes. Use it for display, or to keep data that would otherwise be
-    deleted.
+    It is a guess, and right only up to BUMP_STEP / 2 writes. Use it only for display.
 
     >>> subtract_guessed_bumps(1_000_000_148)
     148

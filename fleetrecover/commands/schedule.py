@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import posixpath
 import re
-from collections.abc import Mapping
-from dataclasses import dataclass
+import shlex
+from collections.abc import Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field, replace
 
 from fleetrecover import limits
 from fleetrecover.commands import pods
@@ -22,9 +23,15 @@ from fleetrecover.util.parsing import parse_bounded_int
 UNIT = "fleetrecover-snapshot"
 _BORN = '$(sed -e "s/.*) //" "/proc/${other%%-*}/stat" 2>/dev/null | cut -d" " -f20)'
 _LOOP_LIVES = f'[ -n "$other" ] && [ "{_BORN}" = "${{other##*-}}" ]'
+_MARK = re.compile(r"mark=(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
+_LONGEST_LINE = 32768  # several paths; shlex takes quadratic time
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
 BUMP_STEP = 10_000_000
 """Every revision bump is a multiple of this, so the remainder of a difference of revisions counts writes."""
+SCRIPT_VERSION = 2
+"""The version of the script on the nodes. Raise it if installed scripts should be replaced. Up to 0.8.0, it was 1."""
+ANY_REVISION = 2**63 - 1
+"""The upper end of a mark that has no upper end."""
 
 
 @dataclass(frozen=True)
@@ -47,6 +54,11 @@ class SchedulePaths:
     def state_file(self) -> str:
         """The result of the last attempt, as `key=value` lines."""
         return posixpath.join(self.home, "state")
+
+    @property
+    def marks_file(self) -> str:
+        """The snapshots that may be ahead of the cluster. See snapshot-marks.sh."""
+        return posixpath.join(self.home, "ahead")
 
     @property
     def members_file(self) -> str:
@@ -101,6 +113,71 @@ class Schedule:
     every: int
     keep: int
     keep_for: int = 0
+    is_keep_default: bool = field(default=False, kw_only=True)  # the operator did not choose `keep`
+
+    @property
+    def count_limit(self) -> int | None:
+        """The number that applies. A default gives way to a maximum age."""
+        return None if self.is_keep_default and self.keep_for else self.keep
+
+
+@dataclass(frozen=True)
+class LostRevisions:
+    """The revisions between `low` and `high`, both excluded, which the cluster has given up.
+
+    It applies to the files that were written after the Unix time `since`.
+    """
+
+    low: int
+    high: int = ANY_REVISION
+    since: int = -1
+
+    def __contains__(self, revision: int) -> bool:
+        return self.low < revision < self.high
+
+
+def _define_mark_functions(**variables: object) -> str:
+    return define_shell_function("flush", flush_file('"$1"')) + load_node_script("snapshot-marks.sh", **variables)
+
+
+def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevisions]) -> Action:
+    """Mark the files in the snapshot directory, except those of a schedule that is not for the etcd `instance`."""
+    script, own = quote(paths.script), f" container={quote(instance)}"
+    lines = [
+        "umask 077",
+        _define_mark_functions(dir=paths.snapshots, home=paths.home, prefix=PREFIX),
+        f"[ ! -f {script} ] || grep -qF -e {quote(own + ' ')} -e {quote(own + ';')} {script} || spared=$prefix",
+        *(f"mark {each.low} {each.high} {each.since}" for each in lost),
+    ]
+    return action_with_default_umask("mark-snapshots", lines, shown=f"list the snapshots in {paths.marks_file}")
+
+
+def mark_named_snapshots(paths: SchedulePaths, names: Sequence[str]) -> Action:
+    """Mark these snapshots, whatever their revision."""
+    target = quote(paths.marks_file)
+    lines = [
+        "umask 077",
+        f"mkdir -p {quote(paths.home)}",
+        f"printf '0 {ANY_REVISION} %s\\n' {join(names)} >> {target}",
+        flush_file(target),
+    ]
+    return action_with_default_umask("mark-snapshots", lines)
+
+
+def unmark_scheduled_snapshots(paths: SchedulePaths) -> Action:
+    """Let the marked snapshots of the schedule expire like its others."""
+    return action_with_default_umask("unmark-snapshots", [f"sed -i '/^[0-9 ]*{PREFIX}/d' {quote(paths.marks_file)}"])
+
+
+def read_when_runs_stopped(container: str, run_dirs: Sequence[str]) -> Probe[int]:
+    """Read the Unix time at which one of these runs last stopped a dependent container, or 0 if none did."""
+    records = join(posixpath.join(path, "stopped") for path in run_dirs)
+    script = (
+        f'for f in {records}; do\n  [ -e "$f" ] || continue\n'
+        f'  if grep -qxF {quote(container)} "$f"; then stat -c %Y "$f"; else [ $? = 1 ] || exit 1; fi\ndone\n'
+    )
+    command = Command("stopped-by-runs", script, timeout=limits.PEEK)
+    return Probe(command, lambda result: max(map(parse_bounded_int, result.text.split()), default=0))
 
 
 def build_schedule_script(
@@ -127,7 +204,7 @@ def build_schedule_script(
     functions = (
         define_shell_function("ctl", f'{client_command} "$@"') + define_shell_function("etcd_image", image) + FREE_KIB
     )
-    functions += define_shell_function("flush", flush_file('"$1"'))
+    functions += _define_mark_functions()
     return f"#!/bin/sh\n# Written by fleetrecover; changes are lost.\n{functions}" + load_node_script(
         "schedule.sh",
         cli=cli,
@@ -141,7 +218,9 @@ def build_schedule_script(
         onhost=on_host,
         prefix=PREFIX,
         sidecar=_MEMBERS,
-        step=BUMP_STEP,
+        default_keep=int(schedule.is_keep_default),
+        any_revision=ANY_REVISION,
+        version=SCRIPT_VERSION,
         tick=max(1, min(60, schedule.every)),
     )
 
@@ -162,9 +241,21 @@ def build_timer_unit_files(paths: SchedulePaths, tick: int) -> Mapping[str, str]
 
 
 def install_schedule(
-    paths: SchedulePaths, script: str, scheduler_name: str, tick: int, members: bytes = b"", login: bool = False
+    paths: SchedulePaths,
+    script: str,
+    scheduler_name: str,
+    tick: int,
+    members: bytes = b"",
+    login: bool = False,
+    *,
+    db_size: int | None = None,
 ) -> Action:
-    """Install the script, and have `scheduler_name` run it at least once a minute. It saves only when a snapshot is due."""
+    """Install the script, and have `scheduler_name` run it at least once a minute. It saves only when a snapshot is due.
+
+    With `db_size`, in bytes, the script first takes a snapshot. If that fails, so does the action, but the schedule is
+    installed and tries again.
+    """
+    first_snapshot = [] if db_size is None else [f"sh {quote(paths.script)} first </dev/null || first=$?"]
     lines = [
         f"mkdir -p {quote(paths.home)} {quote(paths.snapshots)}",
         f"chmod 700 {quote(paths.home)}",
@@ -172,8 +263,7 @@ def install_schedule(
         *([write_file(paths.members_file, members, 0o600)] if members else []),
         f"rm -f {quote(paths.login_file)}",
         *([f"""(umask 077; printf '%s' "${LOGIN}" > {quote(paths.login_file)})"""] if login else []),
-        # Scheduling again accepts the cluster's current revision, so forget the highest one that was saved.
-        f"[ ! -f {quote(paths.state_file)} ] || sed -i '/^most=/d;/^unbumped=/d' {quote(paths.state_file)}",
+        *first_snapshot,
         *_remove_scheduler_entries(paths),
     ]
     if scheduler_name == SYSTEMD:
@@ -194,7 +284,8 @@ def install_schedule(
         ]
     return action_with_default_umask(
         "install-schedule",
-        lines,
+        [*lines, '[ -z "${first:-}" ]'],
+        timeout=limits.CHANGE + 2 * limits.disk_io_timeout(db_size or 0, limits.CONTAINER),
         shown=f"write {paths.script} and have {scheduler_name} run it",
         undo="snapshot unschedule",
     )
@@ -227,7 +318,7 @@ def remove_schedule(paths: SchedulePaths) -> Action:
 class ScheduleStatus:
     """A node's schedule. Times are in seconds since the epoch, and `means` is "" if no scheduler runs it.
 
-    `revision` is etcd's revision at the last attempt, and `most` the highest ever saved, moved along by bumps. Both
+    `revision` is etcd's revision at the last attempt, and `most` the one that the next attempt is compared with. Both
     are 0 if unknown.
     """
 
@@ -245,30 +336,65 @@ class ScheduleStatus:
     clock: float
     revision: int = 0
     most: int = 0
+    _: KW_ONLY
+    version: int = SCRIPT_VERSION
+    is_keep_default: bool = False
+    cli: str = ""  # the runtime of the etcd that the script saves, as in `Runtime.cli`
+    instance: str = ""  # that etcd's container, unit or pod
+    data_dir: str = ""  # and its data directory on the host
+    directory: str = ""  # where the script saves
+    scheduled_script: str = ""  # what the timer or the cron entry runs, which may be a script in another directory
+    held: int = 0  # how many scheduled snapshots stay because of a mark
+    marks: tuple[tuple[str, LostRevisions], ...] = ()  # with the name of the file
+
+    @property
+    def settings(self) -> Schedule:
+        """The installed options."""
+        return Schedule(self.every, self.keep, self.keep_for, is_keep_default=self.is_keep_default)
+
+    def without_schedule(self) -> ScheduleStatus:
+        """Return the status of the same node with nothing installed."""
+        return replace(_parse_schedule_status(""), clock=self.clock, marks=self.marks)
 
 
 def read_schedule_status(paths: SchedulePaths) -> Probe[ScheduleStatus]:
-    """Read a node's schedule and its last result."""
+    """Read a node's schedule, its last result and its marks. It fails if the login user may not read them."""
     script = (
-        f"date +clock=%s\ns={quote(paths.script)}\n"
-        '[ -f "$s" ] && { echo installed=1; '
-        # A script of 0.1.0 has `every=1; keep=2; for=3`.
-        "sed -n 's/^cli=.* every=\\([0-9]*\\);* keep=\\([0-9]*\\);* [a-z_]*=\\([0-9]*\\).*/"
-        'every=\\1\\nkeep=\\2\\nfor=\\3/p\' "$s"; }\n'
-        f"[ -e /etc/systemd/system/{UNIT}.timer ] && systemctl is-active {UNIT}.timer >/dev/null 2>&1 && echo means=systemd\n"
-        f"[ -e /etc/cron.d/{UNIT} ] && echo means=cron\n"
-        f"other=$(cat {quote(paths.pid_file)} 2>/dev/null)\n"
-        f"{_LOOP_LIVES} && echo means=loop\n"
-        f"cat {quote(paths.state_file)} 2>/dev/null; true\n"
+        define_shell_function("is_loop_running", f"other=$(cat {quote(paths.pid_file)} 2>/dev/null)\n{_LOOP_LIVES}")
+        + _define_mark_functions()
+        + load_node_script("schedule-status.sh", dir=paths.snapshots, home=paths.home, prefix=PREFIX, unit=UNIT)
     )
     return Probe(Command("schedule-status", script, timeout=limits.PEEK), lambda r: _parse_schedule_status(r.text))
 
 
+def _split_words(line: str) -> list[str]:
+    """Split a line of the script or of its scheduler's entry. Raises ValueError."""
+    words = shlex.shlex(line[:_LONGEST_LINE], posix=True)
+    words.whitespace, words.whitespace_split, words.commenters = " ;", True, ""
+    return list(words)
+
+
+def _parse_scheduled_script(found: Mapping[str, str]) -> str:
+    """Return the script in the entry `/bin/sh SCRIPT due`, without the escapes of systemd or cron."""
+    service = found.get("service", "").replace("%%", "%").replace("$$", "$")
+    cron = found.get("cron", "").replace(r"\%", "%")
+    words = _split_words(service or cron)
+    return words[1] if len(words) > 1 else ""
+
+
 def _parse_schedule_status(text: str) -> ScheduleStatus:
     found: dict[str, str] = {}
+    marks = []
     for line in text.splitlines():
         key, __, value = line.partition("=")
-        found.setdefault(key, value)
+        if key == "variables":
+            for word in _split_words(value):
+                name, __, assigned = word.partition("=")
+                found.setdefault(name, assigned)
+        elif mark := _MARK.fullmatch(line):
+            marks.append((mark["name"], LostRevisions(int(mark["low"]), int(mark["high"]))))
+        else:
+            found.setdefault(key, value)
 
     def parse_count(key: str) -> int:
         try:
@@ -283,7 +409,7 @@ def _parse_schedule_status(text: str) -> ScheduleStatus:
         means=found.get("means", ""),
         every=parse_count("every"),
         keep=parse_count("keep"),
-        keep_for=parse_count("for"),
+        keep_for=parse_count("max_age") or parse_count("for"),
         last=parse_count("last") or None,
         outcome=found.get("outcome", ""),
         message=found.get("message", ""),
@@ -293,4 +419,13 @@ def _parse_schedule_status(text: str) -> ScheduleStatus:
         clock=parse_count("clock"),
         revision=parse_count("revision"),
         most=parse_count("most"),
+        version=parse_count("version") or 1,
+        is_keep_default=bool(parse_count("default_keep")),
+        cli=found.get("cli", ""),
+        instance=found.get("container", ""),
+        data_dir=posixpath.dirname(found.get("onhost", "")),
+        directory=found.get("dir", ""),
+        scheduled_script=_parse_scheduled_script(found),
+        held=parse_count("held"),
+        marks=tuple(marks),
     )

@@ -15,6 +15,7 @@ from fleetrecover.checks.image import list_etcd_images
 from fleetrecover.checks.table import CheckReport, run_all_checks
 from fleetrecover.checks.without import assess_host_takedown as judge_without
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.schedule import read_when_runs_stopped
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import FleetRecoverError, InputError, RemoteError
 from fleetrecover.etcd.symptoms import FlushTimes
@@ -30,12 +31,13 @@ from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
 from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
-from fleetrecover.snapshots.listing import bucket_listing_error, list_snapshots
+from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.symptoms import flush_times_probe
 from fleetrecover.util.files import is_directory
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 AT_ONCE = 8
 """The number of clusters checked in parallel. Each also queries its own hosts in parallel."""
@@ -100,26 +102,46 @@ def _read_snapshot_status(
     try:
         with ContentCache.persist_in_file(state_directory() / fleet.cluster / "checked-snapshots-1.json") as contents:
             found = list_snapshots(fleet, transport, survey=survey, newest=NEWEST, losses=False, contents=contents)
-        late = {
-            row.node: row.problem
-            for row in schedule.query_schedule_statuses(fleet, transport)
-            if row.status is not None
-        }
+        schedules = schedule.query_schedule_statuses(fleet, transport, survey)
+        left_stopped = {row.node for row in schedules if _is_rolling_left_stopped(survey, transport, row)}
     except FleetRecoverError as error:
         return (), error.message, None
     seen = _latest_snapshot_by_location(found)
-    rows = [replace(seen.get(h.name, SnapshotSeen(h.name)), late=late.get(h.name, "")) for h in fleet.hosts]
+    rows = [
+        replace(
+            seen.get(row.node, SnapshotSeen(row.node)),
+            late=row.problem,
+            is_scheduled=row.installed is not None,
+            is_rolling_left_stopped=row.node in left_stopped,
+        )
+        for row in schedules
+    ]
     rows += [row for place, row in seen.items() if place.startswith(S3)]
     unread = join_text("; ", (why for _, why in found.problems))
-    return tuple(rows), bucket_listing_error(found) if seen else unread, probe_history_reach(survey, transport, found)
+    return tuple(rows), unread, probe_history_reach(survey, transport, found)
+
+
+def _is_rolling_left_stopped(survey: Survey, transport: Transport, row: schedule.ScheduleRow) -> bool:
+    """Return whether RKE's snapshot container has not run since a run stopped it. An operator may stop it on purpose."""
+    node = survey.node(row.node)
+    if row.rolling is None or row.rolling.is_running or not node.run_dirs:
+        return False
+    probe = read_when_runs_stopped(row.rolling.name, [run_dir.path for run_dir in node.run_dirs])
+    stopped = NodeReader(node.host, transport).read(probe)
+    return stopped > (parse_iso_timestamp(row.rolling.started) or 0.0) and stopped > 0
 
 
 def _latest_snapshot_by_location(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
     """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
     files.sort(key=lambda file: file.time)
-    whole = SnapshotState.WHOLE
-    return {f.location: SnapshotSeen(f.location, f.name, f.time.timestamp(), f.state is whole) for f in files}
+    latest = {}
+    for file in files:
+        taken = file.time.timestamp()
+        if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name
+            taken = min(taken, file.mtime)
+        latest[file.location] = SnapshotSeen(file.location, file.name, taken, file.state is SnapshotState.WHOLE)
+    return latest
 
 
 @dataclass(frozen=True)

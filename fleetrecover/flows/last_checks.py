@@ -1,8 +1,9 @@
-"""What a recovery and a restore read for their last screen, once etcd is verified: Kubernetes, and the backups."""
+"""What a recovery and a restore read for their last screen, once etcd is verified: Kubernetes, schedules and backups."""
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 
 from fleetrecover.cluster.lineage import compare_backups_with_cluster, list_run_backups
 from fleetrecover.cluster.replica import Replica
@@ -13,6 +14,7 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import Environment
 from fleetrecover.language import _
 from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
+from fleetrecover.snapshots.schedule import hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.kubernetes import query_control_plane, wait_for_servers_ready
@@ -22,6 +24,22 @@ def await_and_check_kubernetes(env: Environment, last_survey: Survey, clock: Cal
     """Wait for the API servers that come back with their etcd, and judge all of them."""
     in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, clock)
     return check_api_servers(last_survey, query_control_plane(last_survey, env.transport), just_recovered=in_time)
+
+
+def query_missing_schedules(env: Environment, last_survey: Survey) -> str:
+    """Return the command that gives new members the others' snapshot schedule, or "" if none is known to lack it."""
+    members = replace(env.fleet, hosts=tuple(node.host for node in last_survey.healthy_nodes))
+    if len(members.hosts) < 2:
+        return ""
+    rows = query_schedule_statuses(members, env.transport, last_survey)
+    lacking = hosts_without_schedule(rows)
+    if not lacking or any(row.other_etcd for row in rows):  # the command would refuse
+        return ""
+    return _(
+        "The snapshot schedule is missing on {hosts}. To install it with the other members' options, run "
+        "`fleetrecover snapshot schedule`",
+        hosts=", ".join(lacking),
+    )
 
 
 def compare_backups_for_clean(

@@ -94,8 +94,9 @@ class Docker:
     root = Path("/")
 
     def last(self, state: LabState, spec: HostSpec) -> str:
-        """Start the daemon, and wait."""
-        return "set +e\nlab-dockerd start\nwhile :; do sleep 86400 & wait $!; done\n"
+        """Start the daemon and what /etc/lab.local adds, and wait."""
+        local = "[ ! -f /etc/lab.local ] || sh /etc/lab.local"
+        return f"set +e\nlab-dockerd start\n{local}\nwhile :; do sleep 86400 & wait $!; done\n"
 
     def answers(self, pid: int) -> bool:
         """Whether the host's dockerd responds on its socket."""

@@ -22,10 +22,11 @@ _FILES = r"""
 units=/etc/systemd/system
 mkdir -p $units/systemd-journal-flush.service.d
 rm -rf $units/*.wants $units/*.requires
-# A unit that is enabled later for multi-user.target starts at boot, but not what the distribution adds to that target.
+# A unit that is enabled later for one of these targets starts at boot, but not what the distribution adds to them.
 mkdir $units/lab.target.wants
 touch $units/lab.target.wants/.keep # `systemctl disable` removes an empty directory
 ln -s lab.target.wants $units/multi-user.target.wants
+ln -s lab.target.wants $units/timers.target.wants
 for unit in systemd-tmpfiles-setup systemd-tmpfiles-setup-dev systemd-udevd systemd-update-utmp systemd-remount-fs \
   systemd-random-seed systemd-sysctl systemd-sysusers; do
   ln -sf /dev/null $units/$unit.service
@@ -91,6 +92,7 @@ for unit in $units; do
   systemctl stop "$unit" 2>/dev/null || true
 done
 rm -rf /etc/systemd/system/etcd* /etc/systemd/system/*fleetrecover* /etc/systemd/system/*.wants/etcd* /etc/etcd.env
+rm -f /etc/systemd/system/*.wants/fleetrecover*
 systemctl daemon-reload
 systemctl reset-failed
 journalctl --sync
@@ -128,7 +130,7 @@ def install_systemd_files(lab: HostAccess, name: str) -> None:
 
 def remove_systemd_files(lab: HostAccess, name: str) -> None:
     """Remove its files from a host that has been rebooted since it ran."""
-    lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* {SETTINGS}/multi-user.target.wants /usr/local/bin/systemctl")
+    lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* {SETTINGS}/*.target.wants /usr/local/bin/systemctl")
 
 
 def boot_systemd(lab: HostAccess, name: str) -> None:

@@ -385,11 +385,13 @@ def _build_schedule_row(row: ScheduleRow) -> TableRow:
     status = row.status
     rolling = "" if row.rolling is None else row.rolling.state
     if status is None or not status.installed:
-        return TableRow((row.node, _("none") if status else "", "", "", "", rolling), note=row.problem)
+        return TableRow((row.node, _("none") if status else "", "", "", "", rolling), note=row.problem or row.note)
     limit = _(", for {duration}", duration=format_interval(status.keep_for)) if status.keep_for else ""
     wanted = _(
         "every {duration}, keep {keep}{limit}", duration=format_interval(status.every), keep=status.keep, limit=limit
     )
+    if status.settings.count_limit is None:
+        wanted = _("every {duration}{limit}", duration=format_interval(status.every), limit=limit)
     last = (
         ""
         if status.last is None
@@ -402,7 +404,7 @@ def _build_schedule_row(row: ScheduleRow) -> TableRow:
         if status.good is None
         else _("{duration} ago: {outcome}", duration=format_interval(status.clock - status.good), outcome=status.name)
     )
-    return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem)
+    return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem or row.note)
 
 
 def format_interval(seconds: float) -> str:
@@ -426,6 +428,7 @@ def schedule_document(cluster: str, rows: Sequence[ScheduleRow]) -> dict[str, An
             {
                 "node": row.node,
                 "problem": row.problem or None,
+                "note": row.note or None,
                 "rolling": None if row.rolling is None else row.rolling.state,
                 **(
                     {"installed": None}

@@ -1,15 +1,18 @@
-"""`snapshot prune`: apply a schedule's retention rule on demand, to all snapshots across all nodes."""
+"""`snapshot prune`: delete the old snapshots of each series, on all nodes and in the bucket."""
 
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
 
-from fleetrecover.cluster.bumps import subtract_guessed_bumps
-from fleetrecover.commands.schedule import PREFIX
+from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
+from fleetrecover.commands.schedule import PREFIX, SchedulePaths, mark_named_snapshots
+from fleetrecover.commands.snapshots import CLOCK_SKEW
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
+from fleetrecover.facts import Survey
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.ending import failed_results_advice
@@ -23,19 +26,24 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotState,
     age_sort_key,
     make_catalogue,
+    parse_time_in_name,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
+from fleetrecover.snapshots.marks import Marks, collect_marks
 from fleetrecover.snapshots.permissions import require_snapshot_dir_access
+from fleetrecover.snapshots.schedule_options import FIRST_SCHEDULE
 from fleetrecover.snapshots.store import HostStore, StoreError, fetch_and_inspect
 from fleetrecover.snapshots.transfer import Progress
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.util.timestamps import parse_iso_timestamp
 
 PERIOD = 600
 """Seconds within which different nodes' scheduled snapshots count as one point in time, if no node reports an interval."""
-_AUTOMATIC = re.compile(
-    rf"{re.escape(PREFIX)}.*|\d{{4}}-\d\d-\d\dT.*_etcd(\.zip|\.gz)?|rke_etcd_snapshot_\d{{4}}-.*|c-[a-z0-9]+-r[ls]?-.*"
-)
-"""The names that fleetrecover's schedule, RKE, Rancher and an unnamed `snapshot save` generate."""
+_UNNAMED_SAVE = re.compile(r"rke_etcd_snapshot_\d{4}-.*")
+_SERIES = {"rke": RKE_SERIES, "rancher": RANCHER_SERIES, "save": _UNNAMED_SAVE}
+"""The generated names, apart from the schedule's."""
+_OURS = "fleetrecover"
+_NO_MARKS = Marks()
 
 
 @dataclass(frozen=True)
@@ -50,6 +58,8 @@ class Pruning:
     kept: tuple[SnapshotRow, ...]
     by_hand: tuple[SnapshotRow, ...] = ()
     ahead: tuple[SnapshotRow, ...] = ()
+    to_mark: tuple[SnapshotRow, ...] = field(default=(), kw_only=True)  # ahead, which only the live revision shows yet
+    cut: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Catalogue`
 
     def delete_manually_named_too(self) -> Pruning:
         """Return a pruning that also deletes the snapshots named by a person."""
@@ -67,32 +77,65 @@ def select_expired_snapshots(
     now: datetime,
     period: int = PERIOD,
     revision: int | None = None,
+    *,
+    marks: Marks = _NO_MARKS,
+    spares_scheduled: bool = False,
 ) -> Pruning:
-    """Select the intact snapshots beyond the `retain_count` latest points in time and older than `retain_seconds` seconds.
+    """Select the intact snapshots beyond a series' `retain_count` latest points in time and older than `retain_seconds`.
 
-    Damaged snapshots, other clusters' and the latest point are always kept. So is a snapshot ahead of the live `revision`:
-    the cluster was then wiped or rolled back, and the snapshot may be the only copy of that data. For `period`, see
+    Damaged snapshots, other clusters' and the latest are always kept. So is a snapshot that `marks` or the live `revision`
+    show to be ahead of the cluster, because it may be the only copy of that data. For `period`, see
     `group_by_point_in_time`.
     """
     intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
+    lost = {row for row in intact if marks.is_ahead(row) or (revision is not None and _revision_of(row) > revision)}
+    retained = {row for row in intact if spares_scheduled and _is_scheduled_snapshot(row)}
+    for series in _group_by_series(intact):
+        # max(1, keep): the latest point in time is never deleted.
+        for point in group_by_point_in_time(series, period, now)[: max(1, retain_count)]:
+            retained.update(point)
+    # A wrong clock or a local time can make the snapshot with the latest data look old.
+    current = [row for row in intact if row not in lost]
+    if current:
+        retained.add(max(current, key=lambda row: (_revision_of(row), row in retained)))
     old = now - timedelta(seconds=retain_seconds)
-    # max(1, keep): the latest point in time is never deleted.
-    beyond = [row for point in group_by_point_in_time(intact, period, now)[max(1, retain_count) :] for row in point]
-    old_ones = [row for row in beyond if not retain_seconds or row.time < old]
-    ahead = tuple(
-        row
-        for row in old_ones
-        if revision is not None and subtract_guessed_bumps(revision - (row.first_copy.revision or 0)) < 0
-    )
+    old_ones = [row for row in intact if row not in retained and (not retain_seconds or row.time < old)]
+    ahead = tuple(row for row in old_ones if row in lost)
     gone = [row for row in old_ones if row not in ahead]
     named = tuple(row for row in gone if not has_generated_name(row))
     rest = tuple(row for row in gone if has_generated_name(row))
     return Pruning(rest, tuple(row for row in intact if row not in gone), named, ahead)
 
 
+def _revision_of(row: SnapshotRow) -> int:
+    return row.first_copy.revision or 0
+
+
+def _generated_series(name: str) -> str | None:
+    """Return the series of a generated name; None for a name that a person chose."""
+    if name.startswith(PREFIX):
+        return _OURS
+    return next((series for series, pattern in _SERIES.items() if pattern.fullmatch(name)), None)
+
+
+def _group_by_series(rows: Sequence[SnapshotRow]) -> list[list[SnapshotRow]]:
+    """Group the rows so that a frequent series displaces no other. A content with several names can be in several.
+
+    Chosen names that differ only in their time, as a cron job's do, are a series too. Any other counts with the schedule's.
+    """
+    patterns = {name: re.sub(r"\d", "0", name) for row in rows for name in row.names if parse_time_in_name(name)}
+    uses = Counter(patterns.values())
+    repeated = {name: pattern for name, pattern in patterns.items() if uses[pattern] > 1}
+    groups: dict[str, list[SnapshotRow]] = {}
+    for row in rows:
+        for series in {_generated_series(name) or repeated.get(name, _OURS) for name in row.names}:
+            groups.setdefault(series, []).append(row)
+    return list(groups.values())
+
+
 def has_generated_name(row: SnapshotRow) -> bool:
     """Return whether all of the snapshot's names were generated by a program."""
-    return all(_AUTOMATIC.fullmatch(name) for name in row.names)
+    return all(_generated_series(name) for name in row.names)
 
 
 def group_by_point_in_time(rows: Iterable[SnapshotRow], period: int, now: datetime) -> list[list[SnapshotRow]]:
@@ -126,9 +169,12 @@ def _is_scheduled_snapshot(row: SnapshotRow) -> bool:
 
 
 def plan_pruning(
-    fleet: Fleet, transport: Transport, retain_count: int, retain_seconds: int, progress: Progress
+    fleet: Fleet, transport: Transport, retain_count: int | None, retain_seconds: int, progress: Progress
 ) -> Pruning:
-    """Return what can be deleted. Raises Refused without quorum, when any snapshot may be the last good copy."""
+    """Return what can be deleted. Raises Refused without quorum, when any snapshot may be the last good copy.
+
+    Without `retain_count` the default applies, except to the snapshots of an installed schedule, which has its own limit.
+    """
     survey = take_survey(fleet, transport, logs=False)
     if not survey.healthy_nodes:
         raise Refused(
@@ -146,28 +192,52 @@ def plan_pruning(
         )
     require_snapshot_dir_access(fleet, transport)
     found = list_snapshots(replace(fleet, s3=None), transport, survey=survey, progress=progress, losses=False)
-    # With an incomplete listing, retention could delete a snapshot that should be kept.
-    if found.problems:
-        reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in found.problems))
+    schedules = schedule.query_schedule_statuses(fleet, transport, survey)
+    # With an incomplete listing, or without a node's marks, retention could delete a snapshot that should be kept.
+    problems = [*found.problems, *((row.node, row.problem) for row in schedules if row.status is None)]
+    if problems:
+        reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in problems))
         raise Refused(_("cannot tell which snapshots are newest; nothing was removed ({details})", details=reasons))
-    every = [
-        row.status.every
-        for row in schedule.query_schedule_statuses(fleet, transport)
-        if row.status and row.status.installed
-    ]
+    intervals = [row.installed.every for row in schedules if row.installed]
+    count = FIRST_SCHEDULE.keep if retain_count is None else retain_count
     revision = max(status.revision for status in survey.healthy_statuses)
+    marks = collect_marks(survey, schedules)
+    now = furthest_ahead_clock_time(survey)
+    if retain_seconds:  # a clock that is ahead must not age the snapshots
+        offsets = [0.0, *(node.clock_offset or 0.0 for node in survey.nodes)]
+        retain_seconds += round(max(offsets) - min(offsets))
     nodes = select_expired_snapshots(
-        found, retain_count, retain_seconds, furthest_ahead_clock_time(survey), max([*every, 0]) or PERIOD, revision
+        found,
+        count,
+        retain_seconds,
+        now,
+        period=max(intervals, default=PERIOD),
+        revision=revision,
+        marks=marks,
+        spares_scheduled=retain_count is None and bool(intervals),
     )
+    nodes = replace(nodes, to_mark=_select_unmarked_ahead(nodes, marks, survey, revision), cut=found.cut)
     if fleet.s3 is None:
         return nodes
     bucket, cluster_id = BucketStore(fleet.s3, progress, transport), survey.healthy_statuses[0].cluster_id
-    more = select_expired_uploads(
-        bucket, fleet.cluster, retain_count, retain_seconds, furthest_ahead_clock_time(survey), revision, cluster_id
+    more = select_expired_uploads(bucket, fleet.cluster, count, retain_seconds, now, revision, cluster_id, marks=marks)
+    return replace(
+        nodes,
+        rows=nodes.rows + more.rows,
+        kept=nodes.kept + more.kept,
+        by_hand=nodes.by_hand + more.by_hand,
+        ahead=nodes.ahead + more.ahead,
     )
-    return Pruning(
-        nodes.rows + more.rows, nodes.kept + more.kept, nodes.by_hand + more.by_hand, nodes.ahead + more.ahead
-    )
+
+
+def _select_unmarked_ahead(pruning: Pruning, marks: Marks, survey: Survey, revision: int) -> tuple[SnapshotRow, ...]:
+    """Return the snapshots from before a wipe that would expire once the live `revision` has passed theirs."""
+    # A snapshot that was taken since the survey has a higher revision too.
+    before = (parse_iso_timestamp(survey.taken_at) or 0.0) - CLOCK_SKEW
+    earlier = [row for row in pruning.kept if row in pruning.ahead or row.time.timestamp() < before]
+    # The schedule marks its own, and the operator may have let those go.
+    unmarked = [row for row in earlier if not marks.is_ahead(row) and not _is_scheduled_snapshot(row)]
+    return tuple(row for row in unmarked if _revision_of(row) > revision)
 
 
 def select_expired_uploads(
@@ -178,13 +248,15 @@ def select_expired_uploads(
     now: datetime,
     revision: int,
     cluster_id: int | None = None,
+    *,
+    marks: Marks = _NO_MARKS,
 ) -> Pruning:
     """Apply the retention to our own uploads for this cluster. Raises Refused if the latest of them is damaged.
 
     They are counted apart from the nodes' files, or frequent snapshots on the nodes would displace every off-site copy.
     """
     ours = make_catalogue(bucket.list_cluster_uploads(cluster, cluster_id), now=now)
-    pruning = select_expired_snapshots(ours, retain_count, retain_seconds, now, revision=revision)
+    pruning = select_expired_snapshots(ours, retain_count, retain_seconds, now, revision=revision, marks=marks)
     if ours.newest_intact is not None and (pruning.rows or pruning.by_hand):
         latest = fetch_and_inspect(bucket, ours.newest_intact.first_copy)
         if latest.state is not SnapshotState.WHOLE:
@@ -200,7 +272,7 @@ def select_expired_uploads(
 
 
 def delete_pruned_snapshots(fleet: Fleet, transport: Transport, pruning: Pruning) -> None:
-    """Delete the selected snapshots. Raises StoppedPartWay."""
+    """Delete the selected snapshots, and mark those that were found to be ahead. Raises StoppedPartWay."""
     paths: dict[str, list[SnapshotCopy]] = {}
     for row in pruning.rows:
         for file in row.files:
@@ -208,9 +280,15 @@ def delete_pruned_snapshots(fleet: Fleet, transport: Transport, pruning: Pruning
                 paths.setdefault(file.node, []).append(file)
 
     def delete_on_host(host: Host) -> None:
-        HostStore(host, transport, fleet.etcd.snapshots).remove(paths[host.name])
+        names = [file.name for row in pruning.to_mark for file in row.files if file.node == host.name]
+        if names:
+            schedule.run_action_or_raise(
+                transport, host, mark_named_snapshots(SchedulePaths(fleet.etcd.snapshots), names)
+            )
+        if host.name in paths:
+            HostStore(host, transport, fleet.etcd.snapshots).remove(paths[host.name])
 
-    found = fan_out([host for host in fleet.hosts if host.name in paths], delete_on_host)
+    found = fan_out(fleet.hosts, delete_on_host)
     failed = [value.message for value in found.values() if isinstance(value, RemoteError)]
     if fleet.s3 is not None:
         try:

@@ -3,35 +3,48 @@
 from __future__ import annotations
 
 import posixpath
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
-from fleetrecover.cluster.instances import own_container_in_fleet
+from fleetrecover.cluster.instances import own_container_in_fleet, own_instance_name
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.schedule import (
     LOOP,
+    SCRIPT_VERSION,
     Schedule,
     SchedulePaths,
     ScheduleStatus,
     install_schedule,
     read_schedule_status,
     remove_schedule,
+    unmark_scheduled_snapshots,
 )
-from fleetrecover.errors import CommandFailed, InputError, Refused, RemoteError, StoppedPartWay
-from fleetrecover.facts import NodeFacts
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
+from fleetrecover.errors import CommandFailed, FormatError, Refused, RemoteError, StoppedPartWay
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.ending import failed_results_advice
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.permissions import require_snapshot_dir_access
 from fleetrecover.snapshots.save import serialize_member_definitions, warn_of_unsaved_v2_keys
+from fleetrecover.snapshots.schedule_options import (
+    ScheduleOptions,
+    choose_schedules,
+    describe_changes,
+    format_limit_option,
+    require_age_limit_above_interval,
+)
 from fleetrecover.steps import ROLLING
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.status import find_running_etcd
 
 LATE = 2.5
 """A schedule is reported as late after this many intervals without a good snapshot."""
@@ -45,27 +58,50 @@ class ScheduleRow:
     status: ScheduleStatus | None
     rolling: Dependent | None = None
     problem: str = ""
+    note: str = field(default="", kw_only=True)  # what the operator should know, although nothing fails
+    other_etcd: str = field(default="", kw_only=True)  # another cluster's etcd, if the node's schedule saves that
+
+    @property
+    def installed(self) -> ScheduleStatus | None:
+        """The status, if the node is known to have this cluster's schedule."""
+        return self.status if self.status is not None and self.status.installed else None
 
 
 def install_schedules(
-    fleet: Fleet, transport: Transport, events: Events, settings: Schedule
+    fleet: Fleet, transport: Transport, events: Events, settings: Schedule | ScheduleOptions
 ) -> tuple[ScheduleRow, ...]:
-    """Install the schedule on every accessible node. Raises Refused if there is none, and StoppedPartWay if any fails."""
-    if settings.keep_for and settings.keep_for < settings.every:
-        raise InputError(_("--for is shorter than --every: each snapshot would be removed before the next one"))
+    """Install the schedule on every accessible node, and take a snapshot with it.
+
+    Raises InputError or Refused before any change, and StoppedPartWay unless every node has taken its snapshot.
+    """
+    if isinstance(settings, Schedule):
+        settings = ScheduleOptions(settings.every, settings.keep, settings.keep_for)
+    require_age_limit_above_interval(settings.every, settings.keep_for)
     survey = take_survey(fleet, transport, logs=False)
     nodes = {node.name: node for node in survey.nodes if node.is_accessible}
     if not nodes:
         raise Refused(_("no node can be reached; nothing was changed"), hint=_("`fleetrecover survey` shows why"))
     require_snapshot_dir_access(fleet, transport)
+    before = [row for row in query_schedule_statuses(fleet, transport, survey) if survey.node(row.node).reachable]
+    _require_own_schedules(before)
+    installed = {row.node: row.installed for row in before if row.installed is not None}
+    wanted = choose_schedules(settings, installed, list(nodes))
     upload_missing_binaries(survey, transport, events)
+    _require_root_role(survey, transport)
+    for change in describe_changes(installed, wanted):
+        events.note(change)
     paths, members = SchedulePaths(fleet.etcd.snapshots), serialize_member_definitions(survey, events)
 
     def install_on_host(host: Host) -> str:
-        return install_node_schedule(fleet, transport, nodes[host.name], paths, settings, members)
+        scheduler = install_node_schedule(fleet, transport, nodes[host.name], paths, wanted[host.name], members)
+        # The bare command is advised for many reasons, so only a limit that was typed lets marked snapshots go.
+        if settings.has_limit and host.name in installed and installed[host.name].held:
+            run_action_or_raise(transport, host, unmark_scheduled_snapshots(paths))
+            events.note(_("{node}: the snapshots from before a restore or wipe now expire too", node=host.name))
+        return scheduler
 
     found = fan_out([node.host for node in nodes.values()], install_on_host)
-    failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
+    failed = {name: value.reason for name, value in found.items() if isinstance(value, RemoteError)}
     failed |= {n.name: n.problem.message if n.problem else "away" for n in survey.nodes if not n.is_accessible}
     for name, scheduler in found.items():
         if scheduler == LOOP:
@@ -86,7 +122,7 @@ def install_schedules(
         )
     for node in survey.healthy_nodes[:1]:
         warn_of_unsaved_v2_keys(survey, transport, events, node)
-    rows = query_schedule_statuses(fleet, transport)
+    rows = query_schedule_statuses(fleet, transport, survey)
     for row in rows:
         if row.rolling is not None and row.rolling.is_running:
             events.note(
@@ -99,15 +135,51 @@ def install_schedules(
     if failed:
         reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
-            _("not scheduled everywhere: {details}", details=reasons), hint=failed_results_advice(found.values())
+            _("the schedule does not work on every node: {details}", details=reasons),
+            hint=failed_results_advice(found.values()),
         )
     return rows
+
+
+def _require_own_schedules(rows: Sequence[ScheduleRow]) -> None:
+    """Raise Refused if a node's schedule is another cluster's, or may be. A node has one timer and one series of names."""
+    for row in rows:
+        if row.status is None:
+            raise Refused.with_nothing_changed(
+                _("{node}: cannot read the snapshot schedule: {problem}", node=row.node, problem=row.problem)
+            )
+        if row.other_etcd:
+            raise Refused.with_nothing_changed(
+                format_text("{}: {}", row.node, row.note),
+                hint=_(
+                    "a host has one schedule. Change it with the other cluster's inventory. To back up this cluster too, "
+                    "run `fleetrecover snapshot save` from cron on this machine"
+                ),
+            )
+
+
+def _require_root_role(survey: Survey, transport: Transport) -> None:
+    """Raise Refused if etcd would deny the snapshots, before a script without a password replaces one that works."""
+    running = {node.host: etcd for node in survey.nodes if (etcd := find_running_etcd(survey.fleet, node))}
+
+    def is_denied(host: Host) -> bool:
+        # Like a snapshot, this needs the root role. Any other failure shows in the first snapshot.
+        query = runtime_of(survey.fleet, host).ctl(running[host]).build_query("user-list", ["user", "list"])
+        [result] = transport.batch(host, [query])
+        return is_denial(result.error_text)
+
+    for name, denied in probe_hosts(list(running), is_denied).items():
+        if denied is True:
+            raise Refused(
+                _("{node}: etcd has authentication enabled, and denied the snapshot; nothing was changed", node=name),
+                hint=AUTH_ENABLED.advice,
+            )
 
 
 def install_node_schedule(
     fleet: Fleet, transport: Transport, node: NodeFacts, paths: SchedulePaths, settings: Schedule, members: bytes = b""
 ) -> str:
-    """Install the schedule on one node, and return the scheduler that runs it. Raises CommandFailed."""
+    """Install the schedule on one node, take a snapshot with it, and return the scheduler that runs it. Raises CommandFailed."""
     own = own_container_in_fleet(fleet, node)
     if own is None or own.config is None or not own.config.data_dir or not own.data_path:
         why = own.spec_problem if own else _("there is no etcd {noun}", noun=runtime_of(fleet, node.host).hand.noun)
@@ -122,18 +194,29 @@ def install_node_schedule(
     ctl = rt.ctl(own)
     script = rt.schedule_script(ctl, own.original_name, inside, outside, paths, settings)
     scheduler = NodeReader(node.host, transport).read(rt.scheduler())
-    action = install_schedule(paths, script, scheduler, settings.every, members, ctl.logs_in)
-    _run_action_or_raise(transport, node.host, action)
+    db_size = node.status.db_size if node.status is not None else 0
+    action = install_schedule(paths, script, scheduler, settings.every, members, ctl.logs_in, db_size=db_size)
+    run_action_or_raise(transport, node.host, action)
     return scheduler
 
 
 def remove_schedules(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
     """Remove the schedule from every node, keeping the snapshots. Raises Refused, StoppedPartWay."""
     require_snapshot_dir_access(fleet, transport)
-    action = remove_schedule(SchedulePaths(fleet.etcd.snapshots))
-    found = fan_out(fleet.hosts, lambda host: _run_action_or_raise(transport, host, action))
-    failed = {name: value.message for name, value in found.items() if isinstance(value, RemoteError)}
-    rows = query_schedule_statuses(fleet, transport)
+    survey = take_survey(fleet, transport, logs=False)
+    before = {row.node: row for row in query_schedule_statuses(fleet, transport, survey)}
+    _require_own_schedules([row for row in before.values() if row.status is not None])
+
+    def remove_on_host(host: Host) -> None:
+        row = before[host.name]
+        if row.status is None:  # it may be another cluster's
+            raise RemoteError(host.name, row.problem)
+        paths = SchedulePaths(row.status.directory or fleet.etcd.snapshots)
+        run_action_or_raise(transport, host, remove_schedule(paths))
+
+    found = fan_out(fleet.hosts, remove_on_host)
+    failed = {name: value.reason for name, value in found.items() if isinstance(value, RemoteError)}
+    rows = query_schedule_statuses(fleet, transport, survey)
     if failed:
         reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(
@@ -143,7 +226,8 @@ def remove_schedules(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, .
     return rows
 
 
-def _run_action_or_raise(transport: Transport, host: Host, action: Action) -> None:
+def run_action_or_raise(transport: Transport, host: Host, action: Action) -> None:
+    """Run an action outside a plan. Raises CommandFailed."""
     [result] = transport.batch(host, [action.command])
     if not result.ok:
         reason = result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code)
@@ -152,22 +236,82 @@ def _run_action_or_raise(transport: Transport, host: Host, action: Action) -> No
         )
 
 
-def query_schedule_statuses(fleet: Fleet, transport: Transport) -> tuple[ScheduleRow, ...]:
-    """Return every node's schedule and its latest result. Read-only."""
-    probe = read_schedule_status(SchedulePaths(fleet.etcd.snapshots))
+def query_schedule_statuses(
+    fleet: Fleet, transport: Transport, survey: Survey | None = None
+) -> tuple[ScheduleRow, ...]:
+    """Return every node's schedule and its latest result. Read-only. A survey tells whose they are, and is taken if needed."""
+    paths = SchedulePaths(fleet.etcd.snapshots)
+    probe = read_schedule_status(paths)
 
     def query_host(host: Host) -> ScheduleRow:
         reader, around = NodeReader(host, transport), runtime_of(fleet, host).neighbours([ROLLING])
         results = reader.run_batch([probe, around])
-        found = reader.parse(probe, results[0])
+        try:
+            status = _follow_scheduler_entry(reader, paths, reader.parse(probe, results[0]))
+        except FormatError as error:
+            return ScheduleRow(host.name, None, problem=error.reason)
         rolling, _ = reader.try_parse(around, results[1])
-        return ScheduleRow(host.name, found, next(iter(rolling or ()), None), describe_schedule_problem(found))
+        return ScheduleRow(host.name, status, next(iter(rolling or ()), None))
 
-    found = probe_hosts(fleet.hosts, query_host)
-    return tuple(
+    rows = [
         ScheduleRow(name, None, problem=value.reason) if isinstance(value, RemoteError) else value
-        for name, value in found.items()
-    )
+        for name, value in probe_hosts(fleet.hosts, query_host).items()
+    ]
+    if not any(row.installed for row in rows):
+        return tuple(rows)
+    survey = survey or take_survey(fleet, transport, logs=False)
+    rows = [_judge_installed_schedule(survey, row) for row in rows]
+    missing = _("the other members have a schedule, but this one has none; run `fleetrecover snapshot schedule`")
+    lacking = hosts_without_schedule(rows)
+    return tuple(replace(row, problem=row.note or missing) if row.node in lacking else row for row in rows)
+
+
+def _follow_scheduler_entry(reader: NodeReader, paths: SchedulePaths, status: ScheduleStatus) -> ScheduleStatus:
+    """Return the schedule that the node really runs. All snapshot directories share one timer or cron entry."""
+    if status.scheduled_script in ("", paths.script):
+        return status
+    # The script's directory has the same parent as its snapshots, so it leads to the same paths.
+    running = reader.read(read_schedule_status(SchedulePaths(posixpath.dirname(status.scheduled_script))))
+    return replace(running, marks=status.marks) if running.installed else replace(status, means="")
+
+
+def hosts_without_schedule(rows: Sequence[ScheduleRow]) -> list[str]:
+    """Return the hosts that are known to lack the schedule that others have."""
+    if not any(row.installed for row in rows):
+        return []
+    return [row.node for row in rows if row.status is not None and not row.installed]
+
+
+def _saves_own_etcd(survey: Survey, node: NodeFacts, status: ScheduleStatus) -> bool:
+    """Return whether the script names this cluster's etcd. The cluster's ID would not do, since a restore changes it."""
+    own = own_container_in_fleet(survey.fleet, node)
+    if own is not None and own.data_path and posixpath.normpath(own.data_path) == status.data_dir:
+        return True
+    name = own.original_name if own is not None else own_instance_name(survey, node)
+    return (status.cli, status.instance) == (runtime_of(survey.fleet, node.host).cli, name)
+
+
+def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
+    """Return the row with its problem and note. Another cluster's schedule is reported as none."""
+    status = row.installed
+    if status is None:
+        return row
+    if not _saves_own_etcd(survey, survey.node(row.node), status):
+        other = f"{status.instance} ({status.data_dir})"
+        note = _("the schedule on this host saves another etcd, {etcd}", etcd=other)
+        return replace(row, status=status.without_schedule(), note=note, other_etcd=other)
+    problem, note = describe_schedule_problem(status), ""
+    if posixpath.normpath(status.directory) != posixpath.normpath(survey.fleet.etcd.snapshots):
+        problem = problem or _(
+            "it saves to {directory}, which is not the inventory's directory; run `fleetrecover snapshot schedule` again",
+            directory=status.directory,
+        )
+    if status.version < SCRIPT_VERSION:
+        note = _(
+            "an earlier release installed it, and it can delete snapshots too early. To update it with the same "
+            "options, run `fleetrecover snapshot schedule`"
+        )
+    return replace(row, problem=problem, note=note)
 
 
 def describe_schedule_problem(status: ScheduleStatus) -> str:
@@ -180,7 +324,7 @@ def describe_schedule_problem(status: ScheduleStatus) -> str:
         return _(
             "{message} ({failures} in a row); nothing was removed", message=status.message, failures=status.failures
         )
-    if 0 < status.revision < status.most:
+    if 0 < status.revision < status.most:  # only an earlier release's script pauses
         return _(
             "pruning is paused: etcd is {behind:,} revisions behind a saved snapshot, so it was wiped, restored or rolled "
             "back. Check with `fleetrecover diagnose`. If this is expected, run `fleetrecover snapshot schedule` again",
@@ -188,4 +332,11 @@ def describe_schedule_problem(status: ScheduleStatus) -> str:
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
         return _("the last good snapshot is {minutes:,.0f} min old", minutes=(status.clock - status.good) / 60)
+    if status.held:
+        return _(
+            "pruning is paused for {snapshots} from before a restore or wipe. If you no longer need that data, run "
+            "`fleetrecover snapshot schedule {limit}`",
+            snapshots=pluralize(status.held, "snapshot"),
+            limit=format_limit_option(status.settings),
+        )
     return ""

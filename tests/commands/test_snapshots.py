@@ -242,20 +242,21 @@ def test_the_schedule_prunes_nothing_while_saves_fail(shell: list[str], tmp_path
 
 @pytest.mark.sampled(first=0)
 def test_pruning_by_age_never_removes_the_newest_snapshot(shell: list[str], tmp_path: Path) -> None:
-    node = Node(tmp_path, shell, keep=9, keep_for=60)
-    for name in node.old(1, 2, 3):
-        os.utime(node.snapshots / name, (0, 0))
+    node = Node(tmp_path, shell, keep=9, keep_for=1)
+    old = node.old(1, 2, 3)
+    for days, name in enumerate(old):
+        os.utime(node.snapshots / name, (1000 - days, 1000 - days))
     assert node.run() == 0
-    assert len(node.names) == 1
-    [last] = node.names
+    last = newest(node)
+    assert node.names == {last, old[0]}
     os.utime(node.snapshots / last, (0, 0))
     (tmp_path / "unhealthy").touch()
     assert node.run() == 1
-    assert node.names == {last}
+    assert node.names == {last, old[0]}
 
 
 @pytest.mark.sampled(first=0)
-def test_the_schedule_prunes_nothing_after_the_cluster_was_wiped(shell: list[str], tmp_path: Path) -> None:
+def test_the_schedule_keeps_its_snapshots_from_before_a_wipe(shell: list[str], tmp_path: Path) -> None:
     """Its disks were emptied, and etcd serves anew: each good new snapshot would push out one of what there was."""
     node = Node(tmp_path, shell, keep=2)
     (tmp_path / "revision").write_text("50000")
@@ -266,32 +267,12 @@ def test_the_schedule_prunes_nothing_after_the_cluster_was_wiped(shell: list[str
     assert before < node.names
     probe = read_schedule_status(node.paths)
     status = probe.parse(run(shell, probe.command))
-    assert (status.outcome, status.revision, status.most) == ("saved", 3, 50000)
+    assert (status.outcome, status.revision, status.held) == ("saved", 3, 2)
     assert "pruning is paused" in describe_schedule_problem(replace(status, means="cron"))
     (tmp_path / "revision").write_text("50001")
     assert node.run() == 0
-    assert len(node.names) == 2, "what was there serves again"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("revisions", "paused"),
-    [
-        ((500, 6 * 10**14 + 400), True),  # an older snapshot was restored
-        ((500, 6 * 10**14 + 400, 6 * 10**14 + 500), False),
-        ((500, 6 * 10**14 + 520), False),  # a recovery lost nothing that was saved
-        ((500, 6 * 10**14 + 400, 510), False),  # the restore was undone
-        ((500, 6 * 10**14 + 520, 3, 510), True),  # wiped after a bump
-    ],
-)
-def test_the_schedule_does_not_count_a_revision_bump_as_writes(
-    tmp_path: Path, revisions: tuple[int, ...], paused: bool
-) -> None:
-    node = Node(tmp_path, ["sh"], keep=1)
-    for revision in revisions:
-        (tmp_path / "revision").write_text(str(revision))
-        assert node.run() == 0
-    assert (len(node.names) > 1) is paused
+    assert before < node.names, "new writes do not bring that data back"
+    assert len(node.names) == 4
 
 
 @pytest.mark.sampled(first=0)
@@ -404,7 +385,7 @@ def test_a_stopped_clock_never_overwrites_a_snapshot(shell: list[str], tmp_path:
 
 
 @pytest.mark.slow
-def test_pruning_by_age_is_skipped_right_after_a_clock_jump(shell: list[str], tmp_path: Path) -> None:
+def test_a_clock_jump_ages_no_snapshot(shell: list[str], tmp_path: Path) -> None:
     """The clock is suddenly years ahead: by their age all would go at once."""
     node = Node(tmp_path, shell, keep=9, keep_for=3600)
     kept = node.old(1, 2, 3)
@@ -415,7 +396,7 @@ def test_pruning_by_age_is_skipped_right_after_a_clock_jump(shell: list[str], tm
     assert set(kept) < node.names
     (node.snapshots / newest(node)).touch()
     assert node.run() == 0
-    assert not set(kept) & node.names, "the next time they are old"
+    assert set(kept) < node.names
 
 
 @pytest.mark.parametrize("mark", ["@ENVIRONMENT@", "@TICK@", "@CLI@", "@PREFIX@", "\\1", "\\g<0>", "@DIR@@HOME@"])

@@ -13,6 +13,7 @@ import pytest
 import yaml
 
 from fleetrecover.cli import root
+from fleetrecover.report.metrics import Metrics
 
 ROOT = Path(__file__).parents[2]
 DEPLOY = ROOT / "deploy"
@@ -93,3 +94,10 @@ def test_the_nomad_job_is_valid_hcl_and_calls_existing_commands() -> None:
     text = (DEPLOY / "fleetrecover.nomad.hcl").read_text()
     assert hcl.loads(text)["job"]
     called(re.findall(r'"([^"]*)"', text.partition("args = [")[2].partition("]")[0]))
+
+
+def test_a_documented_alert_watches_for_the_absence_of_a_sample_that_every_check_writes() -> None:
+    [selector] = re.findall(r"(?m)^absent\((.*)\)$", (ROOT / "docs/check.md").read_text())
+    metrics = Metrics()
+    metrics.add_failure("prod", 3)
+    assert f"\n{selector} 0\n" in metrics.render()

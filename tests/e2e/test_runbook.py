@@ -9,6 +9,8 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover.steps import ROLLING
+from tests.e2e.advice import finding
 from tests.e2e.outages import assert_whole
 from tests.e2e.runbook import BLOCK, block_for, confirmed
 from tests.e2e.scenes import lose_two
@@ -43,9 +45,26 @@ def test_the_block_runs_after_the_containers_were_removed_and_its_report_is_true
     code, said = type_in(lab, tool, tmp_path, BLOCK)
     assert code == 0, said
     assert_whole(lab, tool, acknowledged)
+    assert all(ROLLING in lab.shell(host.name, "docker ps") for host in lab.hosts)
     assert tool.run("report", "--last", "--markdown", str(tmp_path / "report.md")).code == 0
     report = (tmp_path / "report.md").read_text()
     assert re.search(rf"before {revision}\b", report) and "writable again at" in report, report
+
+
+def test_the_block_of_0_8_0_still_runs_and_check_warns_while_rkes_snapshots_are_off(fleet, tmp_path):
+    lab, tool = fleet(2, "3.4.23")
+    acknowledged = lab.client().fill("/k/", 50)
+    lab.kill_etcd("etcd2")
+    lab.wipe("etcd2")
+    code, said = type_in(lab, tool, tmp_path, f"{BLOCK.splitlines()[0]}\nfab fence keep-data reset start\n")
+    assert code == 0, said
+    advice = finding(tool, "rolling-snapshots-stopped", "check")["advice"].split("`")[1]
+    subprocess.run(["sh", "-c", advice], env=tool.environment, stdin=subprocess.DEVNULL, check=True)
+    assert ROLLING in lab.shell("etcd1", "docker ps")
+    code, said = type_in(lab, tool, tmp_path, f"fab {'member-add join start promote ' * 2}&& fleetrecover recover\n")
+    assert code == 0, said
+    assert not finding(tool, "rolling-snapshots-stopped", "check")
+    assert_whole(lab, tool, acknowledged)
 
 
 @pytest.mark.parametrize("dead", [("etcd2", "etcd3"), ("etcd3",)])

@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import re
+import shutil
+from pathlib import Path
+
 import pytest
 
 from tests.e2e.conftest import Fleet
-from tests.e2e.snapshots import DIRECTORY, saved, wait
+from tests.e2e.snapshots import DIRECTORY, restored, saved, wait
+from tests.machine import unavailable
 
 pytestmark = pytest.mark.lab
 
@@ -14,7 +19,7 @@ def test_schedule_unschedule_and_prune_on_one_member(fleet: Fleet) -> None:
     lab, tool = fleet(1)
     directory = lab.host("etcd1").path(DIRECTORY)
     assert tool.run("snapshot", "schedule", "--every", "3s", "--keep", "3").code == 0
-    wait(lambda: any(directory.glob("fleetrecover-r_*")), 90)
+    assert any(directory.glob("fleetrecover-r_*"))
     assert tool.run("snapshot", "unschedule").code == 0
     assert not lab.host("etcd1").path("/opt/rke/fleetrecover/snapshot.sh").exists()
     lab.client().put("/later", "1")
@@ -102,3 +107,102 @@ def test_the_schedule_prunes_nothing_without_quorum_and_resumes_afterwards(fleet
         assert lab.host(host.name).path(f"{DIRECTORY}/c-abcde-rl-xyz").exists()
     rows = tool.run("snapshot", "list", "--json").document["snapshots"]
     assert all(row["state"] == "whole" for row in rows if row["names"][0].startswith("fleetrecover-r_"))
+
+
+def scheduled(lab, host="etcd1"):
+    return {path.name for path in lab.host(host).path(DIRECTORY).glob("fleetrecover-r_*")}
+
+
+def take_next(lab, host="etcd1"):
+    lab.shell(host, "sh /opt/rke/fleetrecover/snapshot.sh")
+
+
+def assert_snapshot_after_power_cut(lab, tool, means):
+    ran = tool.run("snapshot", "schedule", "--every", "20s", "--json")
+    assert (ran.code, ran.document["nodes"][0]["means"]) == (0, means), ran.err
+    lab.power_off("etcd1")
+    before = scheduled(lab)
+    lab.power_on("etcd1")
+    wait(lambda: bool(scheduled(lab) - before), 400)
+    assert before
+    assert tool.run("snapshot", "unschedule").code == 0
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_a_systemd_timer_takes_the_next_snapshot_after_a_reboot(fleet: Fleet) -> None:
+    lab, tool = fleet(1, runtime="systemd")
+    lab.flush()
+    assert_snapshot_after_power_cut(lab, tool, "systemd")
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+def test_cron_takes_the_next_snapshot_after_a_reboot_and_runs_the_documented_check(fleet: Fleet) -> None:
+    """The check is a script in pipx's place that records its arguments. test_pages.py runs the real command."""
+    if shutil.which("cron") is None:
+        unavailable("needs cron")
+    lab, tool = fleet(1)
+    page = (Path(__file__).parents[2] / "docs/check.md").read_text()
+    [entry] = re.findall(r"```text\n([^`]*\*/15 [^`]*)```", page)
+    # The host's root is an overlay of this machine's, whose jobs must not run there.
+    lab.shell("etcd1", "rm -f /etc/crontab /etc/cron.d/* /var/spool/cron/crontabs/*; mkdir -p /root/.local/bin")
+    lab.write("etcd1", "/root/.local/bin/fleetrecover", b'#!/bin/sh\necho "$*" >>/root/checked\n', "755")
+    lab.write("etcd1", "/etc/cron.d/fleetrecover", entry.replace("*/15", "*").encode())
+    lab.write("etcd1", "/etc/lab.local", b"/usr/sbin/cron\n")
+    try:
+        lab.shell("etcd1", "sh /etc/lab.local")
+        lab.flush()
+        assert_snapshot_after_power_cut(lab, tool, "cron")
+        assert "check --inventory" in lab.shell("etcd1", "cat /root/checked")
+    finally:
+        lab.shell(
+            "etcd1", 'rm -rf /etc/lab.local /etc/cron.d/* /root/.local /root/checked; kill "$(cat /run/crond.pid)"'
+        )
+
+
+@pytest.mark.slow
+def test_a_snapshot_ahead_of_a_restore_stays_until_the_advice_is_typed(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    lab.client().put("/kept", "1")
+    assert tool.run("snapshot", "schedule", "--keep", "2").code == 0
+    [first] = scheduled(lab)
+    lab.client().put("/lost", "1")
+    take_next(lab)
+    [ahead] = scheduled(lab) - {first}
+    restored(tool, lab, first, "--replace-living")
+    lab.client().fill("/new/", 10)
+    for _ in range(2):
+        take_next(lab)
+    assert scheduled(lab) & {first, ahead} == {ahead}
+    advice = tool.run("snapshot", "status", "--json").document["nodes"][0]["problem"].split("`")[1]
+    assert tool.run(*advice.split()[1:]).code == 0
+    take_next(lab)
+    assert ahead not in scheduled(lab)
+    assert tool.run("snapshot", "unschedule").code == 0
+
+
+@pytest.mark.slow
+def test_a_recovery_keeps_a_snapshot_of_lost_writes_and_advises_a_schedule_for_a_replaced_host(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    lab.client().fill("/k/", 10)
+    assert tool.run("snapshot", "schedule", "--every", "1h", "--keep", "1").code == 0
+    behind = scheduled(lab)
+    lab.shell("etcd1", "docker stop etcd")
+    lab.wait_healthy(["etcd2", "etcd3"])
+    assert lab.etcdctl("etcd2", "put", "/lost", "1").returncode == 0
+    take_next(lab, "etcd2")
+    ahead = scheduled(lab, "etcd2")
+    for host in ("etcd2", "etcd3"):
+        lab.remove_etcd(host)
+        lab.wipe(host)
+    lab.shell("etcd3", 'kill "$(cut -d- -f1 /opt/rke/fleetrecover/loop.pid)"; rm -rf /opt/rke/*')
+    ran = tool.run("recover", "--yes", lab.name)
+    assert ran.code == 0 and "missing on etcd3" in " ".join(ran.out.split()), ran.err + ran.out
+    [advice] = re.findall(r"fleetrecover (snapshot schedule[^`\n]*)", ran.out)
+    nodes = tool.run(*advice.split(), "--json").document["nodes"]
+    assert [(node["every"], node["keep"], node["outcome"]) for node in nodes] == [(3600, 1, "saved")] * 3
+    for host in ("etcd1", "etcd2"):
+        take_next(lab, host)
+    assert ahead < scheduled(lab, "etcd2") and not behind & scheduled(lab)
+    assert tool.run("snapshot", "unschedule").code == 0

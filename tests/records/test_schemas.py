@@ -40,6 +40,7 @@ from fleetrecover.report.checks import clusters_document
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.snapshots import prune_result_document, save_result_document, schedule_document
 from fleetrecover.snapshots.save import SavedSnapshot
+from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
 from fleetrecover.util.text import dump_safe_json
@@ -201,8 +202,8 @@ def test_snapshot_json_matches_the_schemas() -> None:
     check("snapshot-prune", shown(prune_result_document("prod", some(rows=found.rows[:1], kept=found.rows[1:]))))
     status = ScheduleStatus(True, "cron", 43200, 6, 0, 1.5, "good", "", None, "sn", 0, 2.0)
     rows = [
-        some(node="n1", problem="", rolling=None, status=status),
-        some(node="n2", problem="x", rolling=None, status=None),
+        ScheduleRow("n1", status, note="y"),
+        ScheduleRow("n2", None, problem="x"),
     ]
     check("snapshot-status", shown(schedule_document("prod", rows)))
 

@@ -16,7 +16,7 @@ import pytest
 from fleetrecover.cli.context import settings
 from fleetrecover.cli.subcommands import snapshot
 from fleetrecover.cluster.bumps import BUMP
-from fleetrecover.commands.schedule import PREFIX
+from fleetrecover.commands.schedule import PREFIX, LostRevisions, ScheduleStatus
 from fleetrecover.errors import Refused
 from fleetrecover.snapshots import prune as flow
 from fleetrecover.snapshots.catalogue import (
@@ -27,7 +27,9 @@ from fleetrecover.snapshots.catalogue import (
     estimate_restore_loss,
     make_catalogue,
 )
+from fleetrecover.snapshots.marks import Marks
 from fleetrecover.snapshots.prune import Pruning, group_by_point_in_time, has_generated_name, select_expired_snapshots
+from fleetrecover.snapshots.schedule import ScheduleRow
 from tests.fakes.surveys import node, status, survey
 from tests.odd import SEED
 
@@ -166,7 +168,7 @@ def looked(monkeypatch: pytest.MonkeyPatch, *nodes: Any, problems: tuple[tuple[s
     seen = survey(*nodes)
     files = [file(each.name, scheduled(k * HOURS + n)) for k in (0, 1) for n, each in enumerate(nodes)]
     made = make_catalogue(files, problems=problems)
-    rows = [SimpleNamespace(status=SimpleNamespace(installed=True, every=HOURS)), SimpleNamespace(status=None)]
+    rows = [ScheduleRow("etcd1", ScheduleStatus(True, "cron", HOURS, 6, 0, None, "", "", None, "", 0, 0))]
     monkeypatch.setattr(flow, "take_survey", lambda *_, **__: seen)
     monkeypatch.setattr(flow, "list_snapshots", lambda *_, **__: made)
     monkeypatch.setattr("fleetrecover.snapshots.schedule.query_schedule_statuses", lambda *_: rows)
@@ -249,12 +251,26 @@ def test_yes_spares_manually_named_snapshots_without_the_by_hand_option(prune: A
     assert "removed: 2 snapshots, 2 files; 1 snapshot kept" in out
 
 
-def test_a_revision_bump_does_not_hide_that_a_snapshot_is_ahead() -> None:
+def test_a_revision_bump_does_not_hide_that_a_marked_snapshot_is_ahead() -> None:
     files = [replace(file("etcd1", scheduled(k * HOURS)), revision=9 if k < 3 else 2) for k in range(8)]
-    found = select_expired_snapshots(make_catalogue(files), 2, 0, NOW, HOURS, BUMP + 4)
+    marks = Marks({each.name: [LostRevisions(2)] for each in files})
+    found = select_expired_snapshots(make_catalogue(files), 2, 0, NOW, HOURS, BUMP + 4, marks=marks)
     assert [row.first_copy.revision for row in found.ahead] == [9, 9, 9]
 
 
 def test_a_revision_bump_is_no_loss_even_after_its_record_was_cleaned() -> None:
     [row] = make_catalogue([replace(file("etcd1", scheduled(0)), revision=200)]).rows
     assert estimate_restore_loss(row, LatestData("etcd1", BUMP + 348, None)).revisions == 148
+
+
+@pytest.mark.parametrize("form", ["{}_etcd.zip", "c-abcde-rl-abcde_{}", "rke_etcd_snapshot_{}.zip", "nightly-{}"])
+def test_a_frequent_series_displaces_no_other(form: str) -> None:
+    daily = [form.format(f"2025-12-0{day}T00:00:00Z") for day in (1, 2, 3)]
+    files = [file("etcd1", name) for name in (*daily, *map(scheduled, range(3)))]
+    found = select_expired_snapshots(make_catalogue(files), 2, 0, NOW).delete_manually_named_too()
+    assert {row.names[0] for row in found.rows} == {daily[0], scheduled(0)}
+
+
+def test_the_snapshot_with_the_latest_data_stays_although_a_slow_clock_has_named_it() -> None:
+    files = [replace(file("etcd1", scheduled(at)), revision=revision) for at, revision in ((0, 9), (1, 2), (2, 3))]
+    assert [row.first_copy.revision for row in select_expired_snapshots(make_catalogue(files), 1, 0, NOW).rows] == [2]

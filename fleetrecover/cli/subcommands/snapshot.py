@@ -238,18 +238,35 @@ def restore(
 
 @app.command()
 def schedule(
-    every: Annotated[str, typer.Option("--every", metavar="TIME", help=_("Interval, such as 30m, 12h, 1d."))] = "12h",
-    keep: Annotated[int, typer.Option("--keep", metavar="N", min=1, help=_("How many to keep on each node."))] = 6,
+    every: Annotated[
+        str | None, typer.Option("--every", metavar="TIME", help=_("Interval, such as 30m or 1d. At first: 12h."))
+    ] = None,
+    keep: Annotated[
+        int | None,
+        typer.Option(
+            "--keep",
+            metavar="N",
+            min=1,
+            help=_("Keep at most this many on each node. At first: 6, unless --for is given."),
+        ),
+    ] = None,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help=_("Delete older snapshots, but never the latest."))
+        str | None,
+        typer.Option(
+            "--for",
+            metavar="TIME",
+            help=_("Keep snapshots for at most this long, not counting outages. With --keep, the lower limit applies."),
+        ),
     ] = None,
 ) -> None:
-    """Schedule snapshots on every node. Nothing has to run on this machine."""
-    from fleetrecover.commands.schedule import Schedule
+    """Schedule snapshots on every node, and take one now. An omitted option keeps its installed value."""
     from fleetrecover.snapshots import schedule as flow
+    from fleetrecover.snapshots.schedule_options import ScheduleOptions
 
-    wanted = Schedule(
-        parse_duration_seconds(every, "--every"), keep, parse_duration_seconds(keep_for, "--for") if keep_for else 0
+    wanted = ScheduleOptions(
+        every=None if every is None else parse_duration_seconds(every, "--every"),
+        keep=keep,
+        keep_for=parse_duration_seconds(keep_for, "--for") if keep_for else None,
     )
     with open_fleet() as (fleet, transport):
         events = settings.build_progress_reporter(fleet)
@@ -292,10 +309,21 @@ def _print_schedule_status(cluster: str, found: Any) -> None:
 @app.command()
 def prune(
     keep: Annotated[
-        int, typer.Option("--keep", metavar="N", min=1, help=_("Number of distinct intact snapshots to keep."))
-    ] = 6,
+        int | None,
+        typer.Option(
+            "--keep",
+            metavar="N",
+            min=1,
+            help=_("Keep at least this many of each series. Default: 6, and all that a schedule keeps."),
+        ),
+    ] = None,
     keep_for: Annotated[
-        str | None, typer.Option("--for", metavar="TIME", help=_("Also keep the snapshots that are newer than this."))
+        str | None,
+        typer.Option(
+            "--for",
+            metavar="TIME",
+            help=_("Keep snapshots for at least this long. With --keep, the higher limit applies."),
+        ),
     ] = None,
     by_hand: Annotated[
         bool,
@@ -306,6 +334,7 @@ def prune(
     """Delete old snapshots. Needs quorum, and never deletes the latest or damaged ones."""
     from fleetrecover.report.snapshots import print_prune_result, print_snapshots_to_prune, prune_result_document
     from fleetrecover.snapshots import prune as flow
+    from fleetrecover.snapshots.catalogue import describe_cut_listing
 
     with open_fleet() as (fleet, transport):
         plan = flow.plan_pruning(
@@ -316,13 +345,16 @@ def prune(
             report_transfer_progress,
         )
         plan = plan.delete_manually_named_too() if by_hand else plan
+        if plan.cut:
+            print_message(describe_cut_listing(plan.cut))
         if plan.ahead:
             print_message(
                 ngettext(
-                    "{snapshots} ahead of the cluster stays: `fleetrecover snapshot list` shows which",
-                    "{snapshots} ahead of the cluster stay: `fleetrecover snapshot list` shows which",
+                    "{snapshots} ahead of the cluster stays: {names}",
+                    "{snapshots} ahead of the cluster stay: {names}",
                     len(plan.ahead),
                     snapshots=pluralize(len(plan.ahead), "snapshot"),
+                    names=", ".join(dict.fromkeys(row.names[0] for row in plan.ahead)),
                 )
             )
         if plan.rows:

@@ -1,7 +1,7 @@
 # Takes a snapshot of this node's etcd and keeps the newest ones.
 # What it never does: remove a snapshot unless a new one has just been written and checked and the cluster has quorum;
 # remove a snapshot that it did not write itself; remove the one that it has just written, whatever the clock did; remove
-# any while the cluster has fewer revisions than were saved before: it was wiped or restored, and these are what is left.
+# one that is marked as ahead of the cluster (snapshot-marks.sh).
 umask 077
 state=$home/state; lock=$home/lock
 LC_ALL=C; export LC_ALL
@@ -10,24 +10,15 @@ sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; els
 born() { sed -e 's/.*) //' "/proc/$1/stat" 2>/dev/null | cut -d' ' -f20; }
 value() { sed -n "s/^$1=//p" "$state" 2>/dev/null | head -n 1; }
 
-allow_for_bump() { # a bump is no write: it moves `most` along, and its undo moves `most` back
-  if [ "$((revision - most))" -gt "$((50 * step))" ]; then
-    unbumped=$most; most=$((most + (revision - most + step / 2) / step * step))
-  elif [ "$((most - revision))" -gt "$((50 * step))" ]; then
-    if [ -n "$unbumped" ] && [ "$revision" -ge "$unbumped" ]; then most=$unbumped; fi
-    unbumped=
-  fi
-}
+ask() { ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said"; }
+told() { sed -n "s/^\"$1\" : \([0-9]*\)\$/\1/p" "$home/told"; }
+
 note() { # outcome, message: what `fleetrecover snapshot status` shows
   good=$(value good); name=$(value name); count=$(value failures); failures=$((${count:-0} + 1))
-  most=$(value most); unbumped=$(value unbumped)
-  if [ "$1" = saved ]; then
-    good=$now; name=$file; failures=0
-    if [ -n "$revision" ] && [ -n "$most" ]; then allow_for_bump; fi
-    if [ "${revision:-0}" -gt "${most:-0}" ]; then most=$revision; fi
-  fi
-  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\nunbumped=%s\n' "$now" \
-    "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" "$unbumped" > "$state.new" && mv "$state.new" "$state"
+  if [ "$1" = saved ]; then good=$now; name=$file; failures=0; fi
+  printf 'last=%s\noutcome=%s\nmessage=%s\ngood=%s\nname=%s\nfailures=%s\nrevision=%s\nmost=%s\ncluster=%s\n' "$now" \
+    "$1" "$2" "$good" "$name" "$failures" "$revision" "$most" "$cluster" > "$state.new" \
+    && flush "$state.new" && mv "$state.new" "$state"
 }
 fail() { note failed "$1"; echo "fleetrecover snapshot: $1; nothing was removed" >&2; exit 1; }
 
@@ -43,32 +34,46 @@ interval() { # seconds between two tries. A failure may pass, as during a boot, 
   if [ "$retry" -gt 0 ] && [ "$retry" -lt "$every" ]; then echo "$retry"; else echo "$every"; fi
 }
 
-once() {
+has_lost_data() { # since the last attempt, which saw the revision $most and the cluster ID $cluster
+  [ "$revision" -ge "${most:-0}" ] || return 0
+  # A restore raises the revision, but changes the ID. If it has reached this host, it has marked the last snapshot.
+  [ -n "$cluster" ] && [ "$(told ClusterID)" != "$cluster" ] && ! grep -qs " $(value name)\$" "$home/ahead"
+}
+
+take_lock() {
+  mkdir "$lock" 2>/dev/null && return 0
+  other=$(cat "$lock/pid" 2>/dev/null)
+  if [ -n "$other" ] && [ "$(born "${other%%-*}")" = "${other##*-}" ]; then return 1; fi
+  rm -rf "$lock"; mkdir "$lock" || exit 1
+}
+
+once() { # `due`, `now`, or `first`: the snapshot of an installation, which waits for its turn and removes nothing
   now=$(date +%s)
   last=$(value last)
   if [ "$1" = due ] && [ -n "$last" ] && [ $((now - last)) -lt "$(interval)" ] && [ "$last" -le "$now" ]; then exit 0; fi
-  if ! mkdir "$lock" 2>/dev/null; then
-    other=$(cat "$lock/pid" 2>/dev/null)
-    if [ -n "$other" ] && [ "$(born "${other%%-*}")" = "${other##*-}" ]; then exit 0; fi
-    rm -rf "$lock"; mkdir "$lock" 2>/dev/null || exit 0
-  fi
+  until take_lock; do [ "$1" = first ] || exit 0; sleep 1; done
   echo "$$-$(born $$)" > "$lock/pid"
   trap 'rm -rf "$lock"; rm -f "$onhost" "$onhost.part" "$dir/.$prefix.part"' EXIT
+  most=$(value most); cluster=$(value cluster)
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
   while [ -e "$dir/$file" ]; do # an older one has that name: a clock that went back has come to that second again
     tries=$((tries + 1)); [ "$tries" -le 5 ] || fail "there is a snapshot called $file already: the clock is not advancing"
     sleep 1; file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   done
-  ctl --command-timeout=10s get health --keys-only -w fields >"$home/told" 2>"$home/said" \
-    || grep -q 'permission denied' "$home/said" || fail "no quorum: $(tail -c 200 "$home/said" | tr '\n' ' ')"
-  revision=$(sed -n 's/^"Revision" : \([0-9]*\)$/\1/p' "$home/told") # none where etcd asks who we are
+  ask || grep -q 'permission denied' "$home/said" || fail "no quorum: $(tail -c 200 "$home/said" | tr '\n' ' ')"
+  revision=$(told Revision) # none where etcd asks who we are
+  if [ -n "$revision" ]; then
+    if has_lost_data; then mark 0 "$any_revision" -1 || fail "cannot write to $home"; fi
+    most=$revision; cluster=$(told ClusterID)
+  fi
   size=$(stat -c %s "${onhost%/*}/member/snap/db" 2>/dev/null || echo 0)
   for d in "$dir" "${onhost%/*}"; do
     free=$(free_kib "$d")
     [ "${free:-0}" -gt $((size / 512 + 4096)) ] || fail "only $free KiB free in $d"
   done
   ctl snapshot save "$inside" >/dev/null 2>"$home/said" || fail "etcdctl: $(tail -c 200 "$home/said" | tr '\n' ' ')"
+  ask; after=$(told Revision)
   whole "$onhost" || fail "what etcdctl wrote has a wrong checksum"
   mv "$onhost" "$dir/.$prefix.part" && chmod 600 "$dir/.$prefix.part" || fail "cannot write to $dir"
   flush "$dir/.$prefix.part"
@@ -78,37 +83,46 @@ once() {
     { printf '{"image":"%s",' "$image"; tail -c +2 "$home/members.json"; } > "$dir/.$file$sidecar" \
       || { rm -f "$dir/.$file$sidecar"; fail "cannot write to $dir"; }
   fi
+  echo "${revision:-0} ${after:-0} $file" >> "$home/taken" || fail "cannot write to $home"
+  flush "$home/taken"
   mv "$dir/.$prefix.part" "$dir/$file" || fail "cannot write to $dir"
   [ ! -e "$dir/.$file$sidecar" ] || flush "$dir/.$file$sidecar"
   flush "$dir"
   note saved "$(stat -c %s "$dir/$file") bytes"
-  if [ -z "$revision" ] || [ "$revision" -ge "${most:-0}" ]; then prune; fi
+  [ "$1" = first ] || prune
 }
 
-others() { # ours but for the new one, the newest first; a name or a time that is yet to come was given by a wrong clock: oldest
-  # shellcheck disable=SC2010  # only names of one plain form pass
-  ls -1 "$dir" | grep -E "^${prefix}[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:]{8}Z\$" | while read -r f; do
-    [ "$f" != "$file" ] || continue
-    at=$(stat -c %Y "$dir/$f" 2>/dev/null) || continue
-    rank=1
-    if [ "$at" -gt "$((now + 1))" ] || [ "$(printf '%s\n%s\n' "$f" "$file" | sort | tail -n 1)" = "$f" ]; then rank=0; fi
-    echo "$rank $f $at"
-  done | sort -r
+others() { # those that count, but for the new one, the newest first
+  # `taken` gives the order, whatever the clock did. Earlier releases' files come last, and among them those from the future.
+  scheduled | awk -v new="$file" -v now="$now" '
+    $2 != new && !$4 { print $1, ($2 < new && $3 <= now + 1), $2, $3 }
+  ' | sort -k1,1nr -k2,3r
+}
+
+is_expired() { # its number from the newest, and its age
+  if [ "$max_age" -gt 0 ]; then
+    [ "$2" -le "$max_age" ] || return 0
+    [ "$default_keep" = 0 ] || return 1 # a default never shortens the time that the operator chose
+  fi
+  [ "$1" -gt "$keep" ]
 }
 
 prune() { # only ever after a good one, which counts as the first
-  n=1
-  # after a jump of the clock no age means anything: then only the number counts, until the next time
-  if [ -n "$last" ] && { [ "$last" -gt "$now" ] || [ "$((now - last))" -gt "$((max_age + every))" ]; }; then max_age=0; fi
-  others | while read -r rank f at; do
-    n=$((n + 1))
-    age=$((now - at))
-    if [ "$n" -gt "$keep" ] || { [ "$max_age" -gt 0 ] && [ "$age" -gt "$max_age" ]; }; then rm -f -- "$dir/$f" "$dir/.$f$sidecar"; fi
+  n=1; age=0; later=$now
+  others | while read -r _ _ f at; do
+    # Time without snapshots does not count, so neither an outage nor a jump of the clock ages the others.
+    gap=$((later - at)); later=$at
+    [ "$gap" -le "$every" ] || gap=$every
+    [ "$gap" -ge 0 ] || gap=0
+    n=$((n + 1)); age=$((age + gap))
+    if is_expired "$n" "$age"; then rm -f -- "$dir/$f" "$dir/.$f$sidecar"; fi
   done
+  while read -r line; do [ ! -e "$dir/${line##* }" ] || echo "$line"; done < "$home/taken" > "$home/taken.new" \
+    && flush "$home/taken.new" && mv "$home/taken.new" "$home/taken"
 }
 
 case "${1:-now}" in
-  due) once due ;;
+  due | first) once "$1" ;;
   loop) while :; do sh "$0" due; sleep "$tick"; done ;;
   *) once now ;;
 esac

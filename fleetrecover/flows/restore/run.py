@@ -38,7 +38,11 @@ from fleetrecover.errors import (
 )
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
-from fleetrecover.flows.last_checks import await_and_check_kubernetes, compare_backups_for_clean
+from fleetrecover.flows.last_checks import (
+    await_and_check_kubernetes,
+    compare_backups_for_clean,
+    query_missing_schedules,
+)
 from fleetrecover.flows.leave_out import (
     LeftOut,
     describe_continuation_run,
@@ -72,6 +76,7 @@ from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.records.results import StepResult
+from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import collect_pod_setups
 from fleetrecover.survey.reader import NodeReader
@@ -229,6 +234,7 @@ class RestoreRun:
             self._save_rke_state(first_survey, plan.run) if lacks_kubernetes(first_survey, latest_survey) else None
         )
         remaining = _describe_work_after_restore(first_survey, latest_survey, plan, self._left_out.errors, saved_state)
+        schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
@@ -241,7 +247,7 @@ class RestoreRun:
             failures=dict(self.failures),
             guard=self._left_out.guard,
             kubernetes=await_and_check_kubernetes(self.env, latest_survey, self.env.clock),
-            next=join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), remaining]),
+            next=join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), remaining, schedules]),
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
             cleaning=compare_backups_for_clean(self.env, survey, latest_survey) if closed and not plan.left_out else "",
         )
@@ -278,12 +284,18 @@ class RestoreRun:
             for stage in plan.stages:
                 if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
                     hold_stage = None
+                if stage.name == "switch":  # the old cluster takes no more snapshots, and the new one deletes none yet
+                    self._mark_snapshots_ahead(driver, plan)
                 self._run_stage(driver, plan, stage)
                 self._done.append(stage.name)
         except Exception:
             if hold_stage is not None:
                 unblock_held_units(driver, hold_stage)
             raise
+
+    def _mark_snapshots_ahead(self, driver: Driver, plan: RestorePlan) -> None:
+        transport = self._left_out.transport_without_failed()
+        mark_snapshots_ahead_of_restore(driver.survey, transport, self.env.events, plan.chosen)
 
     def _run_stage(self, driver: Driver, plan: RestorePlan, planned: s.Stage) -> None:
         """Run a stage. A host that fails is left out if that is safe, and the stage is then completed without it."""

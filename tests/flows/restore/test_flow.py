@@ -80,7 +80,8 @@ def test_a_failed_hold_or_a_changed_plan_stops_the_restore_and_releases_the_unit
 @pytest.mark.parametrize(
     ("fails", "let_go"), [("open", True), ("prove", True), ("prepare", True), ("fence", False), ("start", False)]
 )
-def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: bool) -> None:
+def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: bool, monkeypatch) -> None:
+    monkeypatch.setattr(RestoreRun, "_mark_snapshots_ahead", lambda *_: None)
     _, held, then = held_and_then()
     applier: Any = Recorder(fails)
     with pytest.raises(StoppedPartWay):
@@ -90,3 +91,11 @@ def test_only_a_failure_before_the_fence_releases_the_units(fails: str, let_go: 
     with pytest.raises(StoppedPartWay):
         working(then).run_stages(again, then, None)
     assert again.let_go == [], "of an earlier command's hold nothing is known here"
+
+
+def test_snapshots_are_marked_once_the_old_cluster_is_stopped(monkeypatch) -> None:
+    monkeypatch.setattr(RestoreRun, "_mark_snapshots_ahead", lambda _, driver, __: driver.stages.append("mark"))
+    _, held, then = held_and_then()
+    applier: Any = Recorder()
+    working(then).run_stages(applier, then, held)
+    assert applier.stages.index("fence") < applier.stages.index("mark") < applier.stages.index("switch")

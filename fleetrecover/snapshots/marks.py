@@ -1,0 +1,101 @@
+"""Mark the snapshots that have data which a restore or a recovery gives up, so that retention keeps them.
+
+Both raise the revision, after which a comparison with the live cluster no longer shows that a snapshot is ahead.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+
+from fleetrecover.apply.events import Events
+from fleetrecover.cluster.bumps import bump_proofs_in_effect
+from fleetrecover.cluster.instances import own_instance_name
+from fleetrecover.commands.schedule import LostRevisions, SchedulePaths, mark_snapshots
+from fleetrecover.errors import RemoteError
+from fleetrecover.facts import Survey
+from fleetrecover.language import _
+from fleetrecover.model import Host, Transport
+from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.remote import fan_out
+from fleetrecover.snapshots.catalogue import SnapshotRow
+from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
+
+
+@dataclass(frozen=True)
+class Marks:
+    """The marks of all nodes. They go by name, so they also cover a copy on another node or in the bucket.
+
+    `recorded` comes from the runs' directories. It covers the runs of earlier releases, until those are cleaned.
+    """
+
+    by_name: Mapping[str, Sequence[LostRevisions]] = field(default_factory=dict)
+    recorded: Sequence[LostRevisions] = ()
+
+    def is_ahead(self, row: SnapshotRow) -> bool:
+        """Return whether the snapshot has revisions that the cluster has given up."""
+        marked = [lost for name in row.names for lost in self.by_name.get(name, ())]
+        return any((row.first_copy.revision or 0) in lost for lost in (*marked, *self.recorded))
+
+
+def collect_marks(survey: Survey, schedules: Sequence[ScheduleRow]) -> Marks:
+    """Return the marks that were read with the schedules, and those that follow from the survey."""
+    by_name: dict[str, list[LostRevisions]] = {}
+    for row in schedules:
+        for name, lost in row.status.marks if row.status is not None else ():
+            by_name.setdefault(name, []).append(lost)
+    manifests = [run_dir.manifest for node in survey.nodes for run_dir in node.run_dirs if not run_dir.undone]
+    restores = {manifest.restored for manifest in manifests if manifest and manifest.restored}
+    recorded = [LostRevisions(each.revision, each.revision + each.raised) for each in restores]
+    recorded += _list_skipped_revisions(survey)
+    # After a wipe the cluster passes through such a range again, and its new snapshots must still expire.
+    live = max((status.revision for status in survey.healthy_statuses), default=0)
+    return Marks(by_name, [lost for lost in recorded if lost.high <= live])
+
+
+def _list_skipped_revisions(survey: Survey) -> list[LostRevisions]:
+    """Return the revisions that recoveries of the available cluster have skipped."""
+    cluster = next((status.cluster_id for status in survey.healthy_statuses), None)
+    return [LostRevisions(each.revision, each.served_revision) for each in bump_proofs_in_effect(survey.nodes, cluster)]
+
+
+def mark_snapshots_ahead_of_restore(
+    survey: Survey, transport: Transport, events: Events, chosen: ChosenSnapshot
+) -> None:
+    """Mark the snapshots with a higher revision than the restored one, and those of a cluster that was wiped after it."""
+    lost = [LostRevisions(chosen.revision), LostRevisions(0, chosen.revision, since=int(chosen.taken or 0))]
+    _mark_on_hosts(survey, transport, events, [node.host for node in survey.nodes if node.reachable], lost)
+
+
+def mark_snapshots_ahead_of_recovery(survey: Survey, transport: Transport, events: Events, run: str) -> None:
+    """Mark the snapshots that are ahead of the survivor. `survey` shows the recovered cluster.
+
+    A recovery that can have lost nothing has no bump. Earlier bumps count too, because a host that rejoins in this run
+    may have been off then.
+    """
+    lost = _list_skipped_revisions(survey)
+    if lost:
+        _mark_on_hosts(
+            survey, transport, events, [node.host for node in survey.healthy_nodes if node.run_dir(run)], lost
+        )
+
+
+def _mark_on_hosts(
+    survey: Survey, transport: Transport, events: Events, hosts: Sequence[Host], lost: Sequence[LostRevisions]
+) -> None:
+    """Write the marks. A failure is reported, but must not keep a cluster down."""
+    paths = SchedulePaths(survey.fleet.etcd.snapshots)
+
+    def mark_on_host(host: Host) -> None:
+        instance = own_instance_name(survey, survey.node(host.name))
+        run_action_or_raise(transport, host, mark_snapshots(paths, instance, lost))
+
+    for name, result in fan_out(hosts, mark_on_host).items():
+        if isinstance(result, RemoteError):
+            events.note(
+                _(
+                    "{node}: its snapshots could not be marked, so those with newer data may expire: {reason}",
+                    node=name,
+                    reason=result.reason,
+                )
+            )

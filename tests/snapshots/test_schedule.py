@@ -1,0 +1,316 @@
+"""`snapshot schedule` reads what is installed, marks keep lost data, and `check` judges each place: both sides of each guard."""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from types import SimpleNamespace
+
+import pytest
+
+from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule
+from fleetrecover.facts import Proof, Restored, RunDir
+from fleetrecover.flows.last_checks import query_missing_schedules
+from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery, mark_snapshots_ahead_of_restore
+from fleetrecover.snapshots.schedule import query_schedule_statuses
+from tests.commands.shells import EACH_SHELL
+from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
+from tests.fakes.bucket import SETTINGS, MemoryBucket
+from tests.fakes.local import Quiet
+from tests.snapshots.files import snapshot_at
+
+RELEASED = Path(__file__).with_name("schedule-0.8.0.sh").read_text()
+"""The script that 0.8.0 writes for `--every 1h --keep 8 --for 1d`."""
+RUN = "r20260101T000000Z-abcd"
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch, capsys):
+    return BackedUpCluster(tmp_path, monkeypatch, capsys, hosts=1)
+
+
+@pytest.fixture
+def pair(tmp_path, monkeypatch, capsys):
+    return BackedUpCluster(tmp_path, monkeypatch, capsys, hosts=2)
+
+
+def succeed(cluster, line):
+    code, said = cluster.type(line)
+    assert code == 0, said
+    return said
+
+
+def installed(cluster):
+    return query_schedule_statuses(cluster.survey().fleet, cluster)[-1].installed
+
+
+def options_of(cluster):
+    settings = installed(cluster).settings
+    return settings.every, settings.count_limit, settings.keep_for
+
+
+def install_script(cluster, script):
+    fleet = cluster.survey().fleet
+    action = install_schedule(SchedulePaths(fleet.etcd.snapshots), script, CRON, HOUR)
+    assert cluster.run(fleet.hosts[0], action.command, b"").ok
+
+
+def store_rolling(cluster, host="etcd1"):
+    cluster.tick(HOUR)
+    name = f"{stamp(cluster.now)}_etcd"
+    cluster.store(host, name)
+    return name
+
+
+# --- installing ---
+
+
+@pytest.mark.parametrize(
+    ("first", "second", "expected", "shown"),
+    [
+        ("", "", (12 * HOUR, 6, 0), "stay --every 12h --keep 6"),
+        ("--every 1h --keep 100 --for 9d", "", (HOUR, 100, 9 * DAY), "stay --every 1h --keep 100 --for 9d"),
+        ("--every 1h --keep 100", "--keep 2", (HOUR, 2, 0), "from --every 1h --keep 100 to --every 1h --keep 2"),
+        ("", "--for 30d", (12 * HOUR, None, 30 * DAY), "to --every 12h --for 30d"),
+        ("--keep 6", "--for 30d", (12 * HOUR, 6, 30 * DAY), "to --every 12h --keep 6 --for 30d"),
+    ],
+)
+def test_an_omitted_option_keeps_its_value_and_the_change_is_shown(cluster, first, second, expected, shown):
+    succeed(cluster, f"schedule {first}")
+    assert shown in succeed(cluster, f"schedule {second}")
+    assert options_of(cluster) == expected
+    assert len(cluster.files()) == 2
+
+
+def test_an_interval_above_the_installed_age_limit_is_refused(cluster):
+    succeed(cluster, "schedule --for 1d")
+    assert cluster.type("schedule --every 2d")[0] == 3
+
+
+def test_schedule_fails_without_a_snapshot_but_stays_installed(cluster):
+    cluster.fault = "context deadline exceeded"
+    code, said = cluster.type("schedule")
+    assert code == 21 and "no quorum" in said
+    cluster.fault = ""
+    cluster.tick(60)
+    assert len(cluster.files()) == 1
+
+
+def test_a_login_that_etcd_denies_does_not_replace_the_schedule(cluster):
+    succeed(cluster, "schedule --keep 9")
+    cluster.fault = "etcdserver: permission denied"
+    assert cluster.type("schedule --keep 3")[0] == 20
+    assert installed(cluster).keep == 9
+
+
+@pytest.mark.parametrize("directory", ["rke/snapshots", "other/snapshots"])
+def test_another_clusters_schedule_is_neither_changed_nor_reported_as_ours(cluster, directory):
+    succeed(cluster, "schedule --keep 9")
+    cluster.instance, cluster.snapshots = "events", directory
+    assert [cluster.type(line)[0] for line in ("schedule", "unschedule")] == [20, 20]
+    assert installed(cluster) is None
+    assert "saves another etcd" in succeed(cluster, "status")
+    mark_snapshots_ahead_of_restore(cluster.survey(), cluster, Quiet(), ChosenSnapshot("", "", "", 0, 2))
+    cluster.instance, cluster.snapshots = "etcd", "rke/snapshots"
+    assert "keep 9" in succeed(cluster, "status")
+
+
+def test_our_schedule_moves_to_a_new_directory_with_its_options(cluster):
+    cluster.snapshots = "it's 100%/snap; shots"
+    succeed(cluster, "schedule --keep 9")
+    cluster.snapshots = "rke/snapshots"
+    assert cluster.type("status")[0] == 10
+    succeed(cluster, "schedule")
+    assert "keep 9" in succeed(cluster, "status")
+
+
+def test_a_schedule_that_cannot_be_read_is_unknown_and_stops_every_change(cluster):
+    succeed(cluster, "schedule")
+    (cluster.directory / "etcd1/rke/fleetrecover/ahead").mkdir()
+    lines = ("status", "schedule", "unschedule", "prune --keep 1 --yes prod")
+    assert [cluster.type(line)[0] for line in lines] == [12, 20, 21, 20]
+    assert [each.code for each in cluster.check()] == ["snapshot-late"]
+
+
+def test_a_replaced_host_is_reported_and_gets_the_others_options(pair):
+    env = SimpleNamespace(fleet=pair.survey().fleet, transport=pair)
+    assert query_missing_schedules(env, pair.survey()) == ""
+    succeed(pair, "schedule --every 1h --keep 100")
+    pair.replace_host("etcd2")
+    assert [each.node for each in pair.check()] == ["etcd2"]
+    succeed(pair, query_missing_schedules(env, pair.survey()).split("`")[1].removeprefix("fleetrecover snapshot"))
+    assert options_of(pair) == (HOUR, 100, 0)
+    assert (pair.check(), query_missing_schedules(env, pair.survey())) == ([], "")
+
+
+def test_a_schedule_of_0_8_0_keeps_running_and_is_taken_over_with_its_options_and_snapshots(cluster):
+    install_script(cluster, RELEASED)
+    cluster.tick(HOUR, times=8)
+    before = cluster.files()
+    assert "an earlier release" in succeed(cluster, "status")
+    assert cluster.check() == []
+    succeed(cluster, "schedule")
+    assert options_of(cluster) == (HOUR, 8, DAY)
+    assert before < cluster.files()
+    assert "an earlier release" not in succeed(cluster, "status")
+    cluster.tick(HOUR)
+    assert cluster.files() & before == set(sorted(before)[2:])
+
+
+def test_snapshots_for_which_0_8_0_has_paused_stay_after_the_takeover(cluster):
+    install_script(cluster, RELEASED.replace("keep=8", "keep=1"))
+    cluster.tick(HOUR)
+    before = cluster.files()
+    cluster.set_revision(2)
+    cluster.tick(HOUR)
+    succeed(cluster, "schedule")
+    cluster.tick(HOUR)
+    assert before < cluster.files()
+
+
+def test_the_options_of_a_script_of_0_1_0_are_read(cluster):
+    install_script(
+        cluster, f"cli=docker; container=etcd; every=60; keep=9; for=600\ndir={TOP}/rke/snapshots; onhost=/x\n"
+    )
+    assert options_of(cluster) == (60, 9, 600)
+
+
+# --- retention ---
+
+
+@pytest.mark.parametrize(("limits", "count"), [("--keep 2 --for 9h", 2), ("--keep 9 --for 2h", 3), ("--for 6h", 7)])
+def test_the_lower_typed_limit_applies_and_an_outage_ages_nothing(cluster, limits, count):
+    succeed(cluster, f"schedule --every 1h {limits}")
+    cluster.tick(HOUR, times=count - 1)
+    cluster.fault = "context deadline exceeded"
+    cluster.tick(30 * DAY)
+    cluster.fault = ""
+    cluster.tick(60)
+    assert len(cluster.files()) == count
+
+
+def test_prune_applies_its_default_to_no_installed_schedule(cluster):
+    succeed(cluster, "schedule --every 1h --keep 100")
+    cluster.tick(HOUR, times=6)
+    succeed(cluster, "prune --yes prod")
+    assert len(cluster.files()) == 7
+    succeed(cluster, "prune --keep 6 --yes prod")
+    assert len(cluster.files()) == 6
+
+
+def test_a_clock_that_is_ahead_ages_no_snapshot_for_prune(cluster):
+    names = {store_rolling(cluster) for _ in range(2)}
+    cluster.skew["etcd1"] = 400 * DAY
+    succeed(cluster, "prune --keep 1 --for 1d --yes prod")
+    assert cluster.files() == names
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_a_restore_keeps_exactly_the_snapshots_ahead_of_it_until_a_limit_is_typed(cluster, shell):
+    cluster.shell = shell
+    succeed(cluster, "schedule --every 1h --keep 2")
+    restored, behind = (cluster.revision, cluster.now - 1), cluster.files()
+    rolling = store_rolling(cluster)
+    ahead = cluster.files() - behind
+    cluster.restore(*restored)
+    succeed(cluster, "schedule")
+    store_rolling(cluster)
+    assert not behind & cluster.files()
+    assert rolling in succeed(cluster, "prune --keep 1 --yes prod")
+    assert ahead < cluster.files()
+    code, said = cluster.type("status")
+    assert code == 10 and "fleetrecover snapshot schedule --keep 2" in said
+    succeed(cluster, "schedule --keep 2")
+    cluster.tick(HOUR)
+    assert ahead & cluster.files() == {rolling}
+
+
+def test_a_host_that_a_restore_has_not_reached_keeps_its_snapshots(cluster):
+    succeed(cluster, "schedule --every 1h --keep 1")
+    before = cluster.files()
+    cluster.restore(5, 0, marks=False)
+    cluster.tick(HOUR)
+    assert before < cluster.files()
+
+
+@pytest.mark.parametrize("lost", [0, 1])
+def test_a_recovery_keeps_a_snapshot_only_if_the_survivor_was_behind_it(cluster, lost):
+    succeed(cluster, "schedule --every 1h --keep 1")
+    before = cluster.files()
+    proof = Proof(cluster.revision - lost, 0, 0, 1, cluster.cluster_id, "3.4.23", bump=BUMP_STEP)
+    cluster.run_dirs = (RunDir(RUN, "/none", None, proof=proof),)
+    cluster.set_revision(proof.served_revision)
+    mark_snapshots_ahead_of_recovery(cluster.survey(), cluster, Quiet(), RUN)
+    cluster.tick(HOUR)
+    assert len(before & cluster.files()) == lost
+
+
+@pytest.mark.parametrize("lost", [0, 1])
+def test_prune_honours_the_record_of_a_restore_that_left_no_marks(cluster, lost):
+    name = store_rolling(cluster)
+    manifest = SimpleNamespace(restored=Restored(cluster.revision - lost, 0, (), BUMP_STEP, 9, ()))
+    cluster.run_dirs = (RunDir(RUN, "/none", manifest, finished=True),)
+    cluster.set_revision(cluster.revision + BUMP_STEP)
+    store_rolling(cluster)
+    succeed(cluster, "prune --keep 1 --yes prod")
+    assert (name in cluster.files()) == bool(lost)
+
+
+def test_prune_remembers_a_wipe_after_new_writes_have_caught_up(cluster):
+    name = store_rolling(cluster)
+    for revision in (2, 500_000):
+        cluster.set_revision(revision)
+        latest = store_rolling(cluster)
+        succeed(cluster, "prune --keep 1 --yes prod")
+    assert cluster.files() == {name, latest}
+
+
+# --- check ---
+
+
+@pytest.mark.parametrize(
+    ("node_age", "upload_age", "codes"),
+    [
+        (1, 1, []),
+        (1, 26, ["snapshot-old"]),
+        (26, 1, ["snapshot-old"]),
+        (1, None, ["no-snapshot"]),
+        (-48, 1, ["snapshot-old"]),
+    ],
+)
+def test_the_nodes_and_the_bucket_each_need_a_recent_snapshot(cluster, monkeypatch, node_age, upload_age, codes):
+    bucket, cluster.s3 = MemoryBucket(monkeypatch), SETTINGS
+    cluster.store("etcd1", f"{stamp(cluster.now - node_age * HOUR)}_etcd")
+    if upload_age is not None:
+        bucket.add("upload", snapshot_at(5), at=cluster.now - upload_age * HOUR)
+    assert [each.code for each in cluster.check()] == codes
+
+
+def test_rkes_snapshots_pass_until_they_stop_on_one_member(pair):
+    for host in pair.hosts:
+        store_rolling(pair, host)
+    assert pair.check() == []
+    pair.tick(2 * DAY)
+    store_rolling(pair)
+    assert [(each.code, each.node) for each in pair.check()] == [("snapshot-old", "etcd2")]
+
+
+@pytest.mark.parametrize(
+    ("state", "started", "recorded", "warns"),
+    [
+        pytest.param("exited", 500, "etcd-rolling-snapshots", True, id="left stopped"),
+        pytest.param("running", 1500, "etcd-rolling-snapshots", False, id="started again"),
+        pytest.param("exited", 1500, "etcd-rolling-snapshots", False, id="stopped by the operator afterwards"),
+        pytest.param("exited", 500, "kube-apiserver", False, id="stopped by the operator before"),
+    ],
+)
+def test_check_warns_of_rkes_container_only_if_a_run_left_it_stopped(
+    cluster, tmp_path, state, started, recorded, warns
+):
+    store_rolling(cluster)
+    (tmp_path / "stopped").write_text(f"{recorded}\n")
+    os.utime(tmp_path / "stopped", (1000, 1000))
+    cluster.run_dirs = (RunDir(RUN, str(tmp_path), None),)
+    cluster.rolling = f"/etcd-rolling-snapshots id {state} always {stamp(started)} 0"
+    assert [each.code for each in cluster.check()] == ["rolling-snapshots-stopped"] * warns

@@ -1,0 +1,249 @@
+"""A year of backups: the real script and commands, through drawn events, judged by a record of what each snapshot holds.
+
+1. `latest` is this cluster's newest intact snapshot, and nothing deletes it.
+2. Only a limit that the operator chose for that series, or a first schedule's default, deletes a snapshot.
+3. A snapshot with data that a restore or a wipe removed stays until the operator lets it go.
+4. If backups have stopped on a member or in the bucket, `check` says so.
+
+The interval is two weeks, so that every snapshot of the year is really taken.
+"""
+
+from __future__ import annotations
+
+import math
+import re
+from dataclasses import dataclass
+
+import pytest
+from hypothesis import HealthCheck, Phase, assume, given, note, seed, settings, strategies as st
+
+from fleetrecover.commands.schedule import PREFIX
+from tests.fakes.backups import CRON_ENTRY, DAY, HOUR, BackedUpCluster, stamp
+from tests.fakes.bucket import SETTINGS, MemoryBucket
+from tests.snapshots.files import rke_zip, snapshot_at
+
+EVERY = 14 * DAY
+BUCKET = "bucket"
+LIMITS = {"--keep 3": 3, "--keep 8": 8, "": 6, "--for 50d": 4, "--keep 3 --for 50d": 3, "--for 105d": 8}
+"""The options of the first schedule, and how many snapshots they keep."""
+
+
+@dataclass(frozen=True)
+class Taken:
+    place: str
+    name: str
+    revision: int
+    time: int
+    history: frozenset[int]  # the moments of the writes that it holds
+    is_misdated: bool
+
+    @property
+    def series(self):
+        return self.place, re.sub(r"\d", "0", self.name)
+
+
+class Year:
+    """Each method in EVENTS lets something happen, and `choice` varies it."""
+
+    def __init__(self, cluster, bucket, limits, zone):
+        self.cluster, self.bucket, self.zone = cluster, bucket, zone
+        self.keep = LIMITS[limits]
+        self.taken = []  # those that still exist, oldest first
+        self.history = frozenset()
+        self.let_go = set()
+        self.stopped = set()  # the places that get no backups
+        cluster.s3 = SETTINGS
+        assert self.type(f"schedule --every 14d {limits}")[0] == 0
+
+    # --- the record, and the rules ---
+
+    def is_lost(self, taken):
+        return not taken.history <= self.history
+
+    def account(self, keep=math.inf, prefix=""):
+        """Record the new files. A missing one must have that prefix, and `keep` newer ones of its series."""
+        cluster = self.cluster
+        self.history |= {cluster.now}
+        present = {(host, name) for host in cluster.hosts for name in cluster.files(host)}
+        present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
+        for place, name in sorted(present - {(each.place, each.name) for each in self.taken}):
+            self.taken.append(
+                Taken(place, name, cluster.revision, cluster.now, self.history, bool(cluster.skew.get(place)))
+            )
+        gone = [each for each in self.taken if (each.place, each.name) not in present]
+        for each in gone:
+            assert each.time < self.taken[-1].time, f"rule 1: {each.name} was the newest"
+            assert not self.is_lost(each) or each in self.let_go, f"rule 3: {each.name} had lost data"
+            assert each.name.startswith(prefix), f"rule 2: {each.name} is of another series"
+            assert self.count_newer(each, is_by_schedule=bool(prefix)) >= keep, (
+                f"rule 2: {each.name} was within the limit"
+            )
+        self.taken = [each for each in self.taken if each not in gone]
+
+    def count_newer(self, taken, *, is_by_schedule):
+        if is_by_schedule or taken.place == BUCKET:
+            return sum(each.series == taken.series and each.time > taken.time for each in self.taken)
+        # `prune` counts the moments of all nodes, and has only a wrong clock's word for the time of its snapshots.
+        series = [each for each in self.taken if each.series[1] == taken.series[1]]
+        return len({each.time for each in series if each.time > taken.time or taken.is_misdated})
+
+    def require_right_latest(self):
+        newest = [each for each in self.taken if not each.is_misdated][-1]
+        assert self.cluster.latest_revision() == newest.revision, f"rule 1: latest is not {newest.name}"
+
+    def require_right_check(self):
+        warnings = [each.message for each in self.cluster.check() if "pruning is paused" not in each.message]
+        for place in self.stopped:
+            name = SETTINGS.bucket if place == BUCKET else place
+            assert any(name in each for each in warnings), f"rule 4: nothing is said of {place}"
+        assert self.stopped or not warnings, "rule 4: a false alarm"
+        if self.stopped - {BUCKET}:
+            assert self.type("status")[0] == 10, "rule 4: status passes"
+
+    # --- what happens regularly ---
+
+    def type(self, line, keep=math.inf):
+        result = self.cluster.type(line)
+        note(f"{line}: {result}")
+        self.account(keep)
+        return result
+
+    def pass_intervals(self, count=1):
+        for _ in range(count):
+            self.cluster.tick(EVERY)
+            self.account(self.keep, PREFIX)
+
+    def save_from_workstation(self):
+        """Leave what `snapshot save nightly-$(date +%Y%m%d-%H%M%S)` does in the operator's time zone."""
+        cluster = self.cluster
+        cluster.write()
+        name = stamp(cluster.now + self.zone * HOUR, "nightly-%Y%m%d-%H%M%S")
+        data = rke_zip(name, snapshot_at(cluster.revision))
+        cluster.store("etcd1", f"{name}.zip", data)
+        if BUCKET not in self.stopped:
+            values = {"cluster": "prod", "cluster-id": f"{cluster.cluster_id:x}", "revision": str(cluster.revision)}
+            metadata = {f"fleetrecover-{key}": value for key, value in values.items()}
+            self.bucket.add(f"{name}.zip", data, at=cluster.now, metadata=metadata)
+        self.account()
+
+    def stop_backups(self, places, intervals=1):
+        self.stopped = set(places)
+        self.pass_intervals(intervals)
+        self.require_right_check()
+        self.stopped = set()
+
+    # --- the events ---
+
+    def outage(self, choice):
+        self.cluster.fault = "context deadline exceeded"
+        self.stop_backups(self.cluster.hosts, 4 + choice % 2)
+        assert self.type("prune --keep 1 --yes prod")[0] == 20
+        self.cluster.fault = ""
+
+    def wipe(self, choice):
+        self.history = frozenset()
+        self.cluster.set_revision(2)
+        self.pass_intervals()
+        if choice % 2:  # new writes overtake the old revision
+            self.cluster.set_revision(200_000)
+
+    def restore(self, choice):
+        candidates = [each for each in self.taken if not each.is_misdated]
+        chosen = candidates[-1 - 2 * choice % len(candidates)]
+        # After a wipe only its time shows that a snapshot is later than the restored one.
+        self.let_go |= {each for each in self.taken if each.is_misdated and each.revision < chosen.revision}
+        self.cluster.restore(chosen.revision, chosen.time)
+        self.history = chosen.history
+
+    def replace_host(self, _choice):
+        self.cluster.replace_host("etcd2")
+        self.taken = [each for each in self.taken if each.place != "etcd2"]
+        self.stop_backups(["etcd2"])
+        assert self.type("schedule")[0] == 0
+
+    def schedule_again(self, choice):
+        if choice % 2:
+            (self.cluster.directory / "etcd1" / CRON_ENTRY).unlink()
+            self.stop_backups(["etcd1"])
+        assert self.type("schedule")[0] == 0
+
+    def let_snapshots_go(self, _choice):
+        advice = re.search(r"fleetrecover snapshot (schedule --\w+ \w+)", self.type("status")[1])
+        if advice:
+            self.let_go |= {each for each in self.taken if each.name.startswith(PREFIX) and self.is_lost(each)}
+            assert self.type(advice[1])[0] == 0
+        self.pass_intervals()
+        for host in self.cluster.hosts:  # each installation has taken one out of turn, which ages no other
+            assert sum(name.startswith(PREFIX) for name in self.cluster.files(host)) <= self.keep + 4, "nothing expires"
+        assert self.type("status")[0] == 0
+
+    def second_cluster(self, choice):
+        self.cluster.instance = "events"
+        self.type("schedule --every 1h --keep 1" if choice % 2 else "unschedule")
+        self.cluster.instance = "etcd"
+        self.bucket.add("theirs.db", snapshot_at(7, "https://10.9.9.9:2380", member_id=77), at=self.cluster.now + 1)
+        self.require_right_latest()
+
+    def fail_uploads(self, _choice):
+        self.stop_backups([BUCKET])
+
+    def change_zone(self, choice):
+        self.zone = (-8, -3.5, 0, 1, 5.75, 13)[choice]
+        self.pass_intervals()
+        self.save_from_workstation()
+        self.require_right_latest()
+
+    def wrong_clock(self, choice):
+        self.cluster.skew["etcd2"] = 1000 * DAY if choice % 2 else -1000 * DAY
+        self.pass_intervals(2)
+        self.cluster.skew["etcd2"] = 0
+
+    def prune(self, choice):
+        self.cluster.write()
+        self.cluster.store("etcd1", f"{stamp(self.cluster.now)}_etcd")
+        self.cluster.store("etcd1", f"c-abcde-rl-abcde_{stamp(self.cluster.now)}")
+        self.account()
+        self.pass_intervals()
+        self.save_from_workstation()
+        keep = 1 + choice % 3
+        assert self.type(f"prune --keep {keep} --by-hand --yes prod", keep)[0] == 0
+        self.require_right_latest()
+
+
+EVENTS = [
+    *("outage", "wipe", "restore", "restore", "replace_host", "schedule_again", "let_snapshots_go"),
+    *("second_cluster", "fail_uploads", "change_zone", "wrong_clock", "prune", "prune"),
+]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("number", [1, *(pytest.param(each, marks=pytest.mark.slow) for each in range(2, 9))])
+def test_backups_keep_their_rules_for_a_year(number, tmp_path_factory, capsys):
+    @seed(number)
+    @settings(
+        max_examples=1, phases=[Phase.generate], deadline=None, database=None, suppress_health_check=list(HealthCheck)
+    )
+    @given(
+        events=st.permutations(EVENTS),
+        choices=st.tuples(*[st.integers(0, 5)] * len(EVENTS)),
+        limits=st.sampled_from(list(LIMITS)),
+        zone=st.sampled_from([8, -5]),
+    )
+    def live(events, choices, limits, zone):
+        assume(any(choices))  # Hypothesis begins every seed with the same, simplest example
+        with pytest.MonkeyPatch.context() as patch:
+            cluster = BackedUpCluster(tmp_path_factory.mktemp("year"), patch, capsys)
+            end = cluster.now + 365 * DAY
+            year = Year(cluster, MemoryBucket(patch), limits, zone)
+            year.save_from_workstation()
+            for event, choice in zip(events, choices, strict=True):
+                note(f"{stamp(cluster.now)} {event}")
+                getattr(year, event)(choice)
+                year.pass_intervals()
+                year.save_from_workstation()
+                year.require_right_check()
+            year.pass_intervals(math.ceil((end - cluster.now) / EVERY))
+            year.require_right_latest()
+            assert "theirs.db" in year.bucket.objects
+
+    live()
