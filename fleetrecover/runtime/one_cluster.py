@@ -32,6 +32,11 @@ def is_manually_renamed(name: str, wanted: str) -> bool:
     return name.startswith(wanted) and _MANUAL_RENAME_SUFFIX.fullmatch(name[len(wanted) :]) is not None
 
 
+def is_same_or_renamed(name: str, wanted: str) -> bool:
+    """Return whether a name is `wanted`, or what an operator would rename that to."""
+    return name == wanted or is_manually_renamed(name, wanted)
+
+
 def is_name_variant_of(name: str, wanted: str) -> bool:
     """Return whether a name differs from `wanted` only in its numbers, or because it was renamed by hand.
 
@@ -125,7 +130,8 @@ def _infer_members(
         if one.created_for_role is Role.QUARANTINE or is_non_static_pod(one):
             return False
         if wanted[host] != DEFAULT_NAME:
-            return is_name_variant_of(one.original_name, wanted[host])
+            # A digit can be all that tells two clusters apart. test_a_configured_name_does_not_match_other_digits
+            return is_same_or_renamed(one.original_name, wanted[host])
         if host in hosts_with_own_name:
             return one.data_path == DEFAULT_DATA
         if is_rancher(one.spec):

@@ -30,7 +30,7 @@ from fleetrecover.language import _
 from fleetrecover.model import Fleet
 from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, passwords_of_definition, runtime_of
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
-from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of
+from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of, is_same_or_renamed
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.data_files import files_to_assess, first_data_probes, read_wal_and_database
 from fleetrecover.survey.prerequisites import (
@@ -72,7 +72,8 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
     if found is None or containers is None:
         # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd
-    has_usual_name = is_name_variant_of(configured_instance_name(fleet, reader.host), DEFAULT_NAME)
+    wanted = configured_instance_name(fleet, reader.host)
+    has_usual_name = is_same_or_renamed(wanted, DEFAULT_NAME)
     return NodeFacts(
         host=reader.host,
         reachable=True,
@@ -86,7 +87,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
         containers=containers or (),
         images=frozenset(i for c in containers or () for i in (c.image, c.image_id)),
         helpers=rt.helpers(listed) if has_usual_name else (),  # RKE's helpers belong to its container `etcd`
-        is_secondary=not has_usual_name and _has_other_etcd(rt.names(listed), containers or ()),
+        is_secondary=not has_usual_name and _has_other_etcd(rt.names(listed), containers or (), wanted),
         api_server=who is not None and who.api_server,
         utc_offset=who.utc_offset if who else 0,
         missing_programs=lacking or (),
@@ -94,9 +95,14 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
     )
 
 
-def _has_other_etcd(names: Sequence[str], own: Sequence[Container]) -> bool:
+def _has_other_etcd(names: Sequence[str], own: Sequence[Container], wanted: str) -> bool:
     """Return whether an instance with the name that installers use was listed, and is not among the cluster's."""
-    return any(is_name_variant_of(name, DEFAULT_NAME) for name in set(names) - {each.name for each in own})
+    others = set(names) - {each.name for each in own}
+    if is_name_variant_of(
+        wanted, DEFAULT_NAME
+    ):  # Kubespray's `etcd1` is the control plane's, unless there is an `etcd`
+        return DEFAULT_NAME in others
+    return any(is_name_variant_of(name, DEFAULT_NAME) for name in others)
 
 
 def _estimate_clock_offset(clock: float, before: float, after: float) -> float:

@@ -37,7 +37,7 @@ WantedBy=lab.target
 
 _FILES = f"find {DATA}* -maxdepth 2 ! -name .touch -printf '%p %i\\n' | sort"
 _CONTAINERS = (
-    f"for c in $(docker ps -aq --filter name={NAME}); do docker inspect"
+    "for c in $(docker ps -aq --filter name=$name); do docker inspect"
     " -f '{{.Id}} {{.Name}} {{.State.Status}} {{.State.StartedAt}} {{.HostConfig.RestartPolicy.Name}}' $c; done"
 )
 _UNITS = (
@@ -47,12 +47,14 @@ _UNITS = (
 
 
 class Bystander:
-    """Inside a `with` block it runs, and takes a write twice a second. `tool` has its own inventory."""
+    """Inside a `with` block it runs, and takes a write twice a second. `tool` has its own inventory.
 
-    name = NAME
+    `container` is the name of its containers.
+    """
 
-    def __init__(self, lab: Lab, directory: Path, *, as_unit: bool = False) -> None:
+    def __init__(self, lab: Lab, directory: Path, *, as_unit: bool = False, container: str = NAME) -> None:
         self.lab, self.as_unit = lab, as_unit or lab.state.hosts[0].runtime not in DOCKER
+        self.name = NAME if self.as_unit else container
         self.hosts = [lab.hosts[0].name, lab.hosts[-1].name]
         self.tool = Tool(directory / f"{NAME}.toml", directory / f"{NAME}-state")
         self.acknowledged = 0
@@ -81,7 +83,7 @@ class Bystander:
 
     def state(self) -> dict[str, str]:
         """Return its instance, its settings and its files on each host that is on."""
-        script = f"{_UNITS if self.as_unit else _CONTAINERS}; {_FILES}"
+        script = f"name={self.name}; {_UNITS if self.as_unit else _CONTAINERS}; {_FILES}"
         return {host: self.lab.shell(host, script) for host in self._running()}
 
     def settled_state(self) -> dict[str, str]:
@@ -109,7 +111,7 @@ class Bystander:
         return [host for host in self.hosts if self.lab.host(host).is_running]
 
     def _write_inventory(self) -> None:
-        etcd = f'runtime = "systemd"\nunit = "{NAME}"' if self.as_unit else f'container = "{NAME}"'
+        etcd = f'runtime = "systemd"\nunit = "{NAME}"' if self.as_unit else f'container = "{self.name}"'
         keys = f'key = "{self.lab.directory}/id_ed25519"\nknown_hosts = "{self.lab.directory}/known_hosts"'
         hosts = (f'[[hosts]]\nname = "{host}"\naddress = "{self.lab.host(host).address}"' for host in self.hosts)
         self.tool.inventory.write_text(
@@ -126,7 +128,7 @@ class Bystander:
             f" --listen-client-urls=http://0.0.0.0:{CLIENT_PORT} --advertise-client-urls={urls[host]}:{CLIENT_PORT}"
         )
         if not self.as_unit:
-            options = f"--detach --name={NAME} --restart=always --network=host -v {DATA}:{DATA}"
+            options = f"--detach --name={self.name} --restart=always --network=host -v {DATA}:{DATA}"
             self.lab.shell(
                 host, f"docker run {options} {rke.rke_etcd_image_name(self.lab.version)} /usr/local/bin/etcd {flags}"
             )
@@ -151,7 +153,7 @@ class Bystander:
                 host, f"systemctl kill -s KILL {NAME}; systemctl stop {NAME}; rm -rf {units}; systemctl daemon-reload"
             )
         else:
-            self.lab.shell(host, f"docker ps -aq --filter name={NAME} | xargs -r docker rm -f")
+            self.lab.shell(host, f"docker ps -aq --filter name={self.name} | xargs -r docker rm -f")
 
     def _remove(self) -> None:
         for host in self._running():

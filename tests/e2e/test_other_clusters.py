@@ -16,7 +16,7 @@ from tests.terminal import commands_in
 
 pytestmark = pytest.mark.lab
 
-STARTED = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -aq --filter name=etcd)"
+STARTED = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -aq --filter 'name=etcd($|-)')"
 
 
 def lose(lab, witness, *hosts):
@@ -31,7 +31,7 @@ def lose(lab, witness, *hosts):
 def test_a_recovery_leaves_a_cluster_alone_that_an_earlier_run_has_rebuilt(fleet, tmp_path):
     lab, tool = fleet(3)
     started = [lab.shell(host.name, STARTED) for host in lab.hosts]
-    with Bystander(lab, tmp_path) as bystander, Witness(lab, bystander=bystander) as witness:
+    with Bystander(lab, tmp_path, container="etcd7") as bystander, Witness(lab, bystander=bystander) as witness:
         assert [lab.shell(host.name, STARTED) for host in lab.hosts] == started
         lose(lab, witness, "etcd2", "etcd3")
         assert witness.run(tool, "recover", "--yes", lab.name).code == 0
@@ -67,10 +67,10 @@ def test_the_only_etcd_left_is_not_taken_for_a_cluster_whose_containers_are_all_
 def test_an_inventory_whose_containers_are_all_gone_does_not_lead_to_the_default_cluster(fleet, tmp_path):
     lab, tool = fleet(2)
     tool = replace(tool, inventory=tmp_path / "hosts.toml")
-    tool.inventory.write_text(lab.inventory.read_text().replace("[[hosts]]", '[[hosts]]\ncontainer = "gone"'))
+    tool.inventory.write_text(lab.inventory.read_text().replace("[[hosts]]", '[[hosts]]\ncontainer = "etcd7"'))
     before = [state_of(lab, host.name) for host in lab.hosts]
     refused = tool.run("recover", "--yes", lab.name)
-    assert (refused.code, "create gone again" in " ".join(refused.err.split())) == (12, True), refused.err
+    assert (refused.code, "create etcd7 again" in " ".join(refused.err.split())) == (12, True), refused.err
     assert [state_of(lab, host.name) for host in lab.hosts] == before
 
 

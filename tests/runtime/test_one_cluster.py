@@ -105,6 +105,11 @@ def test_an_inventory_that_names_a_missing_instance_does_not_mean_the_default_cl
     assert answers({"n1": (member(),)}, "shop", hosts_with_own_name=pinned) == {"n1/etcd": Belongs.UNKNOWN}
 
 
-@pytest.mark.parametrize("name", ["shop2", "shop1-old", "shop2.fleetrecover-r1"])
+@pytest.mark.parametrize("name", ["etcd", "etcd2", "etcd11"])
+def test_a_configured_name_does_not_match_other_digits(name):
+    assert answers({"n1": (member(name),)}, "etcd1") == {f"n1/{name}": Belongs.UNKNOWN}
+
+
+@pytest.mark.parametrize("name", ["shop1", "shop1-old", "shop1.fleetrecover-r1"])
 def test_a_variant_of_the_inventorys_name_is_the_member(name):
     assert answers({"n1": (shop(name), member())}, "shop1") == {f"n1/{name}": Belongs.YES, "n1/etcd": Belongs.NO}

@@ -142,3 +142,10 @@ def test_run_config_prints_an_etcd_with_another_name_only_if_it_is_the_member(in
     second = inspected("etcd", "/var/lib/etcd", url="https://10.0.0.2:2380")
     config = read_run_config(fleet, FakeTransport({"etcd1": host(1, instance), "etcd2": host(2, second)}), "etcd1")
     assert (config.like, "/var/lib/shop" in config.command) == (like, False)
+
+
+@pytest.mark.parametrize(("beside", "restarts_control_plane"), [((OWN, ROLLING), False), ((), True)])
+def test_a_numbered_etcd_is_the_control_planes_only_without_an_etcd_beside_it(beside, restarts_control_plane):
+    fleet = replace(FLEET, etcd=EtcdSettings(container="etcd1"))
+    [facts] = surveyed(inspected("etcd1", "/var/lib/shop", url="https://10.0.0.1:3380"), *beside, fleet=fleet).nodes
+    assert (facts.helpers, bool(dependent_names_of(fleet, facts))) == ((), restarts_control_plane)
