@@ -20,7 +20,7 @@ from fleetrecover.cluster.replica import EMPTY_REVISION, By, Comparison, Order, 
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move, is_reset_copy_installed
 from fleetrecover.cluster.runs import Run, list_runs, run_by_id
 from fleetrecover.etcd.log import Log, TermRun
-from fleetrecover.etcd.seed import MARGIN
+from fleetrecover.etcd.seed import CAMPAIGNS, MARGIN
 from fleetrecover.facts import RESET, KeptData, NodeFacts, Proof, Restored, RunDir, Survey
 from fleetrecover.language import _, format_text, ngettext
 from fleetrecover.util.timestamps import parse_iso_timestamp
@@ -78,6 +78,21 @@ def compare_backups_with_cluster(survey: Survey, run: str, *, originals_only: bo
     if any(manifest.unverified for manifest in run_by_id(survey, run).manifests) and list_run_backups(survey, run):
         unknown.append(_("run {run} recovered from a database that could not be verified", run=run))
     return replace(best, unknown=tuple(unknown), v2_hosts=tuple(dict.fromkeys(v2_hosts)))
+
+
+def has_cluster_lost_backed_up_data(survey: Survey, run: str) -> bool:
+    """Return whether an original backup is ahead of the serving cluster, and no recorded recovery or restore explains it."""
+    cluster = survey.healthy_statuses[0].cluster_id
+    was_restored = any(each.cluster == cluster for each in list_restore_records(survey))
+    for __, data in list_run_backups(survey, run):
+        if not is_original_data(data) or not _compare_backup_with_cluster(survey, run, data).is_ahead:
+            continue
+        forks = _list_fork_points_for_run(survey, run, data.cluster_id)
+        has_missed_recovery = any(fork._separates_backup_from_cluster(run, data) for fork in forks)
+        has_missed_restore = was_restored and data.cluster_id != cluster
+        if not has_missed_recovery and not has_missed_restore:
+            return True
+    return False
 
 
 def _is_unused_seed(survey: Survey, run: str, data: KeptData) -> bool:
@@ -342,7 +357,8 @@ class ForkPoint:
 
     The survivor's log ended in the term `ended`, at the index `last`. `index` is `last`, or in an older record of a reseed
     the end of the removals after it. `term` is the first one of the new log. `stands`: the reset was not undone. `began` is
-    in seconds since the epoch. `survivor` is a member id, and `bump` what the run added to the revision.
+    in seconds since the epoch. `survivor` is a member id, and `bump` what the run added to the revision. `seeded` is the
+    index at which the logs of a reseed ended when they were installed.
     """
 
     run: str
@@ -356,6 +372,7 @@ class ForkPoint:
     survivor: int = 0
     bump: int = 0
     last: int = field(default=0, kw_only=True)
+    seeded: int = field(default=0, kw_only=True)
 
     def _separates_backup_from_cluster(self, run: str, data: KeptData) -> bool:
         """Return whether this reset stands between the serving cluster and a backup that `run` made."""
@@ -368,7 +385,9 @@ class ForkPoint:
     def has_same_log_as(self, earlier: ForkPoint) -> bool:
         """Return whether this reset started from the same log as an earlier one, whose cluster never had a leader."""
         is_same_log = bool(self.last) and (self.ended, self.last) == (earlier.ended, earlier.last)
-        return self.stands and earlier.run < self.run and is_same_log
+        # A reseed that raises the revision pads the log with empty entries, in a term below the one that it starts in.
+        is_padded_log = bool(earlier.bump) and (self.ended, self.last) == (earlier.term - CAMPAIGNS, earlier.seeded)
+        return self.stands and earlier.run < self.run and (is_same_log or is_padded_log)
 
     def lacks_writes_of_term(self, term: int | None) -> bool:
         """Return whether a write in that term is missing from the reset, because it came after the survivor's last term."""
@@ -410,7 +429,9 @@ def list_fork_points(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ..
 
 def _fork_point_from_proof(run: str, proof: Proof, *, stands: bool, began: float | None) -> ForkPoint:
     where = (proof.revision, proof.last or proof.index, proof.ended, proof.term)
-    return ForkPoint(run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump, last=proof.last)
+    return ForkPoint(
+        run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump, last=proof.last, seeded=proof.index
+    )
 
 
 def _list_fork_points_for_run(survey: Survey, run: str, cluster: int | None) -> tuple[ForkPoint, ...]:

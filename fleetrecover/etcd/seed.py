@@ -42,6 +42,8 @@ from fleetrecover.language import _
 
 MARGIN = 1_000_000_000
 """The new term exceeds the highest term on any disk by this much. A log with such a term comes from a recovery."""
+CAMPAIGNS = 1_000_000
+"""More terms than a copy without quorum can use up in failed elections while it applies its log: five a second."""
 REMOVE_NODE = 1
 """raftpb.ConfChangeType: 0 adds a voter, 1 removes, 2 updates, 3 adds a learner."""
 

@@ -18,7 +18,7 @@ from fleetrecover.cluster.lineage import (
 from fleetrecover.cluster.runs import run_by_id
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import VoterChange
-from fleetrecover.etcd.seed import MARGIN
+from fleetrecover.etcd.seed import CAMPAIGNS, MARGIN
 from fleetrecover.facts import NodeFacts, RunDir, Survey
 from fleetrecover.util.timestamps import parse_iso_timestamp
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
@@ -283,3 +283,11 @@ def test_a_write_that_is_only_in_a_returned_members_wal_is_compared_by_its_index
     there = node(3, wal, db=database(15, applied=25))
     assert more(there, recorded) == lost
     assert did_reset_retain_all_writes(beside(there, recorded), there) is (lost is None)
+
+
+@pytest.mark.parametrize(("last", "run"), [(32, None), (33, FIRST_RUN)])
+def test_a_reseed_that_fell_back_on_its_own_padded_log_is_no_rebootstrap(last, run):
+    first = replace(FORK_PROOF, term=NEW_TERM + CAMPAIGNS, last=30, index=32, bump=1000)
+    second = replace(FORK_PROOF, revision=1020, term=2 * NEW_TERM, ended=NEW_TERM, last=last)
+    keeps = (finished_run_dir(FIRST_RUN, first), finished_run_dir(SECOND_RUN, second))
+    assert find_run_before_rebootstrap(survey(serving(3 * MARGIN, 1021), node(2, keeps=keeps))) == run

@@ -12,8 +12,10 @@ from fleetrecover.cluster.lineage import BackupLead, compare_backups_with_cluste
 from fleetrecover.cluster.run_data import is_reset_copy_installed, should_read_from_backup
 from fleetrecover.commands.probes import parse_run_manifest
 from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
+from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log, TermRun
 from fleetrecover.facts import KeptData, NodeFacts, RunDir
+from fleetrecover.planning.undo.safety import refuse_undoing_repair
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, SECOND_RUN, finished_run_dir
 from tests.fakes.logs import log
 from tests.fakes.surveys import members, node, status, survey
@@ -502,3 +504,11 @@ def test_a_repairs_manifest_keeps_the_proofs_of_the_recoveries_that_were_missed(
 def test_a_reset_of_an_earlier_release_cannot_vouch_for_writes_that_are_only_in_the_wal():
     found = repaired(finished_run_dir(FIRST_RUN, replace(RECORDED, last=0, term=0)))
     assert "may have missed a recovery" in found.unknown[0]
+
+
+def test_a_repair_may_be_undone_only_for_a_lead_that_no_recovery_explains():
+    repair = finished_run_dir(SECOND_RUN, None, kind="repair", kept=(data(revision=150, commit=250, written=250),))
+    nodes = (serves(), node(2, keeps=(repair,)))
+    refuse_undoing_repair(survey(*nodes), SECOND_RUN, "repair")
+    with pytest.raises(Refused, match="cannot undo a repair"):
+        refuse_undoing_repair(survey(*nodes, node(3, keeps=(finished_run_dir(FIRST_RUN),))), SECOND_RUN, "repair")

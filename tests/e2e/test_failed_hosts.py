@@ -146,7 +146,7 @@ def test_the_survivor_is_not_started_if_a_dead_host_has_come_back(fleet: Fleet) 
     assert tool.recover(lab.name, "--dead", "etcd3").document["missing"] == ["etcd3"]
 
 
-@pytest.mark.parametrize("kind", ["reset", "restore"])
+@pytest.mark.parametrize("kind", ["reseed", "reset", "restore"])
 def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet, kind: str) -> None:
     lab, tool = fleet(3, OLD)
     written = lab.client().fill("/before/", 20)
@@ -159,7 +159,7 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
         lab.shell("etcd1", "sleep 1; docker kill etcd")
         for host in ("etcd2", "etcd3"):
             lab.shell(host, "docker stop -t 1 etcd; rm -rf /var/lib/etcd/member")
-        words = ["recover", "--method", "reset"]
+        words = ["recover", "--method", kind]
     with etcd_exits(lab, "etcd2", "etcd3"):
         assert tool.run(*words, "--yes", lab.name).code == 10
     assert ROLLING not in stopped_containers(lab, "etcd1")
@@ -167,10 +167,20 @@ def test_one_undo_rolls_back_a_run_that_was_rebuilt_after_a_failure(fleet: Fleet
     assert later and first in tool.run("report", "--last", "--json").out
     undone = tool.run("undo", "--last" if kind == "restore" else first, "--yes", lab.name)
     assert undone.code == 0 and first in undone.out and undone.err.count("Downtime:") == 1, undone.err
-    assert ("will lose quorum" in " ".join(undone.err.split())) == (kind == "reset")
+    assert ("will lose quorum" in " ".join(undone.err.split())) == (kind != "restore")
     assert {each["outcome"] for each in tool.run("runs", "--json").document["runs"]} == {"undone"}
     assert tool.recover(lab.name).code == 0
     assert lab.client().verify(written, "etcd3").is_intact
+
+
+def test_clean_accepts_the_backups_of_a_reseed_that_fell_back(fleet: Fleet) -> None:
+    lab, tool = fleet(3, NEW)
+    with Witness(lab) as witness:
+        lose_disks(lab, witness, "etcd2", "etcd3")
+        with etcd_exits(lab, "etcd2", "etcd3"):
+            assert witness.run(tool, "recover", "--method", "reseed", "--yes", lab.name).code == 10
+        assert_all_come_back(lab, tool, witness)
+        assert witness.run(tool, "clean", "--finished", "--yes", lab.name).code == 0
 
 
 def test_a_voter_that_dies_while_the_next_member_is_added_is_named_and_left_out(fleet: Fleet) -> None:

@@ -8,6 +8,7 @@ from urllib.parse import urlsplit
 
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
 from fleetrecover.cluster.members import members_of_configuration, quorum, voting_members
+from fleetrecover.cluster.versions import data_version_of_node
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.log import Position
@@ -16,18 +17,25 @@ from fleetrecover.facts import NodeFacts, Survey
 
 HOST_NETWORKS = ("", "host")
 """Networks in which the host can see its etcd's connections."""
+_FEW_VOTERS = 3
+_COUNTS_VOTES_SINCE = (3, 5)
 
 
 def build_election_candidate(
-    survey: Survey, node: NodeFacts, term: int, hosts: Collection[str]
+    survey: Survey, node: NodeFacts, term: int, hosts: Collection[str], *, removed: Collection[int] = ()
 ) -> ElectionCandidate | None:
     """Return the node's member as a candidate that starts in `term` together with the other `hosts`.
 
     Return None if it has to wait for its own timeout: it has no peers, or its peer port or TLS files are not usable
-    from the host.
+    from the host, or its etcd may miscount the votes. `removed` are the ids of the members that a reseed removes.
     """
     itself, log = build_sole_voter_candidate(survey, node), node.log
     if itself is None or log is None:
+        return None
+    voters = set(log.configuration_at_end.voters) - set(removed)
+    # An older etcd campaigns while it still replays changes of membership, and then wins with two votes of five.
+    # test_no_election_is_triggered_among_more_than_three_voters_before_3_5
+    if len(voters) > _FEW_VOTERS and data_version_of_node(node) < _COUNTS_VOTES_SINCE:
         return None
     known = members_of_configuration(survey, log.configuration_at_end)
     started = {member.host: member for member in known if member.host in hosts}

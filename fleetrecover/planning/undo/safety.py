@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.interrupted import seeded_nodes
-from fleetrecover.cluster.lineage import UndoChange, compare_backups_with_cluster
+from fleetrecover.cluster.lineage import UndoChange, compare_backups_with_cluster, has_cluster_lost_backed_up_data
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.cluster.runs import find_open_run, run_by_id
@@ -148,8 +148,8 @@ def _joined_after_run(node: NodeFacts, run: str) -> bool:
 def refuse_undoing_repair(survey: Survey, run: str, kind: str) -> None:
     """Refuse to undo a repair: its backups belong to members that the running cluster has removed.
 
-    It is allowed if a backup is ahead of the cluster, which has then lost data; if the undo has already begun; and if
-    the run only renamed instances.
+    It is allowed if the cluster has lost data that a backup has, if the undo has already begun, and if the run only
+    renamed instances. Writes that a recovery went on without are no such loss: `undelete` brings those back.
     """
     if run_by_id(survey, run).only_restores_names:
         return
@@ -159,7 +159,7 @@ def refuse_undoing_repair(survey: Survey, run: str, kind: str) -> None:
         or any(run_dir.undoing for run_dir in run_dirs)
         or kind != Remedy.REPAIR
         or not survey.healthy_nodes
-        or compare_backups_with_cluster(survey, run, originals_only=True).count
+        or has_cluster_lost_backed_up_data(survey, run)
     ):
         return
     aside = [c for node in survey.nodes for c in node.containers if c.run == run and c.name_before_backup]

@@ -19,6 +19,7 @@ from fleetrecover.planning.recovery.election import (
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.steps import AwaitQuorum, StartOriginal
 from tests.fakes import logs
+from tests.fakes.surveys import database
 from tests.planning.builders import stopped_survey, with_node
 
 ALL = ("n1", "n2", "n3")
@@ -121,7 +122,7 @@ def test_a_reseed_with_dead_hosts_still_calls_an_election(dead: set[str], votes:
 
 @pytest.mark.parametrize(("started", "votes"), [(2, 1), (3, 2), (5, 2)])
 def test_a_candidate_waits_for_no_more_votes_than_it_needs_or_can_get(started: int, votes: int) -> None:
-    survey = secured(stopped_survey(5), "n1")
+    survey = with_node(secured(stopped_survey(5), "n1"), "n1", db=replace(database(10), cluster_version="3.5.0"))
     found = build_election_candidate(survey, survey.node("n1"), 77, [each.name for each in survey.nodes[:started]])
     assert found is not None and (found.votes, found.sender) == (votes, 2)
 
@@ -146,3 +147,20 @@ def test_a_member_that_advertises_plain_http_is_not_a_candidate_despite_tls_file
     plain = replace(own, config=replace(own.config, advertise_peer_urls=("http://10.0.0.1:2380",)))
     survey = with_node(survey, "n1", containers=(plain,))
     assert build_sole_voter_candidate(survey, survey.node("n1")) is None
+
+
+@pytest.mark.parametrize(
+    ("version", "voters", "removed", "is_triggered"),
+    [
+        ("3.4.0", 3, (), True),
+        ("3.4.0", 4, (), False),
+        ("", 5, (), False),
+        ("3.4.0", 5, (4, 5), True),
+        ("3.5.0", 5, (), True),
+    ],
+)
+def test_no_election_is_triggered_among_more_than_three_voters_before_3_5(version, voters, removed, is_triggered):
+    survey = secured(stopped_survey(voters), "n1")
+    survey = with_node(survey, "n1", db=replace(database(10), cluster_version=version))
+    candidate = build_election_candidate(survey, survey.node("n1"), 77, ALL, removed=removed)
+    assert (candidate is not None) is is_triggered

@@ -32,7 +32,7 @@ from fleetrecover.cluster.versions import etcd_version_of
 from fleetrecover.commands.bump import BUMPED
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Position
-from fleetrecover.etcd.seed import Seed
+from fleetrecover.etcd.seed import CAMPAIGNS, Seed
 from fleetrecover.facts import Definition, NodeFacts, Proof, Role
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
@@ -90,8 +90,6 @@ from fleetrecover.steps import (
 
 FIRST, REST, FOLLOW = "adopt-first", "adopt", "follow"
 """The stages that adopt new data: on the survivor, on the others, and on those that follow once a quorum is available."""
-CAMPAIGNS = 1_000_000
-"""More terms than a copy without quorum can use up in failed elections while it applies its log: five a second."""
 BUILTIN_NETWORKS = frozenset({"", "host", "none", "bridge", "default"})
 """Networks that exist on every host. A container on another network starts only while that network exists."""
 
@@ -160,7 +158,7 @@ def stages(ctx: PlanContext) -> tuple[list[Stage | None], list[str]]:
             [ctx.survivor_node.name],
         ),
         build_stage(REST, _("Install data on the other members"), rest, hosts),
-        *_start_members_stages(ctx, nodes, reseed.term, adopted=()),
+        *_start_members_stages(ctx, nodes, reseed.term, adopted=(), removed=reseed.removed),
         _reseed_remaining_stage(ctx, wait, reseed),
     ]
     return planned, later
@@ -452,7 +450,11 @@ def _install_staged_data_step(ctx: PlanContext, host: str, member: ClusterMember
 
 
 def _start_members_stages(
-    ctx: PlanContext, nodes: Sequence[NodeFacts], term: int, adopted: Sequence[str]
+    ctx: PlanContext,
+    nodes: Sequence[NodeFacts],
+    term: int,
+    adopted: Sequence[str],
+    removed: Sequence[ClusterMember] = (),
 ) -> list[Stage | None]:
     """Start every member and wait for a leader. Hosts in `adopted` may be running already."""
     hosts = [node.name for node in nodes]
@@ -461,7 +463,7 @@ def _start_members_stages(
         for node in nodes
     ]
     called = (
-        build_election_candidate(ctx.survey, ctx.survivor_node, term, hosts)
+        build_election_candidate(ctx.survey, ctx.survivor_node, term, hosts, removed={each.id for each in removed})
         if len(hosts) > 1
         else build_sole_voter_candidate(ctx.survey, ctx.survivor_node)
     )
