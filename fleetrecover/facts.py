@@ -833,6 +833,11 @@ class NodeFacts:
         return self.data is not None and self.data.has_member
 
     @property
+    def has_no_wal(self) -> bool:
+        """Whether the data directory was read, and has no WAL. An etcd that crashes at its start leaves only `member/`."""
+        return self.log_problem is not None and self.log_problem.kind == "missing"
+
+    @property
     def own_containers(self) -> tuple[Container, ...]:
         """The node's own containers and their twins, without those that an open run created."""
         return tuple(container for container in self.containers if container.role is None)

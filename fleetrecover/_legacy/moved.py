@@ -2129,6 +2129,7 @@ MOVED: dict[str, dict[str, str]] = {
             "unreadable_resources=find_unreadable_custom_resources volumes_to_retain"
         )
     },
+    "planning.undelete.lost_writes": {"_legacy.replicas": "has_served_since_recovery"},
     "planning.undo": {
         "planning.undo.planner": (
             "UndoPlan make_undo=make_undo_plan remains=describe_undo_leftovers silent_hosts=unresponsive_hosts "

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
-from fleetrecover.cluster.lineage import Position, compare_across_restores
+from collections.abc import Iterable
+
+from fleetrecover.cluster.lineage import ForkPoint, Position, compare_across_restores
 from fleetrecover.cluster.replica import By, Order, Replica, compare_replicas, have_diverged
 from fleetrecover.cluster.runs import run_by_id
 from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.requests import Request
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 
 
@@ -87,3 +90,15 @@ def beyond_served(survey: Survey, data: KeptData) -> Position | None:
 def only_names(survey: Survey, run: str) -> bool:
     """Return `Run.names_only`."""
     return run_by_id(survey, run).only_restores_names
+
+
+def has_served_since_recovery(node: NodeFacts, lost: Iterable[Request], fork: ForkPoint) -> bool:
+    """Return whether a member's log has grown since a recovery began, or that time is unknown.
+
+    Only a leader appends to a log. A member that is started again then logs a request, and Kubernetes renews its Leases.
+    """
+    if fork.began is None:
+        return True
+    began = fork.began + (node.clock_offset or 0.0)
+    renewed = node.log.renewed if node.log is not None else None
+    return (renewed or 0.0) > began or any(request.is_proposed_after(began) for request in lost)

@@ -14,7 +14,7 @@ from typing import TYPE_CHECKING, Any
 import typer
 
 from fleetrecover.cli.questions import ask_until_valid_answer, describe_wrong_cluster_name
-from fleetrecover.errors import Degraded, NotConfirmed, Refused, RemoteError, Undetermined
+from fleetrecover.errors import Degraded, FleetRecoverError, NotConfirmed, Refused, RemoteError, Undetermined
 from fleetrecover.language import _, pluralize
 from fleetrecover.report.events import LinedEvents, Lines
 from fleetrecover.report.waits import PatientTransport, Waits
@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from fleetrecover.apply.events import Events
+    from fleetrecover.cluster.data_loss import DataLoss
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
     from fleetrecover.flows.recovery.observe import RecoverEnvironment
@@ -75,6 +76,8 @@ class GlobalOptions:
     """What `open_fleet` has open. A command that is invoked meanwhile shares it, so that nobody logs in twice."""
     etcd_login: LoginTransport | None = field(default=None, kw_only=True)
     """The transport that takes etcd's password, as long as the command may ask for that and start over."""
+    goes_on_from: FleetRecoverError | None = field(default=None, kw_only=True)
+    """The refusal whose suggested command `recover` is running by itself, until that command has a plan."""
     _consoles: dict[bool, Any] = field(default_factory=dict)
 
     @cached_property
@@ -290,13 +293,30 @@ def register_plan_with_live_view(plan: Any) -> None:
     settings.waits.undoable = getattr(plan, "undoable", True)
 
 
+def refuse_going_on_to_loss(loss: DataLoss) -> None:
+    """Raise the refusal that `recover` has gone on from, if the plan that followed loses a write.
+
+    Only the operator may ask for such a plan. It has a survey of its own, which can show more than the refusal's did.
+    """
+    refusal, settings.goes_on_from = settings.goes_on_from, None
+    if refusal is None or loss.is_none:
+        return
+    problem = _("that plan would lose writes that are still on a disk")
+    if loss.hosts:
+        problem = _("that plan would lose writes that are still on {hosts}", hosts=", ".join(loss.hosts))
+    hint = _("only if you want to give them up, run `{command}`", command=refusal.next_command)
+    raise type(refusal).with_nothing_changed(problem, hint=hint)
+
+
 def build_plan_confirmer(fleet: Fleet, yes: str | None) -> Any:
     """Return the function that shows the plan and asks the operator to type the cluster's name."""
 
     def show_plan_and_confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+        from fleetrecover.planning.data_loss import assess_recovery_loss
         from fleetrecover.report.diagnosis import print_plan_for_confirmation
 
         print_plan_for_confirmation(settings.err, survey, diagnosis, plan, verbose=settings.verbose)
+        refuse_going_on_to_loss(assess_recovery_loss(survey, diagnosis, plan.lost_objects))
         register_plan_with_live_view(plan)
         require_confirmation(fleet.cluster, yes)
 

@@ -40,6 +40,8 @@ from fleetrecover.report.tables import print_wrapped
 
 def recover_interactively(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
     """Recover, and return the report to print. Raises typer.Exit if another command has printed the result."""
+    if settings.invoke is not None:
+        env = replace(env, confirm=partial(_confirm_with_undelete, env.confirm))
     report = _recover_or_run_suggestion(env, options)
     undeletes = [each for each in suggested_commands(report.next) if each.arguments[0] == "undelete"]
     if len(undeletes) == 1 and report.losses is not None and report.losses.backed_up and settings.invoke:
@@ -62,6 +64,8 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         if not _ask_whether_dead(env.fleet, refusal):
             raise refusal
         env = replace(env, confirm=partial(_confirm_without_repeat_warning, env.confirm))
+    if not only_declares_dead:
+        settings.goes_on_from = refusal
     try:
         if command.arguments[0] != "recover":
             raise typer.Exit(_run_suggested_command(command))
@@ -76,6 +80,8 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         if not (only_declares_dead and isinstance(refusal, Undetermined)):
             cancelled.code = refusal.code
         raise
+    finally:
+        settings.goes_on_from = None
 
 
 def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
@@ -126,6 +132,10 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
     )
     hosts = [fleet.host(name) for name in refusal.silent]
     return confirm_on_terminal(_("Type their names to declare them dead: "), partial(describe_wrong_host_list, hosts))
+
+
+def _confirm_with_undelete(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
+    confirm(survey, diagnosis, replace(plan, runs_undelete=True))
 
 
 def _confirm_without_repeat_warning(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.runs import ActiveRun
@@ -56,6 +57,7 @@ class Diagnosis:
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
     definition: Definition | None = field(default=None, kw_only=True)  # for the survivor, if no host has an instance
     can_undelete: bool = field(default=False, kw_only=True)  # the cause is lost writes that `undelete` brings back
+    lost_writes: DataLoss | None = field(default=None, kw_only=True)  # those of the returned members in the cause
 
     @property
     def members(self) -> tuple[ClusterMember, ...]:

@@ -129,7 +129,8 @@ def compute_survivor_choice_losses(
     chosen = survey.node(survivor)
     returned = [node.name for node in find_nodes_ahead_of_cluster(survey)] if chosen.is_healthy else []
     if (lost := read_lost_writes_on_hosts(survey, transport, returned)) is not None:
-        return replace(lost.summarize_losses(survivor), backed_up=tuple(returned) if lost.predates_recovery else ())
+        backed_up = () if lost.problem else tuple(returned)
+        return replace(lost.summarize_losses(survivor), backed_up=backed_up, lost_writes=lost.count_loss(returned))
     ahead = {*choice.beyond, *(choice.ranking if choice.loses else ())} if choice is not None else set()
 
     def is_given_up(node: NodeFacts) -> bool:

@@ -14,6 +14,7 @@ from typing import cast
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.lineage import ForkPoint, find_fork_that_lost_writes, list_fork_points, list_run_backups
+from fleetrecover.cluster.replica import have_diverged
 from fleetrecover.commands import probes
 from fleetrecover.commands.history import StoredKey, split_into_txn_batches
 from fleetrecover.commands.shell import quote
@@ -27,13 +28,14 @@ from fleetrecover.etcd.requests import Grants, Request, read_leases_and_permissi
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.flows.history import HistoryReader, OpenHistory, open_history_reader
 from fleetrecover.language import _, join_text
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Transport
 from fleetrecover.planning.undelete.lost_writes import (
     LostWrites,
     append_lost_keys,
     classify_lost_writes,
+    describe_writes_left_behind,
     find_last_shared_revision,
-    has_served_since_recovery,
     last_writes_after,
     read_newest_requests_after,
     undelete_from_backup_advice,
@@ -85,7 +87,16 @@ def read_lost_writes_on_hosts(survey: Survey, transport: Transport, hosts: Seque
     if not logs:
         return None
     furthest = max(logs, key=logs.__getitem__)
-    return _try_read_lost_writes(survey, transport, _Source(survey.node(furthest), forks[furthest]))
+    source = _Source(survey.node(furthest), forks[furthest])
+    lost = _try_read_lost_writes(survey, transport, source)
+    # The furthest log has the writes of the others only if they are of one history.
+    apart = [
+        name for name, fork in forks.items() if fork != source.fork or have_diverged(survey.node(name), source.node)
+    ]
+    if not apart:
+        return lost
+    doubt = _("The writes on {hosts} are of another history, and are not listed", hosts=", ".join(apart))
+    return replace(lost, doubts=(*lost.doubts, doubt), is_incomplete=True)
 
 
 def collect_lost_keys_for_diagnosis(survey: Survey, transport: Transport, diagnosis: Diagnosis) -> Diagnosis:
@@ -96,9 +107,15 @@ def collect_lost_keys_for_diagnosis(survey: Survey, transport: Transport, diagno
     lost = read_lost_writes_on_hosts(survey, transport, cause.sides[-1])
     if lost is None:
         return diagnosis
-    named = replace(cause, message=append_lost_keys(cause.message, lost))
+    loss = lost.count_loss(cause.sides[-1])
+    message = append_lost_keys(cause.message, lost)
+    if not loss.is_none:
+        message = join_paragraphs([_("{sentence}.", sentence=message), describe_writes_left_behind(loss)])
+    named = replace(cause, message=message)
     findings = tuple(named if each == cause else each for each in diagnosis.findings)
-    return replace(diagnosis, cause=named, why=named.message, findings=findings, can_undelete=lost.predates_recovery)
+    return replace(
+        diagnosis, cause=named, why=named.message, findings=findings, can_undelete=loss.is_none, lost_writes=loss
+    )
 
 
 def read_backups_for_undelete_advice(before: Survey, transport: Transport, run: str) -> list[str]:
@@ -206,7 +223,7 @@ def _read_history_and_lost_writes(reader: HistoryReader, source: _Source) -> tup
         end = _last_safely_replayable_index(history, grants, requests, wal.log.entries.last)
         replay_wal(history, wal, end, lambda __: None, version=parse_version_numbers(history.base.cluster_version, 2))
     revision = find_last_shared_revision(history, [each for each in requests if each.index <= end], source.fork)
-    writes = last_writes_after(history, revision)
+    writes = last_writes_after(history, revision, with_leased=True)
 
     def pair_with_live_keys() -> Iterator[tuple[KeyWrite, StoredKey | None]]:
         for batch in split_into_txn_batches((key, write.size) for key, write in writes.items()):
@@ -222,8 +239,7 @@ def _read_history_and_lost_writes(reader: HistoryReader, source: _Source) -> tup
         doubts.append(_("Its writes to v2 keys are not listed"))
     if wal.lossy or wal.last_record_torn:
         doubts.append(wal.doubt)
-    has_served = has_served_since_recovery(source.node, requests, source.fork)
-    lost = replace(source.empty_lost_writes, doubts=tuple(doubts), predates_recovery=not has_served)
+    lost = replace(source.empty_lost_writes, doubts=tuple(doubts), is_incomplete=bool(doubts))
     lost = classify_lost_writes(lost, history, revision, pair_with_live_keys())
     return history, _read_wal_and_drop_deleted_keys(reader, lost, shared) if lost.missing else lost
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from fleetrecover import bounds
+from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.language import _
 
 REGISTRY = "/registry/"
@@ -64,7 +65,8 @@ class Losses:
 
     `counts` covers all of them, `names` the first `bounds.LOSS_NAMES`. `heartbeats` counts those that were left out.
     `problem` says why the full loss is unknown, and `notes` why the list may be inexact. `backed_up` are the hosts
-    whose objects never were in the running cluster, and can come back from their backup with `undelete`.
+    whose objects never were in the running cluster, and can come back from their backup with `undelete`. `lost_writes`
+    counts what their clients did there.
     """
 
     source: str
@@ -75,6 +77,7 @@ class Losses:
     notes: tuple[str, ...] = ()
     problem: str = ""
     backed_up: tuple[str, ...] = field(default=(), kw_only=True)
+    lost_writes: DataLoss | None = field(default=None, kw_only=True)
 
 
 def classify_key(key: bytes, effect: Effect) -> tuple[ObjectGroup, str] | None:

@@ -65,7 +65,9 @@ def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan
 
 def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
     """Print the summary's lines on data loss and rollback."""
-    print_labelled(out, _("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects))
+    print_labelled(
+        out, _("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects, runs_undelete=plan.runs_undelete)
+    )
     print_labelled(out, _("Rollback"), [_describe_rollback(plan)])
 
 
@@ -75,7 +77,7 @@ def build_consequence_rows(
     """Return the labelled lines of the summary. Only the `verbose` one says what happens if a host fails."""
     shows_failure = verbose and _has_other_hosts(survey, plan)
     return [
-        (_("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects)),
+        (_("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects, runs_undelete=plan.runs_undelete)),
         *(
             (label, [text])
             for label, text in (*loss_rows_for_prompt(plan.lost_objects), *leased_key_warning_rows(plan.leased))

@@ -4,17 +4,20 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.histories import hosts_discarded_for_survivor
+from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.diagnosis.advice import is_content_chosen_by_operator
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import Survey
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.language import _, join_text, ngettext
+from fleetrecover.language import _, join_text, ngettext, pluralize
+from fleetrecover.planning.data_loss import assess_recovery_loss, find_outvoted_nodes
+from fleetrecover.planning.undelete.lost_writes import describe_writes_left_behind
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 from fleetrecover.survivor.loss import LossWindow, find_loss_window
+
+_CHOSEN = _("yes (you chose the survivor)")
 
 
 def is_rebuilt_from_survivor(diagnosis: Diagnosis) -> bool:
@@ -22,14 +25,29 @@ def is_rebuilt_from_survivor(diagnosis: Diagnosis) -> bool:
     return diagnosis.remedy is Remedy.RESET or any(finding.code == POSSIBLE_LOSS.code for finding in diagnosis.findings)
 
 
-def describe_data_loss(survey: Survey, diagnosis: Diagnosis, losses: Losses | None = None) -> list[str]:
-    """Return the result first, then one sentence for each fact behind it. `losses` are the plan's, if they were listed."""
+def describe_data_loss(
+    survey: Survey, diagnosis: Diagnosis, losses: Losses | None = None, *, runs_undelete: bool = False
+) -> list[str]:
+    """Return the result first, then one sentence for each fact behind it.
+
+    `losses` are the plan's, if they were listed. `runs_undelete`: the command goes on to the `undelete` for them.
+    """
+    loss = assess_recovery_loss(survey, diagnosis, losses)
+    if not loss.hosts:
+        return _describe_loss_of_remedy(survey, diagnosis, loss)
+    if loss.is_none:
+        return [_describe_returning_keys(loss, runs_undelete=runs_undelete)]
+    if losses is not None and losses.lost_writes == loss:
+        return [_CHOSEN, _("{sentence}.", sentence=describe_writes_left_behind(loss))]
+    has_serving_survivor = any(node.name not in loss.hosts for node in survey.healthy_nodes)
+    if diagnosis.choice is not None and is_rebuilt_from_survivor(diagnosis) and not has_serving_survivor:
+        return _describe_loss_of_remedy(survey, diagnosis, loss)  # missing disks may add to the loss
+    return [_CHOSEN, *_describe_discarded_content(survey, diagnosis, loss.hosts)]
+
+
+def _describe_loss_of_remedy(survey: Survey, diagnosis: Diagnosis, loss: DataLoss) -> list[str]:
+    """Say what the choice of the survivor, a missing disk or a member with other content may cost."""
     choice = diagnosis.choice
-    replaced = _find_discarded_nodes(survey, diagnosis)
-    if replaced and losses is not None and all(node.name in losses.backed_up for node in replaced):
-        return [_("none. The data of {hosts} is backed up first.", hosts=", ".join(node.name for node in replaced))]
-    if replaced:
-        return [_("yes (you chose the survivor)"), *_describe_discarded_content(survey, diagnosis, replaced)]
     rests = choice is not None and is_rebuilt_from_survivor(diagnosis)
     window = find_loss_window(choice if rests else None, survey, diagnosis.members)
     possible = _("possible (best available, not proven complete)")
@@ -37,17 +55,17 @@ def describe_data_loss(survey: Survey, diagnosis: Diagnosis, losses: Losses | No
         outliers = _describe_diverged_members(survey)
         if window is not None:
             return [possible, window.text, *outliers]
-        if outliers:
+        if not loss.is_none:
             return [_("possible (the members' contents differ)"), *outliers]
         return _describe_loss_on_start(survey, diagnosis) if diagnosis.remedy is Remedy.START else [_("none")]
     if window is None:
-        return [_("none (provably complete, {condition})", condition=CONDITION)]
+        return [_("none (provably complete, {condition})", condition=CONDITION) if loss.is_none else _CHOSEN]
     chosen = (
         [_("--survivor {survivor} loses data: {loss}.", survivor=choice.survivor, loss=choice.loses)]
         if choice.loses
         else []
     )
-    result = _("yes (you chose the survivor)") if chosen else possible
+    result = _CHOSEN if chosen or loss.hosts else possible
     outdated = [_("This data is outdated: {removal}.", removal=choice.outdated)] if choice.outdated else []
     return [
         result,
@@ -67,28 +85,23 @@ def _describe_loss_on_start(survey: Survey, diagnosis: Diagnosis) -> list[str]:
     return lines
 
 
-def _find_discarded_nodes(survey: Survey, diagnosis: Diagnosis) -> list[NodeFacts]:
-    """Return the nodes with data that `--survivor` gives up for that of a serving cluster."""
-    if survey.content_hashes or is_content_chosen_by_operator(survey):
-        return [node for node in survey.healthy_nodes if node.damage]
-    kept = [node.name for node in survey.healthy_nodes if node.name not in diagnosis.given_up]
-    if not kept or diagnosis.remedy not in (Remedy.REPAIR, Remedy.RESET):
-        return []
-    hosts = {*diagnosis.given_up, *hosts_discarded_for_survivor(survey, kept[0])}
-    return [node for node in survey.nodes if node.name in hosts and Replica.from_node(node).has_revisions]
+def _describe_returning_keys(loss: DataLoss, *, runs_undelete: bool) -> str:
+    hosts = ", ".join(loss.hosts)
+    if loss.returning and not runs_undelete:
+        keys = pluralize(loss.returning, "key")
+        return _("{keys}, until you run `undelete`. The data of {hosts} is backed up first.", keys=keys, hosts=hosts)
+    return _("none. The data of {hosts} is backed up first.", hosts=hosts)
 
 
 def _describe_diverged_members(survey: Survey) -> list[str]:
     """Describe each member that is replaced for differing from a quorum, unless it has the same keys and values."""
     compared = survey.hashes.keys if survey.hashes is not None else {}
     lines = []
-    for node in survey.healthy_nodes:
-        if not node.damage or not survey.same_content:
-            continue
+    for node in find_outvoted_nodes(survey):
         keys = compared.get(node.name)
         if keys is None:
             lines.append(_("The keys of {node} were not compared.", node=node.name))
-        elif keys.differing:
+        else:
             lines.append(
                 ngettext(
                     "{count:,} key differs on {node}, and is not newer there.",
@@ -102,11 +115,11 @@ def _describe_diverged_members(survey: Survey) -> list[str]:
     return [*lines, _("Any deletion or update that only a replaced member applied is lost.")] if lines else []
 
 
-def _describe_discarded_content(survey: Survey, diagnosis: Diagnosis, replaced: Sequence[NodeFacts]) -> list[str]:
-    names = [node.name for node in replaced]
+def _describe_discarded_content(survey: Survey, diagnosis: Diagnosis, names: Sequence[str]) -> list[str]:
     lines = [_("Content that is only on {nodes} is discarded.", nodes=", ".join(names))]
-    highest = max(Replica.from_node(node).revision or 0 for node in replaced)
-    kept = max(node.status.revision for node in survey.healthy_nodes if node.status and node.name not in names)
+    highest = max(Replica.from_node(survey.node(name)).revision or 0 for name in names)
+    served = [node.status.revision for node in survey.healthy_nodes if node.status and node.name not in names]
+    kept = max(served, default=highest)
     if kept < highest and diagnosis.remedy is not Remedy.RESET:
         lines.append(
             _(

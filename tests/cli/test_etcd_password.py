@@ -6,6 +6,7 @@ import pytest
 
 import fleetrecover.flows.recovery.observe
 import fleetrecover.flows.undelete.flow
+from fleetrecover.cli.context import require_confirmation
 from fleetrecover.errors import Refused
 from fleetrecover.model import Command
 from tests.cli.builders import CONFIRM, LOGIN, flat, type_on_terminal
@@ -84,3 +85,20 @@ def test_any_command_that_is_refused_after_a_denial_starts_over_as_root(error, a
         hosts={"n1": {"read": failed(1, error)}},
     )
     assert (done.code, done.asked, "refused as root" in flat(done)) == (20, asked, bool(asked))
+
+
+def test_a_command_that_was_confirmed_does_not_start_over(tmp_path):
+    def undelete(env, _options):
+        require_confirmation("fake", None)
+        env.transport.batch(env.fleet.hosts[0], [Command("read", "etcdctl get health")])
+        raise Refused("denied")
+
+    done = type_on_terminal(
+        Situation(serving().survey()),
+        "undelete --namespace shop",
+        {PASSWORD: "s3cret-word\n", CONFIRM: "fake\n"},
+        tmp_path,
+        patches=[(fleetrecover.flows.undelete.flow, "undelete_keys", undelete)],
+        hosts={"n1": {"read": failed(1, DENIAL)}},
+    )
+    assert (done.code, done.asked) == (20, (CONFIRM,))

@@ -1,18 +1,26 @@
 """On a terminal, `recover` goes on to the one command that it would print, if that overwrites no client's write."""
 
+from contextlib import nullcontext
 from dataclasses import replace
+from itertools import chain, repeat
+from types import SimpleNamespace
 
 import pytest
+import typer
 
 import fleetrecover.cli.next_command
 import fleetrecover.flows.losses
 import fleetrecover.flows.lost_writes
+import fleetrecover.flows.restore.observe
+import fleetrecover.flows.session
 import fleetrecover.flows.undelete.flow
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.errors import Refused
+from fleetrecover.errors import Refused, StoppedPartWay
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import Problem
+from fleetrecover.facts import AbsentDisk, Problem
+from fleetrecover.flows.recovery import observe
 from fleetrecover.language.message import join_paragraphs
+from fleetrecover.planning.recovery.agreement import require_side_still_empty
 from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.planning.undelete.planner import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
@@ -28,7 +36,7 @@ from tests.terminal import commands_in
 
 NIGHTLY = SnapshotCopy("n1", "/s/nightly", "nightly", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=77)
 SNAPSHOTS = Catalogue((SnapshotRow((NIGHTLY,), newest=True),), None)
-LOST = LostWrites(FIRST_RUN, "n3", missing=(b"/orders/1", b"/orders/2"), changed=(b"/config/limit",))
+LOST = LostWrites(FIRST_RUN, "n3", missing=(b"/orders/1", b"/orders/2"))
 UNDELETE = "fleetrecover undelete --from n3:/k/original"
 
 
@@ -73,7 +81,7 @@ def listing(lost_writes):
     return [(module, "read_lost_writes_on_hosts", lambda *_: lost_writes) for module in modules]
 
 
-RETURNED = listing(replace(LOST, predates_recovery=True))
+RETURNED = listing(LOST)
 STATES = {
     "snapshot": (only_a_snapshot, (), 20, "fleetrecover snapshot restore nightly", "Snapshot: nightly from n1"),
     "silent": (one_silent, (), 10, "fleetrecover recover --dead n3", "Left out: n3: declared dead"),
@@ -158,19 +166,106 @@ def test_the_other_side_is_not_kept_against_the_operators_choice(tmp_path):
     assert (done.code, done.asked) == (12, ())
 
 
-@pytest.mark.parametrize("lost_writes", [LOST, LostWrites(FIRST_RUN, "n3", problem="it is too large")])
-def test_a_returned_member_that_has_served_since_or_cannot_be_read_is_refused(lost_writes, tmp_path):
-    done = type_on_terminal(returned(), "recover", {}, tmp_path, patches=listing(lost_writes))
+@pytest.mark.parametrize(
+    ("more", "cost"),
+    [
+        ({"changed": (b"/a",)}, "the change of 1 key"),
+        ({"deleted": (b"/a", b"/b")}, "the deletion of 2 keys"),
+        ({"gone": (b"/a",), "changed_and_gone": (b"/a",)}, "the change of 1 key"),
+        ({"leased": (b"/a",)}, "1 key with a lease"),
+        ({"is_incomplete": True}, "any write that could not be listed"),
+        ({"problem": "it is too large"}, "any write that could not be listed"),
+    ],
+)
+def test_returned_writes_that_undelete_does_not_bring_back_are_refused_with_their_cost(more, cost, tmp_path):
+    patches = listing(replace(LOST, **more))
+    done = type_on_terminal(returned(), "recover", {}, tmp_path, patches=patches)
+    assert (done.code, done.asked, cost in flat(done), "Continuing" in done.text) == (12, (), True, False)
+    chosen = type_on_terminal(returned(), commands_in(done.text)[-1][13:], {}, tmp_path, patches=patches)
+    assert "Data loss: yes" in flat(chosen) and cost in flat(chosen)
+
+
+def test_a_command_that_runs_no_undelete_does_not_promise_the_keys(tmp_path):
+    done = type_on_terminal(returned(), "recover --survivor n1", {}, tmp_path, patches=RETURNED, has_terminal=False)
+    assert "Data loss: 2 keys, until you run `undelete`" in flat(done)
+
+
+def in_turn(module, name, *values):
+    """Return the patch for a function that gives these values in turn, and then the last one."""
+    results = chain(values, repeat(values[-1]))
+    return module, name, lambda *_, **__: next(results)
+
+
+def confirm_and_see_whether_it_runs(situation, line, directory, *patches):
+    def apply(*_):
+        raise typer.Exit(0)
+
+    session = fleetrecover.flows.session
+    stubs = [(session, "lock_nodes", lambda *_: nullcontext(SimpleNamespace(token="")))]
+    stubs.append((session, "_apply_and_record", apply))
+    return type_on_terminal(situation, line, {CONFIRM: "fake\n"}, directory, patches=[*stubs, *patches])
+
+
+@pytest.mark.parametrize(
+    ("line", "writes", "code", "asked"),
+    [
+        ("recover", (0, 0, 0), 0, (CONFIRM,)),
+        ("recover", (0, 1), 12, ()),
+        ("recover", (0, 0, 1), 20, (CONFIRM,)),
+        ("recover --survivor n1", (0, 1), 20, (CONFIRM,)),
+        ("recover --survivor n1", (1, 2), 0, (CONFIRM,)),
+    ],
+)
+def test_a_side_may_take_writes_meanwhile_only_if_it_was_shown_with_writes(line, writes, code, asked, tmp_path):
+    surveys = in_turn(observe, "survey_until_settled", *(two_sides(each).survey for each in writes))
+    done = confirm_and_see_whether_it_runs(two_sides(0), line, tmp_path, surveys)
+    assert (done.code, done.asked) == (code, asked)
+
+
+@pytest.mark.parametrize(("before", "now", "code"), [(0, 0, 0), (0, 1, 20), (1, 2, 0)])
+def test_a_saved_plan_for_an_empty_side_does_not_cover_its_first_write(before, now, code, tmp_path):
+    assert type_on_terminal(two_sides(before), "--json plan --survivor n1 -o plan.json", {}, tmp_path).code == 0
+    done = confirm_and_see_whether_it_runs(two_sides(now), "recover --survivor n1 --plan plan.json", tmp_path)
+    assert done.code == code
+
+
+def test_a_write_between_the_last_survey_and_the_fence_stops_the_run():
+    empty, written, grown = (two_sides(writes).survey for writes in range(3))
+    require_side_still_empty(empty, empty, ("n2", "n3"))
+    require_side_still_empty(written, grown, ("n2", "n3"))
+    with pytest.raises(StoppedPartWay, match="a client wrote to n2, n3"):
+        require_side_still_empty(empty, written, ("n2", "n3"))
+
+
+@pytest.mark.parametrize(("changed", "code"), [((), 0), ((b"/orders/1",), 20)])
+def test_returned_keys_are_compared_again_after_the_prompt(changed, code, tmp_path):
+    lists = in_turn(fleetrecover.flows.losses, "read_lost_writes_on_hosts", LOST, replace(LOST, changed=changed))
+    done = confirm_and_see_whether_it_runs(returned(), "recover", tmp_path, *RETURNED, lists)
+    assert (done.code, done.asked) == (code, (CONFIRM,))
+
+
+@pytest.mark.parametrize(("empty_surveys", "code", "asked"), [(0, 20, ()), (1, 20, (CONFIRM,)), (2, 0, (CONFIRM,))])
+def test_a_restore_that_finds_data_is_not_gone_on_with(empty_surveys, code, asked, tmp_path):
+    empty = only_a_snapshot().survey
+    with_data = with_node_facts(empty, "n1", db=database(500))
+    surveys = in_turn(fleetrecover.flows.restore.observe, "take_survey", *[empty] * empty_surveys, with_data)
+    done = confirm_and_see_whether_it_runs(only_a_snapshot(), "recover", tmp_path, surveys)
+    assert (done.code, done.asked) == (code, asked)
+
+
+def test_an_empty_side_is_not_given_up_while_a_disk_is_absent(tmp_path):
+    survey = two_sides(0).survey
+    data = replace(survey.node("n2").data, absent=AbsentDisk("/var/lib/etcd", "/etc/fstab", written=60, bypassed=True))
+    done = type_on_terminal(Situation(with_node_facts(survey, "n2", data=data)), "recover", {}, tmp_path)
     assert (done.code, done.asked) == (12, ())
-    chosen = type_on_terminal(returned(), commands_in(done.text)[-1][13:], {}, tmp_path, patches=listing(lost_writes))
-    assert "Data loss: yes" in flat(chosen)
+    assert "fleetrecover recover --survivor n1" in commands_in(done.text)
 
 
 @pytest.mark.parametrize("options", ["", "-v"])
 def test_the_plan_for_returned_writes_says_that_they_come_back(options, tmp_path):
     plan = flat(type_on_terminal(returned(), f"recover {options}", {}, tmp_path, patches=RETURNED))
     assert "Data loss: none. The data of n3 is backed up first." in plan
-    assert "Comes back: 2 keys under /orders/, with `undelete`" in plan and "version of 1 key under /config/" in plan
+    assert "Comes back: 2 keys under /orders/, with `undelete`" in plan
     assert [word for word in ("Removed:", "removed keys", "Reverted:", "is discarded") if word in plan] == []
 
 

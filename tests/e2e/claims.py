@@ -18,13 +18,17 @@ _HOSTS = r"etcd\d(?:, etcd\d)*"
 
 @dataclass(frozen=True)
 class Write:
-    """An acknowledged write. `fell`: a client had seen its revision before it was sent."""
+    """An acknowledged write. `fell`: a client had seen its revision before it was sent.
+
+    `edits` is the earlier write of whose keys it has changed one and deleted another.
+    """
 
     key: str
     host: str
     revision: int
     at: float
     fell: bool = False
+    edits: str = ""
 
 
 @dataclass(frozen=True)
@@ -34,6 +38,7 @@ class Members:
     keys: Mapping[str, set[str]]
     settled: set[str]
     inconsistent: Sequence[str] = ()  # their updated and deleted keys do not follow from their writes
+    unedited: frozenset[str] = frozenset()  # the writes with a key that is still unchanged, or not deleted, on a member
 
     @property
     def differ(self) -> bool:
@@ -76,6 +81,7 @@ class After:
     members: Mapping[str, set[str]]  # those that commit a write, with their keys
     settled: set[str]  # as in `Members`
     inconsistent: Sequence[str] = ()
+    unedited: frozenset[str] = frozenset()
     nowhere: set[str]  # the keys that neither the cluster nor a disk has
     leaks: Sequence[str]
     bystander: OtherCluster | None = None
@@ -91,7 +97,7 @@ class After:
 def broken(before: Before, after: After) -> list[str]:
     """Return a line for each rule that a command has broken."""
     rules = (
-        *(_no_loss, _survivor_is_kept, _one_cluster, _no_silent_fall, _every_key_is_kept),
+        *(_no_loss, _no_returned_write_lost, _survivor_is_kept, _one_cluster, _no_silent_fall, _every_key_is_kept),
         *(_no_downtime, _was_down, _members_counted, _done_as_confirmed, _bystander_is_left_alone),
     )
     found = [line for rule in rules for line in rule(before, after)]
@@ -104,6 +110,20 @@ def _no_loss(before: Before, after: After) -> Iterator[str]:
         for host, keys in after.members.items():
             if lost := owed - keys:
                 yield f'"{claim[0]}", but {host} lacks {_some(lost)}'
+
+
+def _no_returned_write_lost(before: Before, after: After) -> Iterator[str]:
+    """The cluster lacked such a write before the command. It is the command that replaces the disk which had it."""
+    serving = before.members.keys.keys()
+    if not serving or not after.says("Data loss: none"):
+        return
+    returned = {key for host in after.members.keys() - serving for key in before.stored.get(host, ())}
+    returned -= {key for host in serving for key in before.stored.get(host, ())} | before.keys
+    writes = [write for write in after.writes if write.key in returned]
+    if missing := {write.key for write in writes if any(write.key not in keys for keys in after.members.values())}:
+        yield f'"Data loss: none", but a replaced disk had {_some(missing)}'
+    if undone := {write.key for write in writes if write.edits in after.unedited}:
+        yield f'"Data loss: none", but an update or a deletion is lost that was made with {_some(undone)}'
 
 
 def _survivor_is_kept(before: Before, after: After) -> Iterator[str]:

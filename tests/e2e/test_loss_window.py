@@ -49,6 +49,7 @@ class LikeMacOS(Tool):
 def lose_writes(lab: Lab) -> tuple[float, float]:
     """Lose writes that etcd1 never got, then restart its etcd. Return when the first began and the last was acknowledged."""
     client = lab.client()
+    changed, deleted = client.fill("/kept/", 2, host="etcd1")
     for __ in range(6):
         pair = {"key": b"/registry/leases/kube-system/kube-scheduler", "value": lease(int(time.time()))}
         body = {name: b64encode(value).decode() for name, value in pair.items()}
@@ -57,6 +58,8 @@ def lose_writes(lab: Lab) -> tuple[float, float]:
     wait_until(lambda: client.healthy("etcd2") and client.healthy("etcd3"), "a leader without etcd1")
     first = time.time()
     client.fill("/lost/", 10, host="etcd2")
+    client.put(changed, "lost", "etcd2")
+    client.delete(deleted, "etcd2")
     last = time.time()
     for name in ("etcd2", "etcd3"):
         lab.shell(name, "docker stop etcd")

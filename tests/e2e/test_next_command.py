@@ -1,10 +1,16 @@
 """On a terminal and on real hosts, one `recover` goes on to the command that it would have printed."""
 
+from contextlib import ExitStack
+from unittest import mock
+
 import pytest
 
+from fleetrecover.cli.root import run_command_line
+from fleetrecover.flows.recovery.run import RecoveryRun
 from tests.e2e.outages import assert_whole
 from tests.e2e.snapshots import destroy, saved
 from tests.e2e.tool import ROOT, query_leader, tree_hash
+from tests.e2e.witness import Witness
 from tests.terminal import commands_in, on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -38,27 +44,61 @@ def test_a_silent_member_of_an_available_cluster_is_removed_once_it_is_named(fle
     assert recover(lab, tool).asked == ()
 
 
+def bootstrap_empty_side(lab, written):
+    """etcd1 is stopped with these keys. The others are wiped, and serve as an empty cluster."""
+    assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
+    for host in lab.hosts:
+        lab.shell(host.name, "docker stop -t 3 etcd")
+    for name in OTHERS:
+        lab.shell(name, "rm -r /var/lib/etcd/member; docker start etcd")
+    lab.wait_healthy(OTHERS)
+
+
 def test_a_side_is_given_up_only_while_it_has_no_write(fleet):
     lab, tool = fleet(3)
     written = lab.client().fill("/before/", 50)
-
-    def begin_anew():
-        assert all(lab.client().verify(written, host.name).is_intact for host in lab.hosts)
-        for host in lab.hosts:
-            lab.shell(host.name, "docker stop -t 3 etcd")
-        for name in OTHERS:
-            lab.shell(name, "rm -r /var/lib/etcd/member; docker start etcd")
-        lab.wait_healthy(OTHERS)
-
-    begin_anew()
+    bootstrap_empty_side(lab, written)
     done = recover(lab, tool)
     assert (done.code, done.asked) == (0, (CONFIRM,))
     assert_whole(lab, tool, written)
 
-    begin_anew()
-    lab.client().put("/new", "write", "etcd2")
-    refused = recover(lab, tool)
-    assert (refused.code, refused.asked) == (12, ())
+    bootstrap_empty_side(lab, written)
+    witness = Witness(lab)
+    with ExitStack() as clients:
+
+        def write_and_confirm():
+            clients.enter_context(witness)
+            return f"{lab.name}\n"
+
+        late = on_terminal(tool.argv("recover"), {CONFIRM: write_and_confirm}, env=tool.environment, cwd=ROOT)
+        assert (late.code, "changed while you reviewed" in late.text) == (20, True)
+        assert witness.acknowledged <= witness.members()["etcd2"]
+        refused = witness.attend(tool, "recover")
+        assert (refused.code, refused.asked) == (12, ())
+        assert witness.attend(tool, "recover", "--survivor", "etcd1").code == 0
+    assert_whole(lab, tool, written)
+
+
+def test_a_write_just_before_the_fence_of_an_empty_side_stops_the_run(fleet):
+    lab, tool = fleet(3)
+    bootstrap_empty_side(lab, lab.client().fill("/before/", 50))
+    fence = RecoveryRun.fence_all_members
+
+    def write_and_fence(*arguments):
+        lab.client().put("/last", "moment", "etcd2")
+        fence(*arguments)
+
+    def command():
+        with mock.patch.object(RecoveryRun, "fence_all_members", write_and_fence):
+            return run_command_line(["recover"])
+
+    stopped = on_terminal(command, {CONFIRM: f"{lab.name}\n"}, env=tool.environment, cwd=ROOT)
+    assert (stopped.code, "a client wrote to" in stopped.text) == (21, True)
+    again = recover(lab, tool)
+    assert (again.code, again.asked) == (12, ())
+    assert tool.run("undo", "--last", "--yes", lab.name).code == 0
+    lab.wait_healthy(OTHERS)
+    assert lab.client().get("/last", "etcd2") == "moment"
 
 
 def lose_writes(lab, tool):
@@ -88,22 +128,33 @@ def test_returned_writes_are_backed_up_and_the_counted_keys_come_back(fleet):
     assert lab.client().read("/orders/") == {"/orders/1": "lost", "/orders/2": "lost"}
 
 
-def test_returned_members_that_have_served_since_are_refused(fleet):
+def partition(lab, verb):
+    """With -I, etcd2 and etcd3 are cut off from etcd1 and from SSH, and their clients still reach them. -D ends that."""
+    for name in OTHERS:
+        lab.shell(name, f"iptables {verb} INPUT -s {lab.host('etcd1').address} -j DROP")
+        lab.shell(name, f"iptables {verb} INPUT -p tcp --dport 22 -j DROP")
+        lab.shell("etcd1", f"iptables {verb} INPUT -s {lab.host(name).address} -j DROP")
+
+
+def test_returned_updates_and_deletions_are_given_up_only_by_the_operator(fleet):
     lab, tool = fleet(3)
-    lab.client().fill("/before/", 10)
-    lose_writes(lab, tool)
-    for chain in ("INPUT", "OUTPUT"):
-        lab.shell("etcd1", f"iptables -I {chain} -p tcp -m multiport --ports 2380 -j DROP")
-    for name in OTHERS:
-        lab.reconnect(name)
-        lab.shell(name, "docker start etcd")
-    lab.wait_healthy(OTHERS)
-    lab.client().put("/orders/later", "served", "etcd2")
-    for name in OTHERS:
-        lab.shell(name, "docker stop -t 3 etcd")
-    lab.shell("etcd1", "iptables -D INPUT 1; iptables -D OUTPUT 1")
-    before = tree_hash(lab, "etcd2", "/var/lib/etcd")
-    refused = recover(lab, tool)
-    assert (refused.code, refused.asked) == (12, ())
-    assert "/orders/later" in refused.text and "fleetrecover recover --survivor etcd1" in commands_in(refused.text)
-    assert tree_hash(lab, "etcd2", "/var/lib/etcd") == before
+    with Witness(lab) as witness:
+        witness.wait_for_members("etcd1")
+        partition(lab, "-I")
+        try:
+            witness.wait_for_members(*OTHERS)
+            tool.recover(lab.name, "--dead", ",".join(OTHERS))
+            witness.wait_for_members("etcd1", *OTHERS)
+            for name in OTHERS:
+                lab.shell(name, "docker stop -t 3 etcd")
+        finally:
+            partition(lab, "-D")
+        before = tree_hash(lab, "etcd2", "/var/lib/etcd")
+        refused = witness.attend(tool, "recover")
+        assert (refused.code, refused.asked, tree_hash(lab, "etcd2", "/var/lib/etcd")) == (12, (), before)
+
+        chosen = witness.attend(tool, *commands_in(refused.text)[-1].split()[1:])
+        assert (chosen.code, "Data loss:  yes" in chosen.text) == (0, True)
+        # The cluster served before that run, and the old members' data would stop it.
+        assert witness.attend(tool, "undo", "--last").code == 20
+        witness.wait_for_members("etcd1", *OTHERS)

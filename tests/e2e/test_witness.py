@@ -105,6 +105,23 @@ def test_only_a_refusal_may_leave_the_two_clusters_that_it_found(code, objects):
     assert bool(claims.broken(replace(BEFORE, members=split), after)) is objects
 
 
+@pytest.mark.parametrize(
+    ("label", "keys", "unedited", "objection"),
+    [
+        ("none", "abc", "", None),
+        ("none", "ac", "", "a replaced disk had"),
+        ("none", "abc", "a", "an update or a deletion is lost"),
+        ("yes", "ac", "a", None),
+    ],
+)
+def test_no_loss_covers_each_write_of_a_returned_disk(label, keys, unedited, objection):
+    serving = claims.Members({"etcd1": {"a"}}, set())
+    before = replace(BEFORE, keys={"a"}, members=serving, stored={"etcd1": {"a"}, "etcd2": {"a", "b"}})
+    after = replace(AFTER, screen=f"Data loss: {label}", writes=[A, replace(B, edits="a"), C])
+    after = replace(after, members={host: set(keys) for host in AFTER.members}, unedited=frozenset(unedited))
+    assert [objection in line for line in claims.broken(before, after)] == ([True] if objection else [])
+
+
 NOT_CHOSEN = "left out another etcd on this host: container ledger (running), with its data in /var/lib/ledger"
 
 

@@ -5,6 +5,7 @@
         ran = witness.run(tool, "recover", "--yes", lab.name)
 
 Each write is a transaction that creates a key, updates another and deletes older ones, and the history is compacted meanwhile.
+One of its updates and one of its deletions is never repeated, so their loss still shows after later writes.
 It uses none of the code that decides. It speaks to etcd's HTTP gateway, and searches the hosts' files for its keys as bytes.
 `tests/e2e/claims.py` has the rules.
 """
@@ -29,11 +30,14 @@ from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
 from tests.e2e import claims
 from tests.e2e.bystander import Bystander
-from tests.e2e.tool import Ran, Tool
+from tests.e2e.tool import ROOT, Ran, Tool
+from tests.terminal import Session, on_terminal
 
 PREFIX = "/witness/"
 _KEY = re.compile(rb"/witness/\d{8}")
 _LATEST, _SCRATCH = "/churn/latest", "/churn/scratch/"
+_TO_CHANGE, _TO_DELETE = "/edit/change/", "/edit/delete/"
+CONFIRM = "to continue: "
 _WRITES_A_COMPACTION = 50
 _KEPT_WRITES = 300
 """A compaction keeps the history of the last minute. An API server keeps that of five."""
@@ -74,12 +78,18 @@ class Gateway:
         self._stream = self._http.getresponse()
         assert self._stream.status == 200
 
-    def write(self, key: str, value: str) -> int:
+    def write(self, key: str, value: str, edits: str = "") -> int:
         """Create a key, and update and delete the others that go with it. Return the acknowledged revision."""
         number = key.removeprefix(PREFIX)
         puts = {key: value, _LATEST: number, _SCRATCH + number: value}
+        puts |= {_TO_CHANGE + number: "new", _TO_DELETE + number: "new"}
+        earlier = edits.removeprefix(PREFIX)
+        if earlier:
+            puts[_TO_CHANGE + earlier] = "changed"
         requests = [{"request_put": {"key": _encoded(name), "value": _encoded(text)}} for name, text in puts.items()]
         requests.append({"request_delete_range": {"key": _encoded(_SCRATCH), "range_end": _encoded(_SCRATCH + number)}})
+        if earlier:
+            requests.append({"request_delete_range": {"key": _encoded(_TO_DELETE + earlier)}})
         return int(self.ask("kv/txn", success=requests)["header"]["revision"])
 
     def contents(self) -> tuple[set[str], bool]:
@@ -90,6 +100,10 @@ class Gateway:
         keys = [_decoded(each["key"]) for each in sorted(created, key=lambda each: int(each["mod_revision"]))]
         found = {_decoded(each["key"]): _decoded(each["value"]) for each in churned}
         return set(keys), (found.pop(_LATEST, ""), set(found)) == _churn_after(keys)
+
+    def unedited(self) -> set[str]:
+        """Return the writes whose key to change, or whose key to delete, is as they have created it."""
+        return {PREFIX + key.rpartition("/")[2] for key, value in self.read("/edit/").items() if value == "new"}
 
     def read(self, prefix: str) -> dict[str, str]:
         found = self.ask("kv/range", **span(prefix)).get("kvs", [])
@@ -162,6 +176,7 @@ class Witness:
         self._refusal = ""  # the screen of the last command, if it was refused
         self._highest = 0
         self._numbers = count()
+        self._to_edit: list[str] = []  # acknowledged writes, oldest first
         self._lock = threading.Lock()
         self._stop = threading.Event()
         self._pool = ThreadPoolExecutor(len(self.hosts))
@@ -215,11 +230,14 @@ class Witness:
     def _write(self, gateway: Gateway, host: str) -> None:
         number, highest = next(self._numbers), self._highest
         key = f"{PREFIX}{number:08d}"
-        revision = gateway.write(key, host)
         with self._lock:
+            edits = self._to_edit[0] if len(self._to_edit) > len(self.hosts) else ""
+        revision = gateway.write(key, host, edits)
+        with self._lock:
+            self._to_edit = [each for each in (*self._to_edit, key) if each != edits]
             fell = revision <= highest
             self._highest = revision if fell else max(revision, self._highest)
-            self.writes.append(claims.Write(key, host, revision, time.monotonic(), fell))
+            self.writes.append(claims.Write(key, host, revision, time.monotonic(), fell, edits))
             compacts = len(self.writes) % _WRITES_A_COMPACTION == 1
             oldest_kept = self.writes[-_KEPT_WRITES:][0].revision
         if compacts:
@@ -241,8 +259,11 @@ class Witness:
             serving, settled = list(compress(self.hosts, committed)), self.acknowledged
             read = pool.map(lambda host: self._try(host, Gateway.contents), serving)
             found = {host: contents for host, contents in zip(serving, read, strict=True) if contents is not None}
+            unedited = frozenset().union(*pool.map(lambda host: self._try(host, Gateway.unedited) or (), found))
         keys = {host: keys for host, (keys, _) in found.items()}
-        return claims.Members(keys, settled, inconsistent=[host for host, (_, fits) in found.items() if not fits])
+        return claims.Members(
+            keys, settled, inconsistent=[host for host, (_, fits) in found.items() if not fits], unedited=unedited
+        )
 
     def _try(self, host: str, request):
         """Return what a request gives, or None. The first may be dropped in an election, and the second comes after it."""
@@ -279,6 +300,19 @@ class Witness:
         ran = tool.run(*words, timeout=timeout)
         self.judge(scene, ran)
         return ran
+
+    def attend(self, tool: Tool, *words: str) -> Session:
+        """Like `run`, on a terminal. Each plan is confirmed, but only after more writes if a member takes any."""
+
+        def confirm() -> str:
+            if self.members():
+                self.wait_for_writes()
+            return f"{self.lab.name}\n"
+
+        scene = self.before(words)
+        done = on_terminal(tool.argv(*words), {CONFIRM: confirm}, env=tool.environment, cwd=ROOT)
+        self.judge(scene, Ran(done.code, done.text, ""))
+        return done
 
     def before(self, words: tuple[str, ...]) -> claims.Before:
         """Note the state before a command. Only a test that starts the command itself calls this, and then `judge`."""
@@ -329,6 +363,7 @@ class Witness:
             members=members,
             settled=seen.settled,
             inconsistent=seen.inconsistent,
+            unedited=seen.unedited,
             nowhere=nowhere,
             leaks=self._leaks(screen),
             bystander=self._look_at_bystander(),

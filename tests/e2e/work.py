@@ -81,6 +81,10 @@ class Work:
             lab.wait_healthy(["etcd1"])  # it has applied all that was acknowledged before this block
             lab.cut("etcd1")
             self.wait_for_writes()
+            changed, deleted = list(self.acknowledged)[:2]
+            self.client.put(changed, "lost", "etcd2")
+            self.client.delete(deleted, "etcd2")
+            wait_until(lambda: deleted not in self.watched, "the watcher to see the deletion", PATIENCE)
             lab.kill_all_at_once()
         lab.wipe("etcd2")
         lab.wipe("etcd3")
@@ -151,5 +155,9 @@ class Work:
                     self._watched_revision = 0
                     return
                 for event in result.get("events", []):
-                    self.watched[decode_base64(event["kv"]["key"])] = decode_base64(event["kv"]["value"])
+                    key = decode_base64(event["kv"]["key"])
+                    if event.get("type") == "DELETE":
+                        self.watched.pop(key, None)
+                    else:
+                        self.watched[key] = decode_base64(event["kv"]["value"])
                     self._watched_revision = int(event["kv"]["mod_revision"])

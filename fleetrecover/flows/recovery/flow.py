@@ -48,6 +48,7 @@ from fleetrecover.planning.conclusion import (
     Conclusion,
     standalone_next_advice,
 )
+from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
 from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice, missing_hosts_advice
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import (
@@ -146,9 +147,14 @@ class _Recover(Flow[Planned, RecoveryReport]):
         self.env.confirm(seen.survey, diagnosis, replace(plan, lost_objects=seen.losses, exact=self.saved is not None))
 
     def refuse_changed_plan(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
-        __, agreed_plan = agreed.plan
-        __, fresh_plan = fresh.plan
+        agreed_diagnosis, agreed_plan = agreed.plan
+        fresh_diagnosis, fresh_plan = fresh.plan
         refuse_if_plan_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
+        shown = assess_recovery_loss(agreed.survey, agreed_diagnosis, agreed.losses)
+        # "None" then rests on a comparison of keys, which a write on either side makes void.
+        must_compare_again = shown.is_none and shown.hosts and fresh is not agreed
+        losses = self.list_losses(fresh) if must_compare_again else agreed.losses
+        refuse_grown_loss(shown, assess_recovery_loss(fresh.survey, fresh_diagnosis, losses))
 
     def build_begin_record(self, seen: Observation[Planned]) -> Mapping[str, Any]:
         diagnosis, plan = seen.plan
@@ -211,8 +217,11 @@ def require_same_as_saved_plan(survey: Survey, plan: Plan, saved_plan: SavedPlan
             plan_run=plan.run,
         )
         raise Refused.with_nothing_changed(why, hint=new_plan)
-    fingerprint_of = first_format_fingerprint if saved_plan.first_format else fingerprint
-    if saved_plan.fingerprint != fingerprint_of(survey, plan):
+    if saved_plan.first_format:
+        accepted = {first_format_fingerprint(survey, plan)}
+    else:  # a plan that was saved without the mark does not say that a side was empty
+        accepted = {fingerprint(survey, plan), fingerprint(survey, plan, marks_empty=False)}
+    if saved_plan.fingerprint not in accepted:
         raise Refused(
             _("the cluster or the options have changed since that plan was made; nothing was changed"),
             hint=new_plan,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.histories import histories_of_host_groups
+from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -54,11 +54,9 @@ def find_harmless_next_command(
     # The operator has chosen a side, or must first mount a disk that may have the real data.
     if command.survivor is None or options.survivor is not None or any(absent_disk_findings(survey)):
         return None
-    given_up = histories_of_host_groups(survey, (side for side in cause.sides if command.survivor not in side))
+    given_up = [survey.node(name) for side in cause.sides if command.survivor not in side for name in side]
     # Only the operator may choose between two sides with writes. test_two_sides_with_writes_are_refused
-    are_empty = bool(given_up) and all(side.is_empty and not side.has_v2_keys for side in given_up)
-    preserves_every_key = diagnosis.can_undelete and survey.node(command.survivor).is_healthy
-    return command if are_empty or preserves_every_key else None
+    return command if given_up and loss_of_replacing(given_up, diagnosis.lost_writes).is_none else None
 
 
 def with_restore_options(advice: str, options: RecoverOptions) -> str:

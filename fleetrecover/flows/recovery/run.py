@@ -54,7 +54,11 @@ from fleetrecover.planning.conclusion import (
 from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
-from fleetrecover.planning.recovery.agreement import require_plan_still_holds, require_survivor_caught_up
+from fleetrecover.planning.recovery.agreement import (
+    require_plan_still_holds,
+    require_side_still_empty,
+    require_survivor_caught_up,
+)
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -164,6 +168,7 @@ class RecoveryRun:
             serving_survivor = next((node.name for node in survey.healthy_nodes if node.name == plan.survivor), None)
             self.fence_all_members(survey, plan, fence, serving_survivor)
             survey, diagnosis, plan = self.replan_after_fence(plan, choice)
+            require_side_still_empty(attempt.survey, survey, attempt.plan.given_up)
             if serving_survivor is not None:
                 require_survivor_caught_up(survey, serving_survivor, plan.given_up)
             choice = diagnosis.choice or choice

@@ -26,6 +26,7 @@ from fleetrecover.flows.restore.run import RestoreReport, RestoreRun
 from fleetrecover.flows.session import CHANGED, Flow, Observation, RunHandle, run_flow
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _
+from fleetrecover.planning.data_loss import assess_restore_loss, refuse_grown_loss
 from fleetrecover.planning.ending import failed_checks_detail_and_advice
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import KIND, RestorePlan
@@ -82,6 +83,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             agreed.survey, agreed.plan
         ):
             raise Refused(CHANGED, hint=_("run the same command again"))
+        refuse_grown_loss(assess_restore_loss(agreed.survey), assess_restore_loss(fresh.survey))
 
     def build_begin_record(self, seen: Observation[RestorePlan]) -> Mapping[str, Any]:
         plan = seen.plan

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.members import quorum
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.errors import StoppedPartWay
@@ -72,6 +73,23 @@ def require_plan_still_holds(
             hint=_("stop whatever starts etcd (Rancher, RKE, a kubelet, cron), then run the same command again"),
         )
     return new_plan
+
+
+def require_side_still_empty(confirmed: Survey, fenced: Survey, given_up: Collection[str]) -> None:
+    """Raise StoppedPartWay if a side that is given up as empty took a write between the last survey and its fence."""
+    shown = loss_of_replacing(map(confirmed.node, given_up))
+    final = loss_of_replacing(map(fenced.node, given_up))
+    if shown.is_none and not final.is_none:
+        raise StoppedPartWay(
+            _(
+                "a client wrote to {hosts} after the plan was confirmed. etcd is stopped, and no data was moved",
+                hosts=", ".join(final.hosts),
+            ),
+            hint=_(
+                "run the same command again to review and confirm the possible data loss, or {undo}",
+                undo=_("`fleetrecover undo` to start etcd again"),
+            ),
+        )
 
 
 def require_survivor_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) -> None:

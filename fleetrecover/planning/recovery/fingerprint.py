@@ -14,6 +14,7 @@ from collections.abc import Mapping
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import calculate_revision_bump
+from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import is_recreated_by_unit, units_recreating_container
@@ -25,9 +26,12 @@ Basis = Mapping[tuple[str, str], object]
 """Values by (node name, subject). The node name is empty for the cluster as a whole."""
 
 
-def fingerprint(survey: Survey, plan: Plan) -> str:
-    """Return a short hash of the basis."""
-    return hashlib.sha256(repr(sorted(build_fingerprint_basis(survey, plan).items())).encode()).hexdigest()[:16]
+def fingerprint(survey: Survey, plan: Plan, *, marks_empty: bool = True) -> str:
+    """Return a short hash of the basis. With `marks_empty`, the first write to a side that is given up changes it."""
+    basis = dict(build_fingerprint_basis(survey, plan))
+    if marks_empty and plan.given_up and loss_of_replacing(map(survey.node, plan.given_up)).is_none:
+        basis["", "writes given up"] = "none"
+    return hashlib.sha256(repr(sorted(basis.items())).encode()).hexdigest()[:16]
 
 
 def first_format_fingerprint(survey: Survey, plan: Plan) -> str:

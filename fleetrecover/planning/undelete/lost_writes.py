@@ -7,6 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover import bounds
+from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.diagnosis.suggestions import Rerun
@@ -14,10 +15,9 @@ from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.etcd.integrity import KeyVersion
 from fleetrecover.etcd.requests import Request, iter_requests_backwards
 from fleetrecover.etcd.salvage import UnbrokenLog
-from fleetrecover.facts import NodeFacts
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import Effect, Losses, classify_key, summarize_losses
-from fleetrecover.language import _, ngettext, pluralize
+from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.undelete.planner import format_key_name
 from fleetrecover.util.run_names import short_run_id
@@ -31,10 +31,12 @@ class LostWrites:
     """What the writes on `host` that the recovery `run` lacks have done, as far as the running cluster is without it.
 
     They created the `missing` keys. The cluster has the `changed` keys with other content, and still has the `deleted` ones.
-    Its clients have deleted the `gone` keys, and it has the same content in the `present` ones. Heartbeats and keys with a
-    lease are left out. `backup` is the path of the data, unless that is still in place. `doubts` say what the lists may
+    Its clients have deleted the `gone` keys, and it has the same content in the `present` ones. Heartbeats are
+    left out. `backup` is the path of the data, unless that is still in place. `doubts` say what the lists may
     lack, and `problem` why there are none. Clients have written the `rewritten` ones of `changed` since the recovery.
-    `predates_recovery` says that nothing shows the host to have served since.
+
+    `undelete` never offers the `leased` keys, which the cluster lacks or has with other content. `changed_and_gone` are
+    those of `gone` that the survivor had. `is_incomplete`: one of the doubts is about writes that no list has.
     """
 
     run: str
@@ -48,12 +50,26 @@ class LostWrites:
     doubts: tuple[str, ...] = ()
     problem: str = ""
     rewritten: tuple[bytes, ...] = ()
-    predates_recovery: bool = False
+    predates_recovery: bool = False  # unused; it stays for programs that pass it
+    leased: tuple[bytes, ...] = ()
+    changed_and_gone: tuple[bytes, ...] = ()
+    is_incomplete: bool = False
 
     @property
     def backup_location(self) -> str:
         """The backup as `undelete --from` takes it."""
         return f"{self.host}:{self.backup}"
+
+    def count_loss(self, hosts: Iterable[str]) -> DataLoss:
+        """Return what is lost if the data of `hosts`, which has these writes, is replaced and `undelete` is run."""
+        return DataLoss(
+            hosts=tuple(hosts),
+            created=len(self.leased),
+            changed=len(self.changed) + len(self.changed_and_gone),
+            deleted=len(self.deleted),
+            returning=len(self.missing),
+            is_unknown=bool(self.problem) or self.is_incomplete,
+        )
 
     def summarize_losses(self, survivor: str) -> Losses:
         """Return the keys as a plan lists them."""
@@ -98,22 +114,14 @@ def find_last_shared_revision(history: KeyHistory, lost: Sequence[Request], fork
     return min(revision, fork.revision)
 
 
-def has_served_since_recovery(node: NodeFacts, lost: Iterable[Request], fork: ForkPoint) -> bool:
-    """Return whether a member's log has grown since a recovery began, or that time is unknown.
-
-    Only a leader appends to a log. A member that is started again then logs a request, and Kubernetes renews its Leases.
-    """
-    if fork.began is None:
-        return True
-    began = fork.began + (node.clock_offset or 0.0)
-    renewed = node.log.renewed if node.log is not None else None
-    return (renewed or 0.0) > began or any(request.is_proposed_after(began) for request in lost)
-
-
-def last_writes_after(history: KeyHistory, revision: int) -> dict[bytes, KeyWrite]:
-    """Return the last write to each key after a revision, without those that their owner keeps repeating."""
+def last_writes_after(history: KeyHistory, revision: int, *, with_leased: bool = False) -> dict[bytes, KeyWrite]:
+    """Return the last write to each key after a revision, without Kubernetes' heartbeats."""
     latest = {write.key: write for write in history.iter_writes(first=revision + 1)}
-    return {key: write for key, write in latest.items() if not write.lease and classify_key(key, Effect.REMOVED)}
+    return {
+        key: write
+        for key, write in latest.items()
+        if (with_leased or not write.lease) and classify_key(key, Effect.REMOVED)
+    }
 
 
 def classify_lost_writes(
@@ -121,12 +129,16 @@ def classify_lost_writes(
 ) -> LostWrites:
     """Sort the `last_writes_after` a revision into the lists. `stored` has each with its key in the running cluster."""
     missing, changed, rewritten, deleted, gone, present = [], [], [], [], [], []
+    leased = []
     for write, now in stored:
         key = write.key
         if write.is_deletion:
             # A deletion has no lease of its own. If the key has one, that was its end, and its owner still holds it here.
             if now is not None and now.created <= revision and not now.lease:
                 deleted.append(key)
+        elif write.lease:
+            if now is None or now.value != history.read_value(write):
+                leased.append(key)
         elif now is None and write.created > revision and history.get(key, revision) is None:
             missing.append(key)
         elif now is None:  # the survivor had it
@@ -145,6 +157,8 @@ def classify_lost_writes(
         deleted=tuple(sorted(deleted)),
         gone=tuple(sorted(gone)),
         present=tuple(sorted(present)),
+        leased=tuple(sorted(leased)),
+        changed_and_gone=tuple(sorted(gone)),
     )
 
 
@@ -179,9 +193,25 @@ def _describe_lost_keys(lost: LostWrites) -> list[str]:
         lines.append(_("With another value on {host}: {names}", host=lost.host, names=_format_key_names(lost.changed)))
     if lost.deleted:
         lines.append(_("Deleted on {host}: {names}", host=lost.host, names=_format_key_names(lost.deleted)))
-    if lost.gone and not lines:
+    if lost.leased:
+        lines.append(_("Written with a lease on {host}: {names}", host=lost.host, names=_format_key_names(lost.leased)))
+    if lost.changed_and_gone or (lost.gone and not lines):
         lines.append(_("Clients have deleted their keys since: {names}", names=_format_key_names(lost.gone)))
-    return lines or [_("The cluster lacks no key of those writes, apart from heartbeats and keys with a lease")]
+    return lines or [_("The cluster lacks no key of those writes, apart from heartbeats")]
+
+
+def describe_writes_left_behind(loss: DataLoss) -> str:
+    """Return the sentence, without a full stop, on the lost writes that stay lost after a plain `undelete`."""
+    counts = []
+    if loss.created:
+        counts.append(_("{keys} with a lease", keys=pluralize(loss.created, "key")))
+    if loss.changed:
+        counts.append(_("the change of {keys}", keys=pluralize(loss.changed, "key")))
+    if loss.deleted:
+        counts.append(_("the deletion of {keys}", keys=pluralize(loss.deleted, "key")))
+    if loss.is_unknown:
+        counts.append(_("any write that could not be listed"))
+    return _("Keeping the running cluster loses {writes}", writes=join_text(", ", counts))
 
 
 def undelete_from_backup_advice(lost: LostWrites) -> str:

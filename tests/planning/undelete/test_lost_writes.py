@@ -1,14 +1,18 @@
 """Which keys the writes that a recovery lacks have created, changed and deleted, and which of them may come back."""
 
+from contextlib import nullcontext
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd.replay import replay_wal
 from fleetrecover.etcd.requests import Grants
 from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
+from fleetrecover.flows import lost_writes
 from fleetrecover.flows.lost_writes import _last_safely_replayable_index
 from fleetrecover.planning.undelete.lost_writes import (
     LostWrites,
@@ -24,7 +28,7 @@ from fleetrecover.planning.undelete.lost_writes import (
 )
 from tests.etcd.writers import bytes_field, cluster, put, varint_field
 from tests.fakes.history import Story
-from tests.fakes.surveys import node
+from tests.fakes.surveys import node, status, survey
 
 RUN = "r20260101T000000Z-abcd"
 LOST = LostWrites(RUN, "n2", "/k/original")
@@ -136,6 +140,59 @@ def test_the_advised_replace_says_which_keys_clients_have_written_since():
     )
     assert lost_writes_warnings(found, found.changed)[1].endswith("--replace overwrites that: /new")
     assert len(lost_writes_warnings(found, [b"/old"])) == 1
+
+
+def read_from_member(monkeypatch, tmp_path, payloads, live, *, v2_written=0):
+    """Read a member's lost writes as a recovery does. The survivor has only /old, and `live` are the cluster's keys."""
+    wal, database = wal_with(put("/old", "old"), *payloads), tmp_path / "db"
+    wal = replace(wal, log=replace(wal.log, v2=replace(wal.log.v2, written=v2_written)))
+    database.touch()
+    copier = SimpleNamespace(
+        copy_stopped_member=lambda *_: (database, wal),
+        copy_best_wal=lambda: SimpleNamespace(wal=wal_with(), first_index=1),
+    )
+    seen = survey(node(1, status=status(1, healthy=True, leader=1)), node(2, wal.log), node(3, wal.log))
+    reader = SimpleNamespace(survey=seen, transport=None, events=None, progress=None)
+    reader.load_key_history = lambda *_: Story().history
+    stand_ins = {
+        "WalCopier": copier,
+        "RunningMember": SimpleNamespace(read_keys=lambda keys: live.items()),
+        "open_history_reader": nullcontext(reader),
+        "query_member_files": (),
+        "read_leases_and_permissions": None,
+    }
+    for name, value in stand_ins.items():
+        monkeypatch.setattr(lost_writes, name, lambda *_, value=value: value)
+
+    def count(*runs):
+        forks = {f"etcd{n}": replace(FORK, run=run, revision=2, index=4) for n, run in enumerate(runs, 2)}
+        monkeypatch.setattr(lost_writes, "find_recoveries_that_lost_writes", lambda *_: forks)
+        return lost_writes.read_lost_writes_on_hosts(seen, None, list(forks)).count_loss(())
+
+    return count
+
+
+OLD = {b"/old": StoredKey(b"old", 1, 2, created=2)}
+
+
+@pytest.mark.parametrize(
+    ("payloads", "live", "loss"),
+    [
+        ([put("/new")], OLD, DataLoss(returning=1)),
+        ([put("/old")], OLD, DataLoss(changed=1)),
+        ([put("/old")], {}, DataLoss(changed=1)),
+        ([delete("/old")], OLD, DataLoss(deleted=1)),
+        ([GRANT, leased("/session")], OLD, DataLoss(created=1)),
+        ([GRANT, leased("/registry/events/shop/a"), put("/registry/leases/kube-system/a")], OLD, DataLoss()),
+    ],
+)
+def test_each_kind_of_write_is_counted_except_heartbeats(payloads, live, loss, monkeypatch, tmp_path):
+    assert read_from_member(monkeypatch, tmp_path, payloads, live)(RUN, RUN) == loss
+
+
+def test_writes_that_no_list_has_make_the_loss_unknown(monkeypatch, tmp_path):
+    assert read_from_member(monkeypatch, tmp_path, [put("/new")], OLD, v2_written=5)(RUN).is_unknown
+    assert read_from_member(monkeypatch, tmp_path, [put("/new")], OLD)(RUN, "another").is_unknown
 
 
 BEGAN = 1_800_000_000.0
