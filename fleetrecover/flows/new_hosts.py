@@ -12,6 +12,7 @@ from fleetrecover import bounds
 from fleetrecover.apply.actions import read_like_certificates, read_like_file
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.certificates import list_tls_file_faults
+from fleetrecover.cluster.data_loss import may_have_client_writes
 from fleetrecover.cluster.instances import (
     build_planned_instance,
     choose_template_node,
@@ -27,7 +28,7 @@ from fleetrecover.diagnosis.advice import pull_image_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import FormatError, InputError, Refused, RemoteError, Undetermined
 from fleetrecover.facts import Container, Definition, NodeFacts, Survey
-from fleetrecover.flows.rke_sources import Attached, download_latest_attachments, read_rke_sources
+from fleetrecover.flows.rke_sources import Attached, read_latest_definitions, read_rke_sources
 from fleetrecover.inventory.rke_state import extract_etcd_settings
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
@@ -43,6 +44,7 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import (
     RkeEtcd,
     build_rke_etcd_container,
+    configured_instance_name,
     passwords_of_definition,
     runtime_name_of,
     runtime_of,
@@ -50,6 +52,7 @@ from fleetrecover.runtime import (
     with_flags,
     with_image,
 )
+from fleetrecover.runtime.one_cluster import DEFAULT_NAME
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.prerequisites import Bundle, find_certificate_donors, probe_instance_prerequisites
@@ -61,6 +64,8 @@ from fleetrecover.util.secrets import register_secrets
 Source = tuple[OldMember, ...] | RkeEtcd
 """What the new definitions are made from."""
 _RKE_DATA = "/var/lib/etcd"
+_ANY_IMAGE = "etcd"
+"""Stands for `--image` where only the paths of a definition matter."""
 
 
 @dataclass
@@ -217,7 +222,7 @@ def find_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Defin
     if node is None or choose_template_node(survey, node) is not None:
         return None
     host_definitions = finder.build_definitions(
-        survey, diagnosis.members, [node], partial(download_latest_attachments, survey, finder.transport)
+        survey, diagnosis.members, [node], partial(read_latest_definitions, survey, finder.transport)
     )
     supplied = {*read_like_certificates(finder.like), *map(posixpath.basename, node.supplied_files)}
     require_files_and_images(survey, finder.transport, host_definitions, supplied=supplied)
@@ -234,10 +239,18 @@ def find_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Defin
 
 
 def collect_missing_certificates(
-    survey: Survey, transport: Transport, like: Path | None, *, attached: Attached = Attachments
+    survey: Survey,
+    transport: Transport,
+    like: Path | None,
+    *,
+    attached: Attached = Attachments,
+    stored: Mapping[str, Definition] | None = None,
 ) -> Survey:
-    """Judge the hosts that lack certificates as if those in `--like`, or stored ones, were installed. Raises InputError."""
-    if like is None and (removed := _guess_removed_rke_containers(survey)):
+    """Judge the hosts that lack certificates as if those in `--like`, or stored ones, were installed. Raises InputError.
+
+    `stored` are the definitions of removed instances, as far as they are known.
+    """
+    if like is None and (removed := _guess_removed_rke_containers(survey, stored or {})):
         return _collect_missing_instance_files(survey, transport, removed, {}, attached)
     lacking = [node for node in survey.nodes if node.is_accessible and (node.donor or list_tls_file_faults(node))]
     if not lacking:
@@ -257,7 +270,7 @@ def _collect_missing_instance_files(
     return try_stored_certificates(survey, transport, instances, read_rke_sources(survey, transport, attached))
 
 
-def _guess_removed_rke_containers(survey: Survey) -> dict[str, Container]:
+def _guess_removed_rke_containers(survey: Survey, stored: Mapping[str, Definition]) -> dict[str, Container]:
     """Return RKE's standard container for each host whose data looks like RKE's, if no host has a container left.
 
     Only its certificates' paths are used, so that a diagnosis can name the missing ones before `--image` is given.
@@ -277,7 +290,9 @@ def _guess_removed_rke_containers(survey: Survey) -> dict[str, Container]:
         url = own.peer_urls[0] if own is not None and own.name.startswith("etcd-") and own.peer_urls else ""
         if url.startswith("https://") and node.data.path.endswith(_RKE_DATA):
             settings = RkeEtcd("", prefix=node.data.path.removesuffix(_RKE_DATA) or "/")
-            spec = build_rke_etcd_container(settings, node.name, host_of_url(url), internal=False)
+            spec: Definition = build_rke_etcd_container(settings, node.name, host_of_url(url), internal=False)
+            if node.name in stored:  # its certificates need not be below the same prefix as its data
+                spec = with_image(stored[node.name], settings.image)
             found[node.name] = build_planned_instance(survey, node, spec)
     return found
 
@@ -310,6 +325,29 @@ def collect_survivor_definition_needs(
         if node.is_accessible and instance is not None and instance.spec is not None:
             host_definitions[node.name] = instance.spec
     return collect_definition_needs(survey, finder.transport, host_definitions, finder.like, attached=attached)
+
+
+def find_removed_definitions(survey: Survey, finder: DefinitionFinder) -> dict[str, Made]:
+    """Return the definitions from which a restore takes the data directories, if no host shows an instance or data."""
+    targets = [node for node in survey.nodes if node.is_accessible]
+    # A snapshot may be older than a move of the data, so it must not lead away from data that was found.
+    if not targets or any(node.containers or may_have_client_writes(node) for node in survey.nodes):
+        return {}
+    finder = replace(finder, image=finder.image or _ANY_IMAGE)
+    try:
+        made = finder.build_definitions(survey, (), targets, partial(read_latest_definitions, survey, finder.transport))
+    except (InputError, Refused):
+        return {}  # a restore has no definition either, and says why
+    return {
+        name: each for name, each in made.items() if _may_be_own_definition(survey.fleet, survey.node(name), each[0])
+    }
+
+
+def _may_be_own_definition(fleet: Fleet, node: NodeFacts, definition: Definition) -> bool:
+    """Return whether a stored definition fits the inventory. Two clusters may keep their snapshots in one directory."""
+    wanted = configured_instance_name(fleet, node.host)
+    sets_no_name = wanted == DEFAULT_NAME and not (node.host.container or node.host.unit)
+    return definition.name == wanted or (sets_no_name and not node.unidentified)
 
 
 def data_dirs_from_like_file(survey: Survey, finder: DefinitionFinder) -> dict[str, tuple[str, str]]:

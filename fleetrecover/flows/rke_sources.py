@@ -18,15 +18,18 @@ from fleetrecover import bounds
 from fleetrecover.cluster.certificates import ca_key_fingerprints
 from fleetrecover.commands import probes
 from fleetrecover.commands.snapshots import read_file_size
-from fleetrecover.errors import FormatError, InputError, Refused
+from fleetrecover.errors import FormatError, InputError, Refused, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Transport
+from fleetrecover.runtime import runtime_name_of
 from fleetrecover.runtime.manual import RKE_STATE_FILE
-from fleetrecover.snapshots.advice import without_unreachable_hosts
+from fleetrecover.snapshots.advice import NEWEST, without_unreachable_hosts
 from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.snapshots.attachments import read_attachments_on_node
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import SnapshotCopy
+from fleetrecover.snapshots.definitions import parse_member_definitions
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
 from fleetrecover.snapshots.store import fetch_first_readable_copy
 from fleetrecover.snapshots.transfer import Obtained, ignore_progress
@@ -123,6 +126,26 @@ def _read_pki_bundle_beside(survey: Survey, transport: Transport, file: Snapshot
         reader = NodeReader(survey.fleet.host(file.node), transport)
         return reader.read(probes.read_file_head(path, bounds.JSON)) if reader.read(read_file_size(path)) else b""
     return read_bytes(Path(path), bounds.JSON) if not file.is_in_bucket and Path(path).is_file() else b""
+
+
+def read_latest_definitions(survey: Survey, transport: Transport) -> Attachments:
+    """Return the attachments that say how the latest snapshot's members were started.
+
+    The snapshot is downloaded only if nothing but its database can tell, or if it is only in the bucket.
+    """
+    on_nodes = replace(without_unreachable_hosts(survey.fleet, survey), s3=None)
+    for row in list_snapshots(on_nodes, transport, newest=NEWEST, inspects=False).rows:
+        file = row.first_copy
+        try:
+            attached = read_attachments_on_node(survey.fleet.host(file.location), transport, file)
+            members = parse_member_definitions(attached.members, file.name)
+        except (InputError, RemoteError):
+            continue  # another copy, or the snapshot before it, may be readable
+        has_members = any(each.runtime == runtime_name_of(survey.fleet) for each in members)
+        if has_members or any(source.settings for source in _rke_sources_in_snapshot(attached)):
+            return attached
+        break
+    return download_latest_attachments(survey, transport)
 
 
 def download_latest_attachments(survey: Survey, transport: Transport) -> Attachments:

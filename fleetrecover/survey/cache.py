@@ -11,7 +11,7 @@ from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
 from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.etcd.wal import Bookmark
-from fleetrecover.facts import NodeFacts, Sighting, Survey
+from fleetrecover.facts import Definition, NodeFacts, Sighting, Survey
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import Policy
 from fleetrecover.survey.prefetch import Prefetcher
@@ -33,6 +33,7 @@ class HostHints:
     """What a flow knows about the hosts that a single survey cannot see."""
 
     data_dirs: Mapping[str, tuple[str, str]] = field(default_factory=dict)  # (data, WAL), if no definition names them
+    definitions: Mapping[str, Definition] = field(default_factory=dict)  # the stored ones that name those directories
     awaited: dict[str, Policy] = field(default_factory=dict)  # hosts that a survey waits for if they are lost
     responded: set[str] = field(default_factory=set)  # hosts whose etcd has responded so far
 

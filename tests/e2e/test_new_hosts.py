@@ -56,6 +56,16 @@ def test_rkes_prefix_path_decides_where_the_data_goes(fleet, tmp_path):
         assert lab.shell("etcd2", "ls -d /opt/rke/var/lib/etcd/member /var/lib/etcd* || true").split() == [
             "/opt/rke/var/lib/etcd/member"
         ]
+        # Once the containers are removed, only the snapshot says where the data is.
+        lab.client().fill("/since/", 20)
+        [keys, *__] = [content(lab, host.name) for host in lab.hosts]
+        lab.shell("etcd1", f"mkdir -p {DIRECTORY}")
+        lab.write("etcd1", f"{DIRECTORY}/s.zip", (tmp_path / "s.zip").read_bytes())
+        for host in lab.hosts:
+            lab.remove_etcd(host.name)
+        assert tool.run("diagnose", "--json").document["survivor"]["proof"] == "provably-complete"
+        assert tool.recover(lab.name).code == 0
+        assert [content(lab, host.name) for host in lab.hosts] == [keys] * 3
     finally:
         empty_hosts(lab)
 

@@ -3,19 +3,25 @@
 from __future__ import annotations
 
 import json
+import zipfile
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 import pytest
 
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import RunDir
-from fleetrecover.flows.new_hosts import DefinitionFinder, require_files_and_images
+from fleetrecover.flows.new_hosts import DefinitionFinder, find_removed_definitions, require_files_and_images
+from fleetrecover.flows.recovery import observe
+from fleetrecover.model import EtcdSettings
 from fleetrecover.planning.restore.new_hosts import data_and_wal_dirs_by_host
 from fleetrecover.snapshots.archive import Attachments
 from tests.fakes.local import LocalTransport
-from tests.fakes.surveys import node, survey
+from tests.fakes.surveys import database, node, survey
 from tests.fakes.transport import FakeTransport
 from tests.snapshots.files import rke_state
 
@@ -165,3 +171,59 @@ def test_on_flatcar_the_data_is_where_rke_will_mount_it():
     seen = new_hosts()
     made, _ = find(seen, image="etcd:1", system='"Flatcar Container Linux by Kinvolk 3815.2.0 (Oklo)"')
     assert data_and_wal_dirs_by_host(seen, made)["etcd1"] == ("/opt/rke/var/lib/etcd", "")
+
+
+class _NoDownloads(LocalTransport):
+    def download(self, *_, **__):
+        raise AssertionError("a snapshot was downloaded")
+
+
+PREFIXED = {"etcd1": ("/opt/rke/var/lib/etcd", "")}
+
+
+def hosts_with_snapshot(directory, kind="state", **settings):
+    """One host without a container, whose snapshot says in one of three ways that the data is below /opt/rke."""
+    members, content = MEMBERS.replace(b"/var/lib/etcd", b"/opt/rke/var/lib/etcd"), Random(1).randbytes(1 << 19)
+    if kind == "sidecar":
+        (directory / "s").write_bytes(content)
+        Path(sidecar_path(str(directory / "s"))).write_bytes(members)
+    else:
+        with zipfile.ZipFile(directory / "s.zip", "w") as packed:
+            packed.writestr("/backup/s", content)
+            if kind == "comment":
+                packed.comment = members
+            else:
+                packed.writestr("/etc/kubernetes/s.rkestate", rke_state("etcd:v3.5.9", {}, prefix="/opt/rke"))
+    seen = new_hosts(count=1)
+    return replace(seen, fleet=replace(seen.fleet, etcd=EtcdSettings(snapshots=str(directory), **settings)))
+
+
+def look_up(seen):
+    return data_and_wal_dirs_by_host(
+        seen, find_removed_definitions(seen, DefinitionFinder(seen.fleet, _NoDownloads(), None))
+    )
+
+
+@pytest.mark.parametrize("kind", ["state", "comment", "sidecar"])
+def test_the_data_directory_is_read_from_the_latest_readable_snapshot_without_a_download(kind, tmp_path):
+    seen = hosts_with_snapshot(tmp_path, kind)
+    (tmp_path / "cut-off.zip").write_bytes(b"PK\x03\x04" + bytes(100))
+    assert look_up(seen) == PREFIXED
+
+
+def test_a_snapshot_leads_neither_away_from_data_nor_to_another_clusters(tmp_path):
+    seen = hosts_with_snapshot(tmp_path)
+    assert look_up(replace(seen, nodes=(replace(seen.nodes[0], db=database(9)),))) == {}
+    assert look_up(hosts_with_snapshot(tmp_path, container="shop")) == {}
+
+
+def test_a_recovery_surveys_the_directory_that_the_snapshot_names(tmp_path, monkeypatch):
+    seen, read = hosts_with_snapshot(tmp_path), []
+
+    def take_survey(*_, cache):
+        read.append(cache.hints.data_dirs)
+        return seen
+
+    monkeypatch.setattr(observe, "take_survey", take_survey)
+    observe.survey_for_recovery(seen.fleet, _NoDownloads(), RecoverOptions())
+    assert read == [{}, PREFIXED]

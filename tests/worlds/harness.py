@@ -278,8 +278,11 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
     fleetrecover.flows.undo.flow: {**_IN_UNDO, "Driver": Hands, "compute_undo_losses": lambda *_: None},
     fleetrecover.flows.undo.cleanup: {**_IN_UNDO, "add_lost_keys_to_refusal": lambda *_: nullcontext()},
-    fleetrecover.flows.new_hosts: {"download_latest_attachments": lambda *_: Attachments()},  # a world has no snapshots
-    fleetrecover.flows.new_hosts.DefinitionFinder: {"_read_from_earlier_run": lambda *_: None},  # nor files to read
+    fleetrecover.flows.new_hosts: {"read_latest_definitions": lambda *_: Attachments()},  # a world has no snapshots
+    fleetrecover.flows.new_hosts.DefinitionFinder: {  # nor files to read
+        "_read_from_earlier_run": lambda *_: None,
+        "_query_operating_system": lambda *_: "",
+    },
     fleetrecover.flows.salvage: {"collect_member_hashes": hashes_of},
     fleetrecover.flows.session: {
         "lock_nodes": held,

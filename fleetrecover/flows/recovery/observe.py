@@ -46,6 +46,7 @@ from fleetrecover.flows.new_hosts import (
     collect_missing_certificates,
     collect_survivor_definition_needs,
     data_dirs_from_like_file,
+    find_removed_definitions,
     find_survivor_definition,
 )
 from fleetrecover.flows.recovery.refusal import build_refusal_error, find_harmless_next_command, with_restore_options
@@ -64,6 +65,7 @@ from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.methods.estimates import BULK, Link
 from fleetrecover.planning.recovery.methods.routes import database_and_wal_bytes
 from fleetrecover.planning.recovery.planner import make_plan
+from fleetrecover.planning.restore.new_hosts import data_and_wal_dirs_by_host
 from fleetrecover.records.journal import read_events, read_highest_journaled_revision, state_directory
 from fleetrecover.snapshots import advice
 from fleetrecover.snapshots.archive import Attachments
@@ -225,13 +227,16 @@ def survey_for_recovery(
     """
     cache = cache or ReadCache()
     survey = survey_until_settled(fleet, transport, sleep, cache)
-    places = data_dirs_from_like_file(survey, _build_definition_finder(fleet, transport, options))
+    finder = _build_definition_finder(fleet, transport, options)
+    removed = {} if options.like else find_removed_definitions(survey, finder)
+    places = data_dirs_from_like_file(survey, finder) or data_and_wal_dirs_by_host(survey, removed)
     if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
         cache.hints.data_dirs = places
+        cache.hints.definitions = {name: definition for name, (definition, __) in removed.items()}
         survey = survey_until_settled(fleet, transport, sleep, cache)
     attached = partial(_download_attachments_if_needed, survey, transport, cache)
     survey = collect_missing_certificates(
-        survey, transport, Path(options.like) if options.like else None, attached=attached
+        survey, transport, finder.like, attached=attached, stored=cache.hints.definitions
     )
     survey = probe_snapshots_ahead(survey, transport, cache)
     return reconcile_with_earlier_runs(
