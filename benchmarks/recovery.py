@@ -550,7 +550,9 @@ def main() -> None:
         try:
             for version, rtt, data in product(given.etcd, given.rtt, given.data):
                 with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(*flags):
-                    dataset = Dataset(data, given.store or Path(store), kill_all, given.torn, given.entries, given.snapshots)
+                    dataset = Dataset(
+                        data, given.store or Path(store), kill_all, given.torn, given.entries, given.snapshots
+                    )
                     start = partial(start_with, data=dataset) if data else Lab.reset_etcd
                     lose: Break = partial(
                         live_outage, start=start, stays_off=given.off, leader_survives=not given.follower

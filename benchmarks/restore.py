@@ -115,8 +115,9 @@ def healthy(bench: Bench, program: str) -> None:
         bench.run(program, command, *command.split())
     client = bench.lab.client()
     client.fill("/deleted/", 50)
+    before = str(client.revision())
     client.delete("/deleted/")
-    bench.run(program, "undelete", "undelete", "--prefix", "/deleted/", *confirmed)
+    bench.run(program, "undelete", "undelete", "--prefix", "/deleted/", "--at", before, *confirmed)
     bench.run(program, "snapshot save", "snapshot", "save")
     bench.run(program, "snapshot prune", "snapshot", "prune", "--keep", "4", *confirmed)
 

@@ -41,6 +41,13 @@ SNAP = 64 * MIB
 STORE = 32 * MIB
 """The v2 store's JSON in a `.snap` file. See SNAP."""
 
+# --- a snapshot that is read on its node, beside a running etcd ---
+
+SUMMARY = 128 * MIB
+"""What the node keeps in memory of a snapshot's pages: key names and branches. A snapshot with more is downloaded."""
+COUNTED_ROWS = 500_000
+"""Stored versions of keys up to which the node counts the keys. Each key takes about 200 bytes of its memory."""
+
 # --- Kubernetes ---
 
 API_SERVER = 64 * 1024
@@ -89,6 +96,6 @@ FILE_JSON_VALUES = 4_000_000
 OVERTIME = 30.0
 """How long a command may exceed its timeout while its node is still sending the output."""
 SNAPSHOTS = 6 * 3600.0
-"""Inspecting all snapshots of one node. Compressed ones are fetched in full."""
+"""Inspecting all snapshots of one node. Without perl, compressed ones are fetched in full."""
 NODE_SURVEY = 3600.0
 """One complete survey of one node, even if it keeps responding."""

@@ -12,6 +12,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import describe_instance_and_log, is_created_by_this_run, remove_run_instance
 from fleetrecover.apply.isolated_access import etcdctl_for_isolated, prepare_root_certificate
 from fleetrecover.apply.isolation import build_isolated_health_poll, query_revision_and_hash
+from fleetrecover.apply.placement import place_snapshot
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.restore import TRIAL_MOUNT, remove_run_subdirs, write_run_json_file
 from fleetrecover.errors import CommandFailed, FleetRecoverError
@@ -25,18 +26,15 @@ from fleetrecover.runtime import uses_systemd_unit
 def send_snapshot(
     driver: Driver, step: s.SendSnapshot, *, file: Path | None, progress: Callable[[str, int, int], None]
 ) -> str:
-    """Upload the snapshot, unless the node already has a copy with the same SHA-256."""
+    """Put the snapshot on the node, unless it already has a copy with the same SHA-256."""
     if file is None:
         raise FleetRecoverError(_("the snapshot to upload is not available on this machine"))
     there = driver.try_run_probe(
         step.node, commands.hash_snapshot_file(step.paths.path_of("snapshot.db"), step.size, checksum=False)
     )
     if there is not None and there.body == step.sha256:
-        return _("already uploaded, SHA-256 verified")
-    action = commands.receive_snapshot(step.paths.path_of("snapshot.db"), step.size, step.sha256)
-    driver.run_action_with_upload(
-        step, action, lambda: file.open("rb"), lambda done: progress(_("to {node}", node=step.node), done, step.size)
-    )
+        return _("already there, SHA-256 verified")
+    place_snapshot(driver, step, step.placement, file, progress)
     return _("{size:,.1f} MB, SHA-256 verified", size=step.size / 1e6)
 
 

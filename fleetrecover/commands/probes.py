@@ -629,6 +629,19 @@ def read_byte_ranges(path: str, wanted: Sequence[tuple[int, int]]) -> Probe[list
     return Probe(Command("ranges", f"[ -r {quote(path)} ] || exit 1\n{lines}", timeout=limits.PAGES, most=most), parse)
 
 
+_WORTH_PACKING = 128 * 1024
+
+
+def read_file_part(path: str, offset: int, size: int) -> Probe[bytes]:
+    """Read `size` bytes of a file from `offset` on."""
+    script = f"[ -r {quote(path)} ] || exit 1\ntail -c +{offset + 1} {quote(path)} 2>/dev/null | head -c {size}"
+    command = Command("file-part", f"{script}\n", timeout=limits.SEGMENT, most=size + bounds.MIB)
+    if size < _WORTH_PACKING:
+        return Probe(command, lambda result: result.stdout)
+    packing = replace(command, script=f"{_PACK}{script} | pack\n")
+    return Probe(packing, lambda result: _gunzip_if_packed(result, result.stdout, size, path))
+
+
 _READ_AHEAD = 256 * 1024
 _RANGE = struct.Struct("<QII")
 

@@ -13,6 +13,7 @@ from fleetrecover.commands import seed
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.probes import read_file_part as read_file_part
 from fleetrecover.commands.shell import copy_preferring_reflink, flush_path, join, load_node_script, printf, quote
 from fleetrecover.commands.snapshots import SHA
 from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE, MetaPage
@@ -49,12 +50,6 @@ def verify_tree_and_read_rows(
     return Probe(Command("tree-check", script, timeout=timeout, shown=f"check every page of {path} with perl"), parse)
 
 
-def read_file_part(path: str, offset: int, size: int) -> Probe[bytes]:
-    """Read `size` bytes of a file from `offset` on."""
-    script = f"[ -r {quote(path)} ] || exit 1\ntail -c +{offset + 1} {quote(path)} 2>/dev/null | head -c {size}\n"
-    return Probe(Command("file-part", script, timeout=limits.SEGMENT, most=size + bounds.MIB), lambda r: r.stdout)
-
-
 def create_salvage_dirs(paths: RunPaths, need: int) -> Action:
     """Remove what an earlier attempt left, and make the empty directories. `need` is in bytes."""
     return seed.create_staging_dirs(paths, SCRATCH, (SCRATCH, PART), need=need)
@@ -72,10 +67,10 @@ def copy_base_database(paths: RunPaths, source: str, size: int) -> Action:
     )
 
 
-def receive_base_database(paths: RunPaths, size: int) -> Action:
+def receive_base_database(paths: RunPaths, size: int, *, is_compressed: bool = False) -> Action:
     """Write the base from standard input."""
-    timeout = limits.RUN + limits.download_timeout(size)
-    return Action.from_lines("salvage-receive", [f"cat > {_scratch_database_path(paths)}"], timeout=timeout, undo=_UNDO)
+    line = f"{'gzip -dc' if is_compressed else 'cat'} > {_scratch_database_path(paths)}"
+    return Action.from_lines("salvage-receive", [line], timeout=limits.RUN + limits.download_timeout(size), undo=_UNDO)
 
 
 def assemble_salvaged_data(paths: RunPaths, pair: DataPair, size: int) -> Action:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
@@ -168,6 +168,26 @@ def stream_file(path: str, size: int) -> Command:
     return Command("snapshot-fetch", script, timeout=limits.download_timeout(size), shown=shown, most=most)
 
 
+COMPRESSED = "z"
+"""The first byte of `stream_file_compressed` if a gzip stream follows. After any other, the file follows as it is."""
+_SAMPLE = 256 * 1024
+
+
+def stream_file_compressed(path: str, size: int) -> Command:
+    """Stream a file through gzip, if the node has gzip and a sample from the file's middle shrinks by a quarter."""
+    script = (
+        f"f={quote(path)}\n"
+        'size=$(stat -L -c %s "$f") || exit 1\n'
+        f'sample() {{ tail -c +$((size / 2)) "$f" 2>/dev/null | head -c {_SAMPLE} | gzip -1 -c | wc -c; }}\n'
+        f'if [ "$size" -gt {2 * _SAMPLE} ] && command -v gzip >/dev/null && [ "$(sample)" -lt {_SAMPLE * 3 // 4} ]; then\n'
+        f'  printf {COMPRESSED}; gzip -1 -c < "$f"\n'
+        "else\n"
+        '  echo "sending $size" >&2; printf =; cat "$f"\n'
+        "fi\n"
+    )
+    return replace(stream_file(path, size), script=script)
+
+
 def read_last_write_time(member: str, wal: str = "") -> Probe[float | None]:
     """Read the latest modification time of etcd's WAL and database, in seconds since the epoch."""
     segments = f"{quote(wal)}/*.wal" if wal else "wal/*.wal"
@@ -251,25 +271,40 @@ def remove_file(path: str) -> Action:
     )
 
 
-def receive_snapshot(path: str, size: int, sha256: str) -> Action:
+def receive_snapshot(path: str, size: int, sha256: str, *, is_compressed: bool = False) -> Action:
     """Write standard input to `path` atomically, if its size and hash match.
 
     An existing file with different content is not overwritten.
     """
+    return _build_write_action(
+        path, size, sha256, content="gzip -dc" if is_compressed else "cat", skip="cat >/dev/null"
+    )
+
+
+def unpack_snapshot(path: str, size: int, sha256: str, unpack: str) -> Action:
+    """Like `receive_snapshot`, for the output of the pipeline `unpack`. If that fails, the exit code is DIFFERS."""
+    # The limit keeps a file that was replaced since it was checked from filling the disk.
+    action = _build_write_action(path, size, sha256, content=f"{unpack} | head -c {size}", skip=":")
+    command = replace(action.command, name="snapshot-unpack", shown=f"{unpack} > {quote(path)}  # sha256 {sha256}")
+    return replace(action, command=command).with_progress_path(path + ".part", size)
+
+
+def _build_write_action(path: str, size: int, sha256: str, *, content: str, skip: str) -> Action:
+    """`content` prints the file, and `skip` runs in its place if the file exists."""
     part = quote(path + ".part")
     same = f'[ "$(sha < {quote(path)})" = {sha256} ]'
     lines = [
         SHA.strip(),
         "umask 077",
         f"mkdir -p {quote(posixpath.dirname(path))}",
-        f"if [ -e {quote(path)} ]; then cat >/dev/null; {same} && exit 0 || exit {EXISTS}; fi",
+        f"if [ -e {quote(path)} ]; then {skip}; {same} && exit 0 || exit {EXISTS}; fi",
         *check_free_kib(
             quote(posixpath.dirname(path)),
             str(kib_with_margin(size)),
             f'echo "{kib_with_margin(size)} KiB needed, $free KiB free" >&2; exit {NO_SPACE}',
         ),
         f"part={part}; trap 'rm -f \"$part\"' EXIT",
-        f"cat > {part}",
+        f"{content} > {part}",
         f'[ "$(stat -c %s {part})" = {size} ] || {{ echo "received $(stat -c %s {part}) of {size} bytes" >&2; exit {DIFFERS}; }}',
         flush_tree(part),
         f'[ "$(sha < {part})" = {sha256} ] || exit {DIFFERS}',

@@ -125,6 +125,32 @@ def assemble_segment(items: bytes, reached: int, rest: bytes, source: str) -> by
     return cast(bytes, segment)  # it is indexed, sliced and searched in the same way
 
 
+def cut_outline(outline: Outline, end: int, behind: bytes) -> bytes | None:
+    """Return the segment up to the offset `end`, followed by `behind`; None if that would cut a run."""
+    if any(run.end > end for run in outline.runs.values()):
+        return None
+    cut = Outline(-1, end + len(behind), flags=mmap.MAP_PRIVATE)
+    position = 0
+    for offset, run in outline.runs.items():
+        cut[position:offset] = outline[position:offset]
+        position = run.end
+    cut[position:] = outline[position:end] + behind
+    cut.runs = outline.runs
+    return cast(bytes, cut)
+
+
+def find_offset_after_entry(outline: Outline, term: int, index: int) -> int | None:
+    """Return an offset at or somewhat after the end of an entry's record; None if no run has that entry."""
+    for run in outline.runs.values():
+        sizes = list(compress(run.numbers, run.kinds))
+        # An entry of another term was overwritten by a later one.
+        is_of_term = run.entry_head.endswith(b"\x10" + encode_varint(term) + b"\x18")
+        if is_of_term and run.first <= index < run.first + len(sizes):
+            later = sizes[index - run.first + 1 :]
+            return run.end - sum(later) - len(later) * _SHORTEST_RECORD
+    return None
+
+
 def _read_sized_field(stream: BytesIO) -> bytes:
     (size,) = struct.unpack("<I", stream.read(4))
     content = stream.read(size)

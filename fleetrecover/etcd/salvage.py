@@ -5,6 +5,7 @@ Files are read through callables, so the same code serves a host's files and a l
 
 from __future__ import annotations
 
+import dataclasses
 import json
 import math
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence, Set
@@ -12,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import chain, islice, tee
+from typing import cast
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, commits, integrity, snap as snap_format, wal
@@ -22,6 +24,7 @@ from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, encode_wal_frame, p
 from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
+from fleetrecover.etcd.outline import Outline, cut_outline, find_offset_after_entry
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import encode_varint
 from fleetrecover.etcd.requests import (
@@ -57,12 +60,14 @@ class LogFiles:
     """A member's WAL segments and `.snap` files, with their sizes in bytes.
 
     `read` returns the content of one, by name. `part` returns some of it, by name, offset and size.
+    `outline` returns a segment without its clients' values, or None if it has to be read whole.
     """
 
     segments: Mapping[str, int]
     snaps: Mapping[str, int]
     read: Callable[[str], bytes]
     part: Callable[[str, int, int], bytes]
+    outline: Callable[[str], Outline | None] = dataclasses.field(default=lambda name: None, kw_only=True)
 
 
 @dataclass(frozen=True)
@@ -240,6 +245,8 @@ def _read_requests_backwards(log: Log, files: LogFiles, index: int, count: int =
     lowest = max(index - count + 1, log.entries.first)
     for name in reversed([name for name in log.segments if _segment_first_index(name) <= index <= log.entries.last]):
         end = log.tail.offset if name == log.tail.segment else files.segments[name]
+        if (outline := files.outline(name)) is not None:
+            end = find_offset_after_entry(outline, log.entries.term_at(index) or 0, index) or end
         data, start = b"", end
         while start and index >= lowest:
             start, known = max(0, start - max(1 << 16, 3 * (end - start))) & ~7, start
@@ -316,7 +323,12 @@ def _read_segments(
     files: LogFiles, names: list[str], end: int | None, behind: bytes = b""
 ) -> Iterator[tuple[str, bytes]]:
     for name in names:
-        yield name, files.read(name)[:end] + behind if name == names[-1] else files.read(name)
+        outline = files.outline(name)
+        if name != names[-1] or end is None:
+            yield name, files.read(name) if outline is None else cast(bytes, outline)
+        else:
+            cut = None if outline is None else cut_outline(outline, end, behind)
+            yield name, cut or files.read(name)[:end] + behind
 
 
 def _is_last_record(data: bytes, offset: int) -> bool:

@@ -279,7 +279,7 @@ class HistoryReader:
         with written.open("w+b") as sink:
             write_snapshot_at_revision(found.keys, revision, sink)
         content = extract_and_inspect_db(written, file.name, file.path)
-        return replace(file, size=content.size, sha256=sha256_of(file.path), content=content), found
+        return replace(file, size=content.size, sha256=sha256_of(file.path), content=content, holders=()), found
 
     def _copy_wal(self, directory: Path) -> WalCopy:
         return WalCopier(self.survey, self.transport, self.events, self.progress, directory).copy_best_wal()

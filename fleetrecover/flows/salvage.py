@@ -20,6 +20,7 @@ from pathlib import Path
 
 from fleetrecover import bounds
 from fleetrecover.apply.driver import Driver, mask_secrets_in_output
+from fleetrecover.apply.placement import place_snapshot
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.leaders import is_leader_on_restarted_wal
 from fleetrecover.cluster.options import AUTO, RecoverOptions
@@ -31,7 +32,9 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
+from fleetrecover.etcd.outline import Outline
 from fleetrecover.etcd.output import STACK_LINES, find_fatal_error
+from fleetrecover.etcd.pages import read_valid_meta_pages
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
@@ -48,12 +51,21 @@ from fleetrecover.facts import RESEED, UNREAD, DataCheck, NodeFacts, Problem, Su
 from fleetrecover.kubernetes.losses import Effect
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
+from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec, build_reseed_spec
+from fleetrecover.planning.recovery.methods.routes import find_peer_route
 from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.bucket import resolve_s3_url
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotState
-from fleetrecover.snapshots.transfer import download_from_node, extract_and_inspect_db, sha256_of
+from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.store import HostStore, LocalStore, SnapshotStore, fetch_and_extract
+from fleetrecover.snapshots.transfer import (
+    Obtained,
+    download_from_node,
+    ignore_progress,
+    sha256_of,
+)
 from fleetrecover.steps import AssemblePair
+from fleetrecover.steps.snapshots import SnapshotPlacement, SnapshotSource
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import METAS, NodeReader, make_remote_page_reader, read_remote_db
 from fleetrecover.survey.symptoms import member_log_probe
@@ -216,6 +228,7 @@ class _MemberFiles:
     opened: ExitStack
     listed: dict[str, probes.WalFile] = field(init=False)
     downloaded: Database | None = None
+    outlines: dict[str, Outline] = field(default_factory=dict)
 
     def __post_init__(self) -> None:
         self.reader = NodeReader(self.node.host, self.transport)
@@ -250,6 +263,24 @@ class _MemberFiles:
             with _treat_as_remote_error(self.node.host):
                 copy.write_bytes(self.reader.read(probes.read_wal_file(self.listed[name].path)))
         return copy.read_bytes()
+
+    def read_outline(self, name: str) -> Outline | None:
+        """Return a segment without its values. If the host has to send all of it, it is kept for `read_file` instead."""
+        if name not in self.outlines and not (self.directory / name).exists():
+            with _treat_as_remote_error(self.node.host):
+                segment: bytes | Outline = self.reader.read(probes.read_wal_outline(self.listed[name].path))
+            if isinstance(segment, Outline):
+                self.outlines[name] = segment
+            else:
+                (self.directory / name).write_bytes(segment)
+        return self.outlines.get(name)
+
+    def has_lost_meta_pages(self) -> bool:
+        """Return whether there is a database, and neither of its meta pages is valid."""
+        if "db" not in self.listed or self.downloaded is not None:
+            return False
+        with _treat_as_remote_error(self.node.host):
+            return not read_valid_meta_pages(make_remote_page_reader(self.reader, self.listed["db"].path))
 
     def read_file_range(self, name: str, offset: int, size: int) -> bytes:
         if (self.directory / name).exists():
@@ -462,7 +493,7 @@ def _salvage_damaged_node(
     others = ((each.db and each.db.consistent_index, each.database_doubt) for each in survey.nodes)
     key = (node.name, files.stamps, options.base, *others)
     if not files.stamps or key not in cache.paired or _has_base_database_changed(survey, cache.paired[key][0]):
-        cache.paired[key] = _find_best_database_wal_pair(survey, files, node, options)
+        cache.paired[key] = _find_best_database_wal_pair(survey, files, node, options, cache)
     found, rejected = cache.paired[key]
     check = replace(node.check, rejected=rejected)
     if found is None or not (node.damage or _can_replace_unverified_db(found, survey, node, options)):
@@ -505,7 +536,7 @@ def _lost_key_name_and_effect(lost: LostKey) -> tuple[str, str]:
 
 
 def _find_best_database_wal_pair(
-    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions
+    survey: Survey, files: _MemberFiles, node: NodeFacts, options: RecoverOptions, cache: ReadCache
 ) -> tuple[Salvaged | None, tuple[str, ...]]:
     """Return a member's best pair, and the reason against each database from elsewhere that does not fit."""
     reasons: dict[str, str] = {}
@@ -514,16 +545,19 @@ def _find_best_database_wal_pair(
         if base.kind in (BaseKind.MEMBER, BaseKind.SNAPSHOT) or (base.kind is BaseKind.OWN and node.db is not None):
             reasons[base.label] = reason
 
-    with closing(_open_candidate_databases(survey, node, files.transport, options, record_rejection)) as others:
-        try:
-            found = choose_database_for_wal(
-                files.log_files,
-                _with_unverified_note(files.download_database(BaseKind.OWN), node),
-                others,
-                record_rejection,
-            )
-        except FormatError as error:
-            found, reasons[_("its WAL")] = None, error.reason
+    def choose(own: Database | None) -> Salvaged | None:
+        log_files = replace(files.log_files, outline=files.read_outline)
+        others = _open_candidate_databases(survey, node, files.transport, options, cache, record_rejection)
+        with closing(others):
+            return choose_database_for_wal(log_files, own, others, record_rejection)
+
+    try:
+        # A database without meta pages says nothing of itself, and is scanned only if no other fits without a doubt.
+        found = choose(None) if files.has_lost_meta_pages() else None
+        if found is None or found.pair.base.doubt:
+            found = choose(_with_unverified_note(files.download_database(BaseKind.OWN), node))
+    except FormatError as error:
+        found, reasons[_("its WAL")] = None, error.reason
     if found is not None:
         reasons.pop(found.pair.base.label, None)
     return found, tuple(format_text("{}: {}", label, reason) for label, reason in reasons.items())
@@ -539,6 +573,7 @@ def _open_candidate_databases(
     node: NodeFacts,
     transport: Transport,
     options: RecoverOptions,
+    cache: ReadCache,
     on_rejected: Callable[[Base, str], None],
 ) -> Generator[Database, None, None]:
     """Yield the databases from elsewhere, one at a time: the file of `--base`, other members', then the hosts' snapshots."""
@@ -551,7 +586,7 @@ def _open_candidate_databases(
         named, (Base(BaseKind.MEMBER, each.name) for each in members), _list_newest_snapshots(survey, transport)
     ):
         try:
-            with _open_base_database(survey, transport, base) as database:
+            with _open_base_database(survey, transport, cache, base) as database:
                 yield from [_with_bump_of_last_restore(survey, database)] if database is not None else []
         except FleetRecoverError as error:
             on_rejected(base, error.message)
@@ -590,51 +625,50 @@ def _list_newest_snapshots(survey: Survey, transport: Transport) -> Iterator[Bas
 
 
 @contextmanager
-def _open_base_database(survey: Survey, transport: Transport, base: Base) -> Iterator[Database | None]:
+def _open_base_database(
+    survey: Survey, transport: Transport, cache: ReadCache, base: Base
+) -> Iterator[Database | None]:
     if base.kind is BaseKind.MEMBER:
         with _open_member_file_cache(transport) as files_of:
             yield _with_unverified_note(
                 files_of(survey.node(base.host)).download_database(BaseKind.MEMBER), survey.node(base.host)
             )
     else:
-        with _fetch_and_unpack_base(survey, transport, base) as (measured, path), path.open("rb") as file:
-            yield Database(measured, snapshot.file_range_reader(file))
+        fetched = _fetch_snapshot_once(survey, transport, cache, base)
+        size = fetched.size - (snapshot.TRAILER if snapshot.has_checksum_trailer(fetched.size) else 0)
+        with fetched.path.open("rb") as file:
+            yield Database(replace(base, size=size, sha256=fetched.content.identity), snapshot.file_range_reader(file))
 
 
-@contextmanager
-def _fetch_and_unpack_base(survey: Survey, transport: Transport, base: Base) -> Iterator[tuple[Base, Path]]:
-    """Fetch and unpack a snapshot. Yields the base with the size and hash of its database, and the unpacked file."""
-    with scratch_directory() as directory:
-        packed, plain = Path(base.path), directory / "db"
-        if base.host:
-            host, packed = survey.node(base.host).host, directory / "packed"
-            download_from_node(
-                host,
-                transport,
-                base.path,
-                NodeReader(host, transport).read(snapshots.read_file_size(base.path)),
-                "",
-                packed,
-            )
-        elif base.path.startswith(S3):
-            store, file = resolve_s3_url(survey.fleet, transport, base.path)
-            packed = store.fetch(file, directory / "packed")
-        content = extract_and_inspect_db(packed, posixpath.basename(base.path), plain, count_keys=False)
-        if content.state is SnapshotState.DAMAGED:
-            raise FormatError(content.reason)
-        size = content.size - (snapshot.TRAILER if snapshot.has_checksum_trailer(content.size) else 0)
-        yield replace(base, size=size, sha256=content.identity), plain
+def _fetch_snapshot_once(survey: Survey, transport: Transport, cache: ReadCache, base: Base) -> Obtained:
+    """Return a snapshot, unpacked. Every member's WAL is compared with the same download. Raises FormatError."""
+    fetched = cache.download_once(
+        (base.host, base.path), lambda directory: fetch_and_extract(*_find_snapshot(survey, transport, base), directory)
+    )
+    if fetched.content.state is SnapshotState.DAMAGED:
+        raise FormatError(fetched.content.reason)
+    return fetched
+
+
+def _find_snapshot(survey: Survey, transport: Transport, base: Base) -> tuple[SnapshotStore, SnapshotCopy]:
+    if base.path.startswith(S3):
+        return resolve_s3_url(survey.fleet, transport, base.path)
+    directory, name = posixpath.split(base.path)
+    file = SnapshotCopy(node=None, path=base.path, name=name, size=0, mtime=0, state=SnapshotState.NOT_READ)
+    if not base.host:
+        return LocalStore(Path(directory)), file
+    host = survey.node(base.host).host
+    size = NodeReader(host, transport).read(snapshots.read_file_size(base.path))
+    return HostStore(host, transport, directory), replace(file, node=base.host, size=size)
 
 
 def assemble_database_and_wal(driver: Driver, step: AssemblePair) -> str:
-    """Run `AssemblePair`. It is handled here because a snapshot is unpacked on the workstation, above the layer of `apply`."""
+    """Run `AssemblePair`. It is handled here because snapshots are read above the layer of `apply`."""
     base = step.pair.base
-    receive = commands.receive_base_database(step.paths, base.size)
     driver.run_action(step, commands.create_salvage_dirs(step.paths, step.need))
     if base.kind is BaseKind.SNAPSHOT:
         try:
-            with _fetch_and_unpack_base(driver.survey, driver.transport, base) as (__, path):
-                driver.run_action_with_upload(step, receive, lambda: path.open("rb"))
+            _place_base_snapshot(driver, step)
         except (InputError, OSError) as error:
             raise CommandFailed(
                 step.node, _("cannot read {base}: {error}", base=base.label, error=error), exit_code=0
@@ -645,14 +679,29 @@ def assemble_database_and_wal(driver: Driver, step: AssemblePair) -> str:
             step, commands.copy_base_database(step.paths, posixpath.join(step.source, database), base.size)
         )
     elif base.host:
-        read = seed.send_ranges(step.source, [(seed.DATABASE, 0, base.size)])
+        has_gzip = all(driver.try_run_probe(node, seed.probe_gzip()) for node in (base.host, step.node))
         driver.pipe_between_hosts(
             step,
             base.host,
-            read,
-            receive,
+            seed.send_ranges(step.source, [(seed.DATABASE, 0, base.size)], packed=has_gzip),
+            commands.receive_base_database(step.paths, base.size, is_compressed=has_gzip),
             _("database from {host} to {node}", host=base.host, node=step.node),
             retry=True,
         )
     driver.run_action(step, commands.assemble_salvaged_data(step.paths, step.pair, step.need))
     return base.label
+
+
+def _place_base_snapshot(driver: Driver, step: AssemblePair) -> None:
+    """Unpack the snapshot on the survivor's host. Every etcd is fenced by now, so another host can send it directly."""
+    survey, base = driver.survey, step.pair.base
+    fetched = _fetch_snapshot_once(survey, driver.transport, driver.cache, base)
+    source = None
+    if fetched.packed is not None and base.host == step.node:
+        source = SnapshotSource(node=base.host, packed=fetched.packed)
+    elif fetched.packed is not None and fetched.size >= BULK:
+        route = find_peer_route(survey, survey.node(base.host), survey.node(step.node))
+        source = SnapshotSource(node=base.host, packed=fetched.packed, route=route) if route else None
+    path = posixpath.join(step.paths.path_of(commands.SCRATCH), seed.DATABASE)
+    placement = SnapshotPlacement(path=path, size=fetched.size, sha256=fetched.sha256, source=source)
+    place_snapshot(driver, step, placement, fetched.path, ignore_progress)

@@ -22,11 +22,13 @@ import tarfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import IO
 
 from fleetrecover import bounds
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.errors import FormatError, InputError
 from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.snapshot import has_checksum_trailer
@@ -42,6 +44,10 @@ HEAD = 128
 _CHUNK = 1 << 20
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._:+@=-]{0,199}")
 _META_MAGIC = struct.Struct("<I")
+_ENTRY_HEADER = struct.Struct("<26xHH")
+"""A zip entry's header ends with the lengths of the name and the extra field that follow it."""
+GZIP_SIZES = 1 << 32
+"""A gzip file ends with its unpacked size, modulo this number."""
 
 
 class ArchiveKind(StrEnum):
@@ -149,6 +155,38 @@ def extract_database(
     return Unpacked(kind, _write_database_chunks(chunks, sink, name, min(limit, MAX_SIZE), progress))
 
 
+def locate_database(file: IO[bytes], path: str) -> tuple[PackedDatabase, Unpacked] | None:
+    """Return where the file, which a node has at `path`, holds its database, and what the file declares of it.
+
+    Only its ends are read. Returns None for a format that gzip cannot unpack. Raises FormatError as `extract_database` does.
+    """
+    name = posixpath.basename(path)
+    size = file.seek(0, 2)
+    file.seek(0)
+    kind = identify_archive_kind(file.read(HEAD), size, name)
+    if not kind.needs_extraction:
+        return PackedDatabase(path=path, length=size), Unpacked(kind, size)
+    if kind is ArchiveKind.GZIP:
+        file.seek(max(0, size - 4))
+        declared = int.from_bytes(file.read(4), "little")
+        return PackedDatabase(path=path, length=size, is_compressed=True), Unpacked(kind, declared)
+    if kind not in (ArchiveKind.ZIP, ArchiveKind.GZ_ZIP):
+        return None
+    with _open_snapshot_entry(file, name, MAX_SIZE) as (entry, __):
+        file.seek(entry.header_offset)
+        header_size = _ENTRY_HEADER.size + sum(_ENTRY_HEADER.unpack(file.read(_ENTRY_HEADER.size)))
+    if entry.compress_type != zipfile.ZIP_DEFLATED:
+        return None
+    packed = PackedDatabase(
+        path=path,
+        offset=entry.header_offset + header_size,
+        length=entry.compress_size,
+        is_compressed=True,
+        gzip_trailer=struct.pack("<II", entry.CRC, entry.file_size % GZIP_SIZES),
+    )
+    return packed, Unpacked(kind, entry.file_size, entry.orig_filename, _rke_entry_name_warnings(entry, name))
+
+
 def _decompress_chunks(file: IO[bytes], kind: ArchiveKind, source: str) -> Iterator[bytes]:
     if kind not in (ArchiveKind.BZIP2, ArchiveKind.XZ):
         yield from _gunzip(file, source) if kind is ArchiveKind.GZIP else _read_chunks(file)
@@ -230,19 +268,27 @@ def _write_database_chunks(
 # --- zip -------------------------------------------------------------------------------------------------------------
 
 
-def _unpack_zip(
-    file: IO[bytes], sink: IO[bytes], name: str, kind: ArchiveKind, limit: int, progress: Callable[[int], None] | None
-) -> Unpacked:
+@contextmanager
+def _open_snapshot_entry(file: IO[bytes], name: str, limit: int) -> Iterator[tuple[zipfile.ZipInfo, IO[bytes]]]:
     try:
         with zipfile.ZipFile(file) as archive:
             entry = choose_snapshot_zip_entry(archive.infolist(), name)
             _refuse_unsafe_zip_entry(entry, name, limit)
+            if entry.header_offset < 0:  # the file has lost bytes before its directory
+                raise zipfile.BadZipFile("Bad offset for file header")
             with archive.open(entry) as stream:
-                size = _write_database_chunks(
-                    _read_zip_entry_chunks(stream, entry, name), sink, name, entry.file_size, progress
-                )
+                yield entry, stream
     except (zipfile.BadZipFile, zlib.error, EOFError, NotImplementedError, RuntimeError, ValueError) as error:
         raise FormatError(_("damaged zip: {error}", error=error), source=name) from error
+
+
+def _unpack_zip(
+    file: IO[bytes], sink: IO[bytes], name: str, kind: ArchiveKind, limit: int, progress: Callable[[int], None] | None
+) -> Unpacked:
+    with _open_snapshot_entry(file, name, limit) as (entry, stream):
+        size = _write_database_chunks(
+            _read_zip_entry_chunks(stream, entry, name), sink, name, entry.file_size, progress
+        )
     if size != entry.file_size:
         raise FormatError(
             _("the zip unpacked to {size} bytes, but declares {file_size}", size=size, file_size=entry.file_size),

@@ -5,19 +5,30 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.apply.events import Events
+from fleetrecover.errors import Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
+from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
-from fleetrecover.snapshots.catalogue import S3, select_snapshot
+from fleetrecover.snapshots.catalogue import (
+    S3,
+    Catalogue,
+    SnapshotCopy,
+    SnapshotState,
+    make_catalogue,
+    parse_time_in_name,
+    select_snapshot,
+)
 from fleetrecover.snapshots.latest import fetch_latest_of_cluster, is_unread_latest
 from fleetrecover.snapshots.listing import (
     bucket_listing_error,
+    furthest_ahead_clock_time,
     hosts_by_name,
     list_snapshots,
     list_snapshots_at_path,
@@ -60,8 +71,10 @@ class SnapshotFinder:
                 downloads=DOWNLOADS if by_hash else 0,
                 survey=self.survey,
                 losses=False,
+                inspects=bool(by_hash) or note is not None,  # an open restore names its snapshot by the hash too
             )
             name = listed = snapshot_name_from_path(found, name, fleet.etcd.snapshots)
+            found = self._open_candidates(found, name)
         if problem := bucket_listing_error(found):
             self.events.note(_("the bucket is not searched: {problem}", problem=problem))
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
@@ -75,3 +88,45 @@ class SnapshotFinder:
                 return name, latest
             row = latest
         return name, fetch_first_readable_copy(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
+
+    def _open_candidates(self, found: Catalogue, wanted: str) -> Catalogue:
+        """Inspect those of the nodes' files that can change which snapshot the name selects."""
+        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else None
+        while name := _next_name_to_open(found, wanted):
+            due = [file for file in _unopened_node_files(found) if file.name == name]
+            nodes = {file.node for file in due}
+            holders = replace(self.fleet, hosts=tuple(host for host in self.fleet.hosts if host.name in nodes), s3=None)
+            opened = list_snapshots(
+                holders, self.transport, progress=self.progress, survey=self.survey, only=name, losses=False
+            )
+            # Going on without that node could silently select an older snapshot.
+            for node, reason in opened.problems:
+                raise Refused(
+                    _("{path} could not be read: {reason}; nothing was changed", path=f"{name}@{node}", reason=reason),
+                    hint=_("run the same command again"),
+                )
+            files = [file for row in (*opened.rows, *found.rows) for file in row.files if file not in due]
+            found = replace(found, rows=make_catalogue(files, now=now).rows)
+        return found
+
+
+def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:
+    return [file for row in found.rows for file in row.files if file.node and file.state is SnapshotState.NOT_READ]
+
+
+def _next_name_to_open(found: Catalogue, wanted: str) -> str:
+    """Return the name of the newest unopened file that `select_snapshot` could choose; empty if there is none."""
+    names = {wanted, wanted.rpartition("@")[0]}
+    for file in _unopened_node_files(found):
+        is_named = file.name in names or strip_archive_suffix(file.name) in names
+        if is_named or (wanted == "latest" and _can_change_latest(file, found)):
+            return file.name
+    return ""
+
+
+def _can_change_latest(file: SnapshotCopy, found: Catalogue) -> bool:
+    newest = found.newest_intact
+    # A file without a time in its name may be today's copy of any old snapshot, whose time then counts.
+    if newest is None or not any(map(parse_time_in_name, newest.names)):
+        return True
+    return file.name in newest.names or max(file.time.timestamp(), file.mtime) >= newest.time.timestamp()

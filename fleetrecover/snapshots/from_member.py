@@ -8,12 +8,13 @@ from __future__ import annotations
 
 import os
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
 from fleetrecover.cluster.runs import run_paths
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.diagnosis.advice import format_stop_etcd_line
 from fleetrecover.errors import FormatError, InputError, Refused, Undetermined
@@ -89,14 +90,13 @@ class MemberFetcher:
         """
         for name in (name for name, state in states.items() if "snapshot.db" in state.parts):
             node = self.survey.node(name)
+            path = run_paths(node, run).path_of("snapshot.db")
             try:
-                found = self._download_and_verify(
-                    node, run_paths(node, run).path_of("snapshot.db"), int(note["size"]), sealed=True
-                )
+                found = self._download_and_verify(node, path, int(note["size"]), sealed=True)
             except FormatError:
                 continue  # the upload may have been interrupted here and be complete elsewhere
             if found.content.identity == note["identity"]:
-                return found
+                return replace(found, packed=PackedDatabase(path=path, length=found.size), holders=(name,))
         return None
 
     def _download_and_verify(self, node: NodeFacts, path: str, size: int, *, sealed: bool) -> Obtained:

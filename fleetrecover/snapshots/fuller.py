@@ -17,13 +17,11 @@ from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.model import Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.catalogue import SnapshotRow
-from fleetrecover.snapshots.store import ContentCache, HostStore, fetch_first_readable_copy, is_snapshot_name
-from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.store import ContentCache, HostStore, is_snapshot_name
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
-from fleetrecover.util.signals import scratch_directory
 
 _YOUNG = 10_000
 """Up to this many log entries the latest snapshot is opened too: it may have been copied to the host after the loss."""
@@ -92,13 +90,10 @@ def _find_snapshots_ahead(
     found = []
     for name in dict.fromkeys([*earlier[-1:], *latest[-1:]]):
         for copy in HostStore(node.host, transport, directory, contents=contents, only=name).files():
-            if (copy.revision or 0) > node.status_if_healthy.revision and (copy.revision or 0) > _query_member_revision(
-                survey, transport, node
-            ):
-                with scratch_directory() as local:
-                    db = fetch_first_readable_copy(
-                        SnapshotRow((copy,)), {node.name: node.host}, transport, local, ignore_progress
-                    ).content
-                if is_database_ahead_of_cluster(node, db.revision, db.members):
-                    found.append(KeptData(copy.path, revision=db.revision))
+            revision = copy.revision or 0
+            if copy.state is SnapshotState.DAMAGED or revision <= node.status_if_healthy.revision:
+                continue
+            is_still_ahead = revision > _query_member_revision(survey, transport, node)
+            if is_still_ahead and is_database_ahead_of_cluster(node, revision, copy.members):
+                found.append(KeptData(copy.path, revision=revision))
     return found

@@ -58,7 +58,7 @@ def list_snapshots(
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
     `cache` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
-    on the nodes is opened. A file that is in `contents` is not downloaded.
+    on the nodes is opened. A file that is in `contents` is not opened again.
     """
     reads, known = cache or ReadCache(), contents or ContentCache()
     cut: set[str] = set()

@@ -14,15 +14,15 @@ from typing import Protocol
 
 from fleetrecover import bounds
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.probes import read_byte_ranges, read_file_head
+from fleetrecover.commands.probes import read_file_head
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
-from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
+from fleetrecover.snapshots.inspection import archive_edge_probes, inspect_bare_snapshot, inspect_node_snapshot
 from fleetrecover.snapshots.permissions import describe_read_denial
 from fleetrecover.snapshots.transfer import (
     Content,
@@ -44,7 +44,7 @@ from fleetrecover.util.parsing import load_json
 from fleetrecover.util.signals import scratch_directory
 
 COUNTED = 64 << 20
-"""Bare files up to this many bytes are fetched so that their keys can be counted. Of larger files, only a few pages are."""
+"""The keys of a bare file are counted up to this many bytes. A node without perl has to send the file for that."""
 OLD_PART = ".part"
 
 
@@ -88,22 +88,39 @@ def is_snapshot_name(name: str) -> bool:
 
 def fetch_and_unpack_copy(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
     """Fetch one file and unpack it into `directory`, ready for a restore. Raises FormatError, StoreError, Refused."""
-    packed, plain = directory / "fetched", directory / "snapshot.db"
-    path = store.fetch(file, packed)
-    content = extract_and_inspect_db(path, file.name, plain)
-    with path.open("rb") as opened:
-        attached = archive.read_zip_attachments(opened)
-    packed.unlink(missing_ok=True)
-    if file.identity and content.identity != file.identity:
+    obtained = fetch_and_extract(store, file, directory)
+    if file.identity and obtained.content.identity != file.identity:
         raise FormatError(_("it changed after it was listed"), source=file.path)
     try:
-        attached = attached or Attachments(store.sidecar(file))
+        attached = obtained.attachments or Attachments(store.sidecar(file))
     except InputError as error:
         attached = Attachments(problem=error.message)
-    size = plain.stat().st_size
-    return require_restorable(
-        Obtained(plain, file.name, size, sha256_of(plain), content, file.location, attached, file.mtime, original=file)
+    return require_restorable(replace(obtained, attachments=attached))
+
+
+def fetch_and_extract(store: SnapshotStore, file: SnapshotCopy, directory: Path) -> Obtained:
+    """Fetch one file and extract its database into `directory`, intact or not. Raises FormatError, StoreError, Refused."""
+    fetched, plain = directory / "fetched", directory / "snapshot.db"
+    path = store.fetch(file, fetched)
+    content = extract_and_inspect_db(path, file.name, plain, count_keys=file.keys is None)
+    with path.open("rb") as opened:
+        attached = archive.read_zip_attachments(opened)
+        located = archive.locate_database(opened, file.path)
+    fetched.unlink(missing_ok=True)
+    obtained = Obtained(
+        path=plain,
+        name=file.name,
+        size=content.size,
+        sha256=sha256_of(plain),
+        content=content if file.keys is None else replace(content, keys=file.keys),
+        source=file.location,
+        attachments=attached,
+        modified=file.mtime,
+        original=file,
     )
+    if file.node is None or located is None or content.kind is ArchiveKind.TAR:
+        return obtained
+    return replace(obtained, packed=located[0], holders=(file.node,))
 
 
 def unpack_local_snapshot(path: Path, directory: Path) -> Obtained:
@@ -128,7 +145,7 @@ def fetch_first_readable_copy(
         if file.node is not None:
             store = HostStore(hosts[file.node], transport, posixpath.dirname(file.path), progress)
         try:
-            return fetch_and_unpack_copy(store, file, directory)
+            return _with_all_holders(fetch_and_unpack_copy(store, file, directory), file, row)
         except (FormatError, StoreError) as error:
             reasons.append(format_text("{}: {}", file.location, error.message))
     raise Refused(
@@ -138,6 +155,15 @@ def fetch_first_readable_copy(
             reason=join_text("; ", reasons),
         )
     )
+
+
+def _with_all_holders(obtained: Obtained, fetched: SnapshotCopy, row: SnapshotRow) -> Obtained:
+    """Add the other nodes that have the file which was fetched, as all do after `snapshot save`."""
+    if not obtained.holders or not fetched.identity:
+        return obtained
+    same = [file for file in row.files if (file.path, file.size) == (fetched.path, fetched.size)]
+    others = [file.node for file in same if file.node and file is not fetched]
+    return replace(obtained, holders=(*obtained.holders, *others))
 
 
 # --- a local directory ---
@@ -217,7 +243,7 @@ def fetch_and_inspect(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
 
 @dataclass
 class ContentCache:
-    """Caches contents by file hash and size, so that a file on several nodes is fetched once. Thread-safe."""
+    """Caches contents by file hash and size, so that a file on several nodes is opened once. Thread-safe."""
 
     _seen: dict[tuple[str, int], Content | FormatError] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
@@ -237,7 +263,7 @@ class ContentCache:
     def persist_in_file(cls, path: Path) -> Iterator[ContentCache]:
         """Yield a cache that starts with the file `path`, and then store the intact snapshots that were asked for there.
 
-        A node hashes its file on every use, so later damage is still found. A cache that fails only costs a download.
+        A node hashes its file on every use, so later damage is still found. A cache that fails only costs time.
         """
         stored: tuple[tuple[str, int, Content], ...] = ()
         with suppress(OSError, FormatError, Malformed):
@@ -255,6 +281,10 @@ class ContentCache:
                 for directory in (path.parent.parent, path.parent):  # `parents` would not make them private
                     directory.mkdir(0o700, parents=True, exist_ok=True)
                 write_private(path, json.dumps(encode_json_value(tuple(intact))))
+
+
+_OPENED = ContentCache()
+"""The files that this process has opened, so that the parts of one command open none twice. Its keys include the file's hash."""
 
 
 @dataclass(frozen=True)
@@ -316,7 +346,7 @@ class HostStore:
             raise CommandFailed(self.host.name, result.error_text[-300:], exit_code=result.exit_code)
 
     def _inspect_file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
-        """Inspect one file. It is hashed on the node and fetched if compressed or small; otherwise a few pages are read."""
+        """Inspect one file on its node. Every command learns a snapshot's contents this way."""
         row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
         if not file.readable:
             return replace(row, reason=_("the login user may not read it"))
@@ -329,67 +359,21 @@ class HostStore:
             row = replace(row, kind=kind)
             if kind.needs_extraction or file.size <= COUNTED:
                 return with_content(row, self._read_content_cached(reader, file))
-            return self._inspect_without_download(reader, file, row, kind)
+            return with_content(row, inspect_bare_snapshot(reader, file, kind))
         except FormatError as error:
             return replace(row, reason=error.reason)
 
     def _read_content_cached(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
-        """Return a file's contents, fetching it unless an identical file was fetched from another node."""
-        digest = reader.read(commands.hash_snapshot_file(file.path, file.size, checksum=False))
-        content = self.contents.get_or_read(
-            (digest.body, file.size), lambda: self._download_and_inspect(reader, file, digest.body)
-        )
+        """Return a file's contents, opening it unless an identical file was opened before. Raises FormatError."""
+        hashing = commands.hash_snapshot_file(file.path, file.size, checksum=False)
+        reader.prefetch([hashing, *archive_edge_probes(file).values()])
+        sha256 = reader.read(hashing).body
+
+        def open_once() -> Content | FormatError:
+            key = (f"{sha256} {file.path}", file.size)  # the notes depend on the name
+            return _OPENED.get_or_read(key, lambda: inspect_node_snapshot(reader, file, sha256, self.progress))
+
+        content = self.contents.get_or_read((sha256, file.size), open_once)
         if isinstance(content, FormatError):
             raise content
         return content
-
-    def _download_and_inspect(
-        self, reader: NodeReader, file: commands.SnapshotFile, sha256: str
-    ) -> Content | FormatError:
-        with scratch_directory() as directory:
-            try:
-                download_from_node(
-                    reader.host, self.transport, file.path, file.size, sha256, directory / "file", self.progress
-                )
-                return extract_and_inspect_db(directory / "file", file.name, directory / "db")
-            except FormatError as error:
-                return error
-
-    def _inspect_without_download(
-        self, reader: NodeReader, file: commands.SnapshotFile, row: SnapshotCopy, kind: ArchiveKind
-    ) -> SnapshotCopy:
-        """Inspect a large bare snapshot: verify its checksum on the node, and read its facts from a few pages."""
-        digest = reader.read(commands.hash_snapshot_file(file.path, file.size))
-        trailing = snapshot.has_checksum_trailer(file.size)
-        state = (
-            SnapshotState.WHOLE
-            if digest.has_valid_checksum
-            else SnapshotState.DAMAGED
-            if trailing
-            else SnapshotState.UNCHECKED
-        )
-        body = file.size - snapshot.TRAILER if trailing else file.size
-        db = bbolt.read_db_facts(
-            lambda wanted: reader.read(read_byte_ranges(file.path, wanted)), source=file.name, size=body, attempts=1
-        )
-        reasons = {
-            SnapshotState.DAMAGED: _(
-                "its SHA-256 does not match: the file was truncated or changed after it was written"
-            ),
-            SnapshotState.UNCHECKED: _("a copy of a database; a restore checks every page of it first"),
-        }
-        content = Content(
-            kind,
-            state,
-            digest.body,
-            file.size,
-            db.revision,
-            db.compact_revision,
-            None,
-            db.cluster_version,
-            db.auth_enabled,
-            reasons.get(state, ""),
-            members=db.members,
-            index=db.consistent_index,
-        )
-        return with_content(row, content)

@@ -13,6 +13,7 @@ from typing import IO
 
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import MAY_RUN_STILL, Action
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.errors import CommandFailed, FormatError, OutcomeUnknown, Refused
 from fleetrecover.etcd import bbolt, integrity, snapshot
 from fleetrecover.etcd.membership import Member
@@ -23,6 +24,8 @@ from fleetrecover.remote import READ_POLICY, RECONNECT_POLICY
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
+from fleetrecover.survey.download import download_file
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.signals import scratch_directory
 
 Progress = Callable[[str, int, int], None]
@@ -32,6 +35,7 @@ __all__ = [
     "Content",
     "Obtained",
     "Progress",
+    "build_content",
     "download_from_node",
     "extract_and_inspect_db",
     "ignore_progress",
@@ -70,6 +74,7 @@ class Obtained:
     """A snapshot that is extracted to a local file. `sha256` is that of the file at `path`.
 
     `modified` is the original file's time in Unix seconds, or 0 if it is unknown. `original` is that file, if it was listed.
+    The nodes `holders` can unpack the same bytes from `packed`.
     """
 
     path: Path
@@ -81,6 +86,8 @@ class Obtained:
     attachments: archive.Attachments | None = None
     modified: float = 0
     original: SnapshotCopy | None = field(default=None, kw_only=True)
+    packed: PackedDatabase | None = field(default=None, kw_only=True)
+    holders: tuple[str, ...] = field(default=(), kw_only=True)
 
 
 def ignore_progress(_what: str, _done: int, _all: int) -> None:
@@ -109,28 +116,28 @@ def extract_and_inspect_db(path: Path, name: str, db_path: Path, *, count_keys: 
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
             raise
-    state = (
-        SnapshotState.WHOLE
-        if checksum.sound
-        else SnapshotState.DAMAGED
-        if checksum.present
-        else SnapshotState.UNCHECKED
-    )
-    reason = {
-        SnapshotState.WHOLE: "",
-        SnapshotState.DAMAGED: _("its SHA-256 does not match: the file was truncated or changed after it was written"),
-        SnapshotState.UNCHECKED: _("a copy of a database; a restore checks every page of it first"),
-    }[state]
+    return replace(build_content(unpacked, checksum, db), keys=keys)
+
+
+def build_content(unpacked: archive.Unpacked, checksum: snapshot.Checksum, db: bbolt.DbFacts) -> Content:
+    """Return the contents of a snapshot file, without the number of its keys."""
+    reason = ""
+    if checksum.sound:
+        state = SnapshotState.WHOLE
+    elif checksum.present:
+        state = SnapshotState.DAMAGED
+        reason = _("its SHA-256 does not match: the file was truncated or changed after it was written")
+    else:
+        state = SnapshotState.UNCHECKED
+        reason = _("a copy of a database; a restore checks every page of it first")
     return Content(
-        kind=ArchiveKind.RAW
-        if state is SnapshotState.UNCHECKED and not unpacked.kind.needs_extraction
-        else unpacked.kind,
+        kind=unpacked.kind,
         state=state,
         identity=checksum.sha256,
-        size=size,
+        size=unpacked.size,
         revision=db.revision,
         compact_revision=db.compact_revision,
-        keys=keys,
+        keys=None,
         cluster_version=db.cluster_version,
         auth=db.auth_enabled,
         reason=reason,
@@ -182,18 +189,12 @@ def download_from_node(
             hint=_("set TMPDIR to a directory with more free space"),
         )
 
-    def try_download() -> Result:
+    def try_download() -> None:
         with _open_private_file(target) as sink:
-            return transport.download(
-                host, commands.stream_file(path, size), sink, lambda done: progress(f"{host.name}:{path}", done, size)
-            )
+            reader = NodeReader(host, transport)
+            download_file(reader, path, size, sink, lambda done: progress(f"{host.name}:{path}", done, size))
 
-    result = READ_POLICY.run(try_download)
-    if not result.ok:
-        raise FormatError(
-            result.error_text[-300:] or _("exit code {exit_code}", exit_code=result.exit_code),
-            source=f"{host.name}:{path}",
-        )
+    READ_POLICY.run(try_download)
     if sha256 and (target.stat().st_size != size or sha256_of(target) != sha256):
         raise FormatError(
             _("the download does not match the file on the node: it is still being written, or a disk is failing"),
@@ -251,7 +252,7 @@ def require_restorable(obtained: Obtained) -> Obtained:
                 snapshot.append_snapshot_checksum(file)
                 size = file.tell()
                 content = replace(obtained.content, identity=snapshot.verify_snapshot_checksum(file).sha256)
-            return replace(obtained, size=size, sha256=sha256_of(obtained.path), content=content)
+            return replace(obtained, size=size, sha256=sha256_of(obtained.path), content=content, holders=())
         obtained = replace(obtained, content=replace(obtained.content, state=SnapshotState.DAMAGED, reason=damage))
     if obtained.content.state is not SnapshotState.WHOLE:
         raise Refused(

@@ -7,8 +7,10 @@ from dataclasses import dataclass, field, replace
 from typing import Any, ClassVar
 
 from fleetrecover import limits
-from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands import peer_copy, seed, snapshots as commands
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.packed import PackedDatabase, format_unpack_command
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import RestoredIdentity, RestoreTool, install_restored_data, write_run_json_file
 from fleetrecover.facts import Definition
 from fleetrecover.language import _
@@ -37,20 +39,73 @@ class NoteRestore(ActionStep):
         return _("token {token}", token=self.note["token"])
 
 
+RECEIVED = "received"
+"""The part of a run's directory that holds a snapshot from another node until it is unpacked."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class SnapshotSource:
+    """A snapshot file on `node`. `route` leads from there to the node that needs it, unless the two are the same."""
+
+    node: str
+    packed: PackedDatabase
+    route: peer_copy.PeerRoute | None = None
+
+    @property
+    def ranges(self) -> list[seed.Range]:
+        """The part of the file that another node gets. RKE's state file, with its private keys, is not in it."""
+        return [(self.packed.path, self.packed.offset, self.packed.length)]
+
+    def as_received(self, paths: RunPaths) -> PackedDatabase:
+        """Return where the other node stores that part."""
+        return replace(self.packed, path=seed.bundle_path(paths, RECEIVED), offset=0)
+
+
+@dataclass(frozen=True, kw_only=True)
+class SnapshotPlacement:
+    """A database of `size` bytes that a node needs at `path`. Without a `source`, the workstation uploads it."""
+
+    path: str
+    size: int
+    sha256: str
+    source: SnapshotSource | None
+
+    def unpack_action(self, packed: PackedDatabase) -> Action:
+        """Return the action that writes the database from a file on the same node."""
+        return commands.unpack_snapshot(self.path, self.size, self.sha256, format_unpack_command(packed))
+
+
 @dataclass(frozen=True)
 class SendSnapshot(Step):
-    """Upload the snapshot to the node. It is kept only if its size (in bytes) and SHA-256 match."""
+    """Put the unpacked snapshot on the node. It is kept only if its size (in bytes) and SHA-256 match."""
 
-    words: ClassVar[str] = _("upload the snapshot")
+    words: ClassVar[str] = _("copy the snapshot")
     moves: ClassVar[bool] = True
 
     name: str
     size: int
     sha256: str
+    origin: SnapshotSource | None = field(default=None, kw_only=True)
+
+    @property
+    def placement(self) -> SnapshotPlacement:
+        """Where the snapshot goes, and where it comes from."""
+        path = self.paths.path_of("snapshot.db")
+        return SnapshotPlacement(path=path, size=self.size, sha256=self.sha256, source=self.origin)
 
     def explain(self, rt: Runtime) -> Explained:
-        did = [commands.receive_snapshot(self.paths.path_of("snapshot.db"), self.size, self.sha256)]
-        return build_explanation(_("upload the snapshot {name}", name=self.name), did, "", _("size and SHA-256 match"))
+        origin = self.origin
+        if origin is None:
+            title = _("upload the snapshot {name}", name=self.name)
+            actions = [commands.receive_snapshot(self.placement.path, self.size, self.sha256)]
+        elif origin.route is None:
+            title = _("unpack the snapshot {name}", name=self.name)
+            actions = [self.placement.unpack_action(origin.packed)]
+        else:
+            title = _("copy the snapshot {name} from {node}", name=self.name, node=origin.node)
+            receive = peer_copy.receive_from_peer(self.paths, RECEIVED, origin.packed.length, origin.route)
+            actions = [receive, self.placement.unpack_action(origin.as_received(self.paths))]
+        return build_explanation(title, actions, "", _("size and SHA-256 match"))
 
 
 @dataclass(frozen=True)

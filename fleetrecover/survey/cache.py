@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import threading
+import weakref
 from collections.abc import Callable, Hashable, Mapping
+from contextlib import ExitStack
 from dataclasses import dataclass, field
-from typing import Any, TypeVar
+from pathlib import Path
+from typing import Any, TypeVar, cast
 
 from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
@@ -16,6 +19,7 @@ from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import Policy
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import IMAGES, NodeReader, file_time_probes
+from fleetrecover.util.signals import scratch_directory
 
 _T = TypeVar("_T")
 
@@ -61,6 +65,17 @@ class ReadCache:
     _data: dict[str, tuple[str, str, bytes, NodeFacts]] = field(default_factory=dict)
     _images: dict[tuple[str, Command], Result] = field(default_factory=dict)
     _lock: threading.Lock = field(default_factory=threading.Lock)
+    _downloads: dict[Hashable, Any] = field(default_factory=dict)
+    _downloading: threading.Lock = field(default_factory=threading.Lock)
+
+    def download_once(self, key: Hashable, download: Callable[[Path], _T]) -> _T:
+        """Return the result of `download`, which runs once for each key. Its directory lasts as long as this cache."""
+        with self._downloading:
+            if key not in self._downloads:
+                with ExitStack() as cleanup:
+                    self._downloads[key] = download(cleanup.enter_context(scratch_directory()))
+                    weakref.finalize(self, cleanup.pop_all().close)
+            return cast(_T, self._downloads[key])
 
     def make_reader(self, host: Host, transport: Transport) -> NodeReader:
         """Return a node's reader for a new survey, with the results that are already there."""

@@ -33,6 +33,7 @@ DATA = (
     "ranges",
     "file-part",
     "tree-check",
+    "snapshot-facts",
     "leased-keys",
     "seed-contents",
     "seed-send",

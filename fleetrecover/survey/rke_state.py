@@ -25,6 +25,7 @@ from fleetrecover.inventory.rke_state import extract_etcd_certificates, extract_
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.runtime import RkeEtcd
+from fleetrecover.survey.download import download_file
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.survey.prerequisites import Bundle, probe_instance_prerequisites
 from fleetrecover.survey.reader import NodeReader
@@ -220,9 +221,7 @@ def _download_stored_states(transport: Transport, node: NodeFacts) -> dict[str, 
         limit = bounds.COMPARED_DATABASE >> 30
         raise FormatError(_("it is larger than {compared_database} GiB", compared_database=limit), source=source)
     with scratch_directory() as directory, (directory / "db").open("w+b") as copy:
-        result = transport.download(node.host, commands.stream_file(path, size), copy)
-        if not result.ok:
-            raise FormatError(_("exit code {exit_code}", exit_code=result.exit_code), source=source)
+        download_file(NodeReader(node.host, transport), path, size, copy)
         copy.flush()
         return find_rke_states_in_database(copy, source)
 

@@ -12,8 +12,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 
 from fleetrecover.lab import Lab
+from tests.e2e.snapshots import DIRECTORY
 
-DIRECTORY = "/opt/rke/etcd-snapshots"
 KEPT = 6
 """RKE takes a snapshot every 12 hours, and keeps it for 72."""
 STATE = json.dumps({"desiredState": {}, "currentState": {}, "padding": random.Random(0).randbytes(50_000).hex()})

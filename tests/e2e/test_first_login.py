@@ -15,6 +15,7 @@ import pytest
 from fleetrecover.lab import systemd
 from tests.e2e.conditions import give_lead, watching
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
+from tests.e2e.rolling_snapshots import save_rolling_snapshots
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import ROOT, state_of
 from tests.terminal import commands_in, on_terminal
@@ -120,6 +121,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     give_lead(lab, ["etcd1"])
     password = secrets.token_hex(12)
     only_passwords(lab, password)
+    save_rolling_snapshots(lab)
     written = lab.client().fill("/before/", 100)
     assert lab.client().verify(written, "etcd1").is_intact
     workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])

@@ -12,7 +12,8 @@ import pytest
 from fleetrecover.commands import probes
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.log import compare_logs
-from fleetrecover.etcd.outline import assemble_segment
+from fleetrecover.etcd.outline import assemble_segment, cut_outline, find_offset_after_entry
+from fleetrecover.etcd.requests import scan_wal_entries
 from fleetrecover.etcd.wal import Bookmark, read_log
 from fleetrecover.model import Host
 from fleetrecover.survey.reader import NodeReader
@@ -81,6 +82,26 @@ def test_an_outline_continues_from_a_bookmark(tmp_path):
     segments = writer.entries(3, 3004, 3020).state(3, 1, 3020).done()
     assert node.read(tmp_path, segments, mark) == read_log(segments)
     assert len(node.sent) < first / 3
+
+
+def outline_of(directory, writer):
+    [(name, data)] = writer.done()
+    (directory / name).write_bytes(data)
+    return name, data, NodeReader(Host("n1", "127.0.0.1"), Node()).read(probes.read_wal_outline(str(directory / name)))
+
+
+def test_an_outline_is_cut_only_behind_its_runs(tmp_path):
+    name, data, outline = outline_of(tmp_path, busy(300))
+    end = read_log([(name, data)]).tail.offset
+    assert read_log([(name, cut_outline(outline, end, bytes(8)))]) == read_log([(name, data[:end] + bytes(8))])
+    assert cut_outline(outline, end // 2, b"") is None
+
+
+def test_an_outline_tells_about_where_an_entry_ends_also_if_it_was_overwritten(tmp_path):
+    name, data, outline = outline_of(tmp_path, busy(300).entry(3, 303, put("k", "again")).entry(3, 304, put("k", "v")))
+    for _, term, index, _, end in scan_wal_entries(name, data):
+        found = find_offset_after_entry(outline, term, index)
+        assert found is None if index < 4 else end <= found < end + len(data) // 20
 
 
 def in_segments(count):

@@ -49,6 +49,7 @@ from fleetrecover.util.text import parse_version_numbers
 from tests.etcd import binaries, damage
 from tests.etcd.cluster import Cluster
 from tests.etcd.reseeding import read, seed_from
+from tests.fakes.drivers import LocalDriver
 from tests.fakes.local import LocalTransport
 from tests.snapshots.s3 import serving
 
@@ -66,26 +67,6 @@ def pasts(tmp_path_factory):
 
     yield lambda version=USUAL, aged=True, tag="a", history="plain": built(version, aged, tag, history)
     shutil.rmtree(directory)  # 450 MB, which pytest would keep if any other test failed
-
-
-@dataclass
-class Shell:
-    """Stands in for the driver: it runs each action here, without a lock on the host."""
-
-    survey: Survey
-    transport: LocalTransport
-
-    def run_action(self, step, action, sent=b""):
-        result = self.transport.run(self.survey.node(step.node).host, action.command, sent)
-        if not result.ok:
-            raise CommandFailed(step.node, result.error_text, exit_code=result.exit_code)
-
-    def run_action_with_upload(self, step, action, open_it):
-        with open_it() as content:
-            self.run_action(step, action, content.read())
-
-    def pipe_between_hosts(self, step, source, command, action, *_, **__):
-        self.run_action(step, action, self.transport.run(self.survey.node(source).host, command, b"").stdout)
 
 
 class Hosts:
@@ -131,7 +112,7 @@ class Hosts:
             return self.members["n1"].parent
         origin = self.paths(node.pair.base.host or "n1").path_of("original")
         assemble_database_and_wal(
-            Shell(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0)
+            LocalDriver(self.survey, self.transport), AssemblePair("n1", self.paths("n1"), "", node.pair, origin, 0)
         )
         assert read(self.directory / "n1/run/salvaged") == node.log
         return self.directory / "n1/run/salvaged"
@@ -543,6 +524,16 @@ def test_a_damaged_database_is_downloaded_once_until_it_changes(pasts, hosts):
         )
         downloads.append(hosts.transport.names.count("snapshot-fetch"))
     assert downloads == [1, 1, 2]
+
+
+def test_members_without_meta_pages_share_one_download_and_the_snapshot_is_unpacked_on_its_host(pasts, hosts):
+    for name in ("n1", "n2"):
+        hosts.add(pasts(), damage.metas_zeroed, name=name)
+    shutil.make_archive(hosts.snapshots / "nightly", "zip", pasts().backup.parent, "backup.db")
+    node = hosts.examine()
+    assert (node.pair.base.kind, hosts.transport.names.count("snapshot-fetch")) == (BaseKind.SNAPSHOT, 1)
+    assert hosts.served(node, USUAL) == pasts().state
+    assert not hosts.transport.given
 
 
 def test_a_packed_file_on_the_bastion_can_be_the_base(pasts, hosts):

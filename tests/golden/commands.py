@@ -28,6 +28,7 @@ from fleetrecover.commands import (
     kubernetes,
     login_shell,
     node_programs,
+    packed,
     peer_copy,
     peer_port,
     pods,
@@ -391,6 +392,10 @@ def _snapshots() -> Iterator[Made]:
     yield "operating_system", restore.read_operating_system()
     yield "digest no checksum", s.hash_snapshot_file("/f", 1 << 20, checksum=False)
     yield "fetch", s.stream_file("/f", 1 << 20)
+    yield "fetch_compressed", s.stream_file_compressed(SHELL_ODD, 1 << 20)
+    zipped = packed.PackedDatabase(path=SHELL_ODD, offset=60, length=900, is_compressed=True, gzip_trailer=bytes(8))
+    yield "summarize", packed.summarize_database(zipped, 1 << 20)
+    yield "unpack", s.unpack_snapshot("/f", 1 << 20, "ab" * 32, packed.format_unpack_command(zipped))
     yield "file_size", s.read_file_size("/f")
     script = schedule.build_schedule_script(
         "docker", CTL, "etcd", "/in/x", "/d/x", WHERE, schedule.Schedule(3600, 6, 86400)

@@ -153,6 +153,7 @@ def break_after_snapshot(lab: Lab) -> dict[str, str]:
     code, said = run(lab, Fault(lab.name), "snapshot", "save", SNAPSHOT)
     if code != 0:
         raise SystemExit(f"no snapshot could be saved, {code}:\n{said}")
+    lab.shell(CORRUPT, "rm /opt/rke/etcd-snapshots/*")  # it gets an upload, and the others unpack their own file
     patiently(lambda: lab.client().fill(LATER, 20, 100))
     lab.remove_etcd(WIPED)
     lab.kill_all_at_once(power=True)

@@ -109,11 +109,12 @@ def test_a_file_is_found_anywhere_on_the_nodes(tmp_path: Path) -> None:
     assert places("db") == places(f"{tmp_path}/missing") == places(f"etcd9:{tmp_path}/db") == []
 
 
-def test_a_checked_snapshot_is_downloaded_again_only_if_it_has_changed(tmp_path: Path) -> None:
+def test_a_checked_snapshot_is_downloaded_again_only_if_it_has_changed(tmp_path: Path, monkeypatch) -> None:
     (tmp_path / "node").mkdir()
     file, cache, data = tmp_path / "node/a.zip", tmp_path / "state/checked.json", snapshot()
 
     def listed():
+        monkeypatch.setattr("fleetrecover.snapshots.store._OPENED", ContentCache())  # each `check` is a new process
         transport = LocalTransport()
         with ContentCache.persist_in_file(cache) as contents:
             [found] = HostStore(node(1).host, transport, str(file.parent), contents=contents).files()

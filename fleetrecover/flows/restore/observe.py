@@ -299,6 +299,8 @@ class RestorePlanner:
             unchecked=content.state is SnapshotState.UNCHECKED,
             encrypted=values.encrypted,
             file=self.file.name if self.file.original and self.file.name not in name else "",
+            packed=self.file.packed,
+            holders=self.file.holders,
         )
         return self.chosen
 

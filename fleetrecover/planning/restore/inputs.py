@@ -9,6 +9,7 @@ from typing import Any
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
 from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
 from fleetrecover.commands.kubernetes import EncryptionKeys
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.etcd.membership import Member
@@ -45,6 +46,9 @@ class ChosenSnapshot:
     unchecked: bool = False
     encrypted: Mapping[str, int] = field(default_factory=dict, hash=False)
     file: str = field(default="", kw_only=True, compare=False)  # the file that `name` has led to, if it says more
+    # The nodes `holders` can unpack the snapshot from `packed`.
+    packed: PackedDatabase | None = field(default=None, kw_only=True, compare=False)
+    holders: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
 
     @property
     def display_name(self) -> str:

@@ -13,6 +13,7 @@ from fleetrecover.cluster.instances import (
     own_container,
 )
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.facts import Definition, NodeFacts, Role
 from fleetrecover.language import _
@@ -22,7 +23,9 @@ from fleetrecover.planning.instances import fleet_restart_policy, note_incomplet
 from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
 from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.restore.inputs import KIND, RestoreJob, RestorePlan, has_restore_moved_data
+from fleetrecover.planning.recovery.methods.estimates import BULK
+from fleetrecover.planning.recovery.methods.routes import find_peer_route
+from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreJob, RestorePlan, has_restore_moved_data
 from fleetrecover.planning.restore.members import (
     add_operator_notes,
     build_restore_record,
@@ -59,6 +62,7 @@ from fleetrecover.steps import (
     TrialBoot,
     build_stage,
 )
+from fleetrecover.steps.snapshots import SnapshotSource
 
 
 def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
@@ -68,9 +72,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     members = {name for name, __ in cluster}
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
     bump = choose_restore_bump(ctx, job)
-    trial_node = min(
-        targets, key=lambda node: (node.name in job.inputs.givers, own_container(ctx.survey, node) is None)
-    )
+    trial_node = min(targets, key=lambda node: _what_trial_lacks(ctx, job, node))
     stages = _build_restore_stages(ctx, job, targets, specs, cluster, bump, trial_node)
     closing = build_stage(
         "finish",
@@ -100,6 +102,12 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     )
 
 
+def _what_trial_lacks(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tuple[bool, bool, bool]:
+    """Return whether a node lacks the image, an etcd of its own, and the snapshot."""
+    inputs = job.inputs
+    return node.name in inputs.givers, own_container(ctx.survey, node) is None, node.name not in inputs.chosen.holders
+
+
 def _build_restore_stages(
     ctx: PlanContext,
     job: RestoreJob,
@@ -117,7 +125,7 @@ def _build_restore_stages(
     patched = bool(note.get("patched"))
     ready = all(job.restore_state_of(n).is_installed or job.restore_state_of(n).is_staged for n in targets)
     hosts = [node.name for node in targets]
-    moved = has_restore_moved_data(job.inputs)
+    tested_on = None if ready or has_restore_moved_data(job.inputs) else trial_node
     switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
     switching += plan_left_out_backups(ctx).values()
     stages: list[Stage | None] = [
@@ -134,13 +142,15 @@ def _build_restore_stages(
             hosts,
         ),
         None
-        if moved or ready
+        if tested_on is None
         else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
         build_stage(
             "prepare",
             _("Restore the snapshot next to the old data"),
             [
-                _stage_restored_data_steps(ctx, job, node, specs[node.name][0], cluster, bump, patched=patched)
+                _stage_restored_data_steps(
+                    ctx, job, node, specs[node.name][0], cluster, bump, patched=patched, tested_on=tested_on
+                )
                 for node in targets
             ],
             hosts,
@@ -218,10 +228,34 @@ def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Map
     return OpenRun(*ctx.step_location(node), manifest, theirs)
 
 
-def _upload_snapshot_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> SendSnapshot:
-    """Return the step that uploads the snapshot."""
+def _send_snapshot_step(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, tested_on: NodeFacts | None
+) -> SendSnapshot:
+    """Return the step that puts the snapshot on a node. By then, the node `tested_on` has it unpacked."""
     chosen = job.inputs.chosen
-    return SendSnapshot(*ctx.step_location(node), chosen.name, chosen.size, chosen.sha256)
+    origin = _choose_snapshot_source(ctx, chosen, node, tested_on)
+    return SendSnapshot(
+        *ctx.step_location(node), name=chosen.name, size=chosen.size, sha256=chosen.sha256, origin=origin
+    )
+
+
+def _choose_snapshot_source(
+    ctx: PlanContext, chosen: ChosenSnapshot, node: NodeFacts, tested_on: NodeFacts | None
+) -> SnapshotSource | None:
+    """Return the file on the nodes from which a node gets the snapshot; None if the workstation uploads it."""
+    files = dict.fromkeys(chosen.holders, chosen.packed) if chosen.packed is not None else {}
+    if node.name in files:
+        return SnapshotSource(node=node.name, packed=files[node.name])
+    # Nothing is stopped yet. A running etcd holds its own peer port, and would take the one connection that another accepts.
+    if chosen.size < BULK or any(each.active_containers for each in ctx.survey.nodes):
+        return None
+    if tested_on is not None and tested_on is not node:
+        unpacked = PackedDatabase(path=ctx.run_paths(tested_on).path_of("snapshot.db"), length=chosen.size)
+        files.setdefault(tested_on.name, unpacked)
+    for name, packed in files.items():
+        if route := find_peer_route(ctx.survey, ctx.survey.node(name), node):
+            return SnapshotSource(node=name, packed=packed, route=route)
+    return None
 
 
 def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
@@ -241,7 +275,7 @@ def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: 
         patch,
     )
     title = _("Test the snapshot on {node}", node=node.name)
-    return build_stage("prove", title, [[_upload_snapshot_step(ctx, job, node), trial]], [node.name])
+    return build_stage("prove", title, [[_send_snapshot_step(ctx, job, node, None), trial]], [node.name])
 
 
 def _stage_restored_data_steps(
@@ -253,6 +287,7 @@ def _stage_restored_data_steps(
     bump: int,
     *,
     patched: bool,
+    tested_on: NodeFacts | None,
 ) -> list[Step]:
     """Restore the snapshot beside the node's data, unless that is done."""
     state = job.restore_state_of(node)
@@ -271,7 +306,7 @@ def _stage_restored_data_steps(
         steps.append(EnsureImage(*ctx.step_location(node), spec.image, image_source[1], image_source[0]))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
     steps += [
-        _upload_snapshot_step(ctx, job, node),
+        _send_snapshot_step(ctx, job, node, tested_on),
         (RestoreAndBump if patched else RestoreData)(
             *ctx.step_location(node), spec.image, tool, identity, size, bump, owner
         ),

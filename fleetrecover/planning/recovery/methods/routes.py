@@ -1,11 +1,11 @@
-"""Decide for each host of a reseed whether its data comes straight from the survivor or through the workstation."""
+"""Decide whether a host's new data comes straight from another host or through the workstation."""
 
 from __future__ import annotations
 
 from urllib.parse import urlsplit
 
 from fleetrecover.commands.peer_copy import PeerRoute
-from fleetrecover.facts import NodeFacts
+from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.recovery.election import peer_url_and_tls_files
 from fleetrecover.planning.recovery.methods.estimates import BULK
@@ -26,7 +26,12 @@ def find_direct_copy_route(ctx: PlanContext, node: NodeFacts) -> PeerRoute | Non
         or {node.name, survivor.name} & ctx.link.without_openssl
     ):
         return None
-    sender, receiver = peer_url_and_tls_files(ctx.survey, survivor), peer_url_and_tls_files(ctx.survey, node)
+    return find_peer_route(ctx.survey, survivor, node)
+
+
+def find_peer_route(survey: Survey, source: NodeFacts, target: NodeFacts) -> PeerRoute | None:
+    """Return the route from one node to another's peer port; None unless both can use their peer certificates."""
+    sender, receiver = peer_url_and_tls_files(survey, source), peer_url_and_tls_files(survey, target)
     if sender is None or receiver is None:
         return None
     url = urlsplit(receiver[0])

@@ -9,11 +9,13 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.evidence import CertificateFiles
+from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.recovery.methods import routes
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.planner import make_plan
 from tests.fakes.nodes import FakeFleet
+from tests.planning.builders import SNAPSHOT, plan_restore
 
 MB = 1_000_000
 VPN = 2_500_000
@@ -70,3 +72,33 @@ def test_a_member_that_follows_a_running_quorum_is_served_through_the_bastion():
     plan = plan_for(100, Link(), writable_first=True)
     assert direct(plan) == ["n2"]
     assert "102 MB, before compression, will pass through this machine" in plan.notes
+
+
+def snapshot_sources(fleet, holders, megabytes=100):
+    """Return the host that tests the snapshot, and the host from which each gets it; None for the workstation."""
+    chosen = replace(SNAPSHOT, size=megabytes * MB, packed=PackedDatabase(path="/a.zip", length=MB), holders=holders)
+    plan = plan_restore(fleet, chosen=chosen)
+    sent = [step for step in plan.find_stage("prepare").steps if isinstance(step, s.SendSnapshot)]
+    return plan.prover, [step.origin and step.origin.node for step in sent]
+
+
+def with_etcd_states(*states):
+    survey = FakeFleet.broken(3, 2, 0).survey()
+    nodes = [
+        replace(node, containers=tuple(replace(each, state=state) for each in node.containers))
+        for node, state in zip(survey.nodes, states, strict=True)
+    ]
+    return replace(survey, nodes=tuple(nodes))
+
+
+def test_a_snapshot_is_tested_where_it_is_and_passed_on_from_there():
+    stopped = with_etcd_states("exited", "exited", "exited")
+    assert snapshot_sources(stopped, ("n2",)) == ("n2", ["n2", "n2", "n2"])
+    assert snapshot_sources(stopped, ("n1", "n2", "n3")) == ("n1", ["n1", "n2", "n3"])
+    assert snapshot_sources(stopped, ()) == ("n1", [None, "n1", "n1"])
+    assert snapshot_sources(stopped, ("n2",), megabytes=1) == ("n2", [None, "n2", None])
+
+
+@pytest.mark.parametrize("state", ["running", "restarting"])
+def test_a_snapshot_stays_off_the_peer_ports_while_any_etcd_runs(state):
+    assert snapshot_sources(with_etcd_states(state, "exited", "exited"), ("n2",)) == ("n2", [None, "n2", None])

@@ -1,0 +1,234 @@
+"""A node's reader and the workstation's say the same of the same file, and an intact snapshot stays on its node."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import io
+import os
+import random
+import struct
+import zipfile
+from dataclasses import replace
+from datetime import UTC, datetime
+
+import pytest
+
+from fleetrecover import bounds
+from fleetrecover.commands.packed import PackedDatabase, summarize_database
+from fleetrecover.errors import InputError
+from fleetrecover.snapshots import archive
+from fleetrecover.snapshots.catalogue import SnapshotState
+from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.store import HostStore, list_local_snapshots
+from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.reader import NodeReader
+from tests.commands.shells import EACH_SHELL, program
+from tests.etcd import cases
+from tests.etcd.writers import etcd_db
+from tests.fakes.local import LocalTransport, Quiet
+from tests.fakes.surveys import node, survey
+from tests.snapshots.files import database_of, rke_zip, snapshot, zip_of
+
+SECRET = b"a secret value"
+WHOLE = snapshot(400)
+ZIPPED = rke_zip("a", WHOLE)
+
+
+def sealed(database):
+    return database + hashlib.sha256(database).digest()
+
+
+def patched(data, offset, new):
+    return data[:offset] + new + data[offset + len(new) :]
+
+
+def with_directory_field(offset, number):
+    return patched(ZIPPED, ZIPPED.index(b"PK\x01\x02") + offset, struct.pack("<I", number))
+
+
+class Pipe(io.BytesIO):
+    """Go writes a zip without seeking, so an entry's sizes follow its data."""
+
+    def seek(self, *_):
+        raise OSError
+
+
+def streamed_zip64():
+    with zipfile.ZipFile(sink := Pipe(), "w", zipfile.ZIP_DEFLATED) as made:
+        made.comment = b"members" * 900
+        made.writestr("/etc/kubernetes/a.rkestate", "secrets")
+        with made.open("/backup/a", "w", force_zip64=True) as entry:
+            entry.write(WHOLE)
+    return sink.getvalue()
+
+
+def with_a_past():
+    dice = random.Random(1)
+    values = (None, SECRET, SECRET * 900)
+    return sealed(
+        database_of(*((b"/k" * dice.randrange(1, 90), dice.choice(values)) for _ in range(200)), (b"z", SECRET))
+    )
+
+
+READ_ON_THE_NODE = {
+    "a.zip": ZIPPED,
+    "renamed.gz": rke_zip("$(touch x)'", WHOLE),
+    "streamed.zip": streamed_zip64(),
+    "bare": WHOLE,
+    "real.gz": gzip.compress(WHOLE),
+    "copy.gz": gzip.compress(etcd_db(400)),
+    "wrong-checksum.zip": rke_zip("a", WHOLE[:-32] + bytes(32)),
+    "no-keys": snapshot(0),
+    "inline": snapshot(2),
+    "deep": sealed(etcd_db(2000, inline=False, below=3)),
+    "large-pages": sealed(etcd_db(2000, page_size=65536)),
+    "past.zip": rke_zip("past", with_a_past()),
+    # A free page whose old header claims the pages after it, which are in use.
+    "stale-page": sealed(patched(etcd_db(400), 3 * 4096, struct.pack("<QHHI", 3, 2, 0, 3))),
+}
+REFUSED_BY_THE_DIRECTORY = {
+    "cut.zip": ZIPPED[: len(ZIPPED) // 2],
+    "stub.zip": ZIPPED[:10],
+    "hole.zip": ZIPPED[:200] + ZIPPED[300:],
+    "bomb.zip": with_directory_field(24, 1 << 31),
+    "outside.zip": zip_of(("../../a", WHOLE)),
+    "two.zip": zip_of(("a", WHOLE), ("b", WHOLE)),
+    "other-header.zip": patched(ZIPPED, 31, b"X"),
+}
+JUDGED_HERE = {
+    "flipped.zip": patched(ZIPPED, 900, b"\xff\xff"),
+    "wrong-crc.zip": with_directory_field(16, 1),
+    "larger.zip": with_directory_field(24, 8192),
+    "smaller.zip": with_directory_field(24, len(WHOLE) + 512),
+    "text.zip": rke_zip("a", b"text" * 3000),
+    "stored.zip": zip_of(("a", WHOLE), method=zipfile.ZIP_STORED),
+    "cut.gz": gzip.compress(WHOLE)[:-20],
+    "garbage.gz": gzip.compress(WHOLE) + b"garbage",
+    "cut-inside.zip": rke_zip("a", WHOLE[:20_000]),
+    "zero-page": sealed(patched(etcd_db(400), 6 * 4096, bytes(4096))),
+    "invalid-meta": sealed(patched(etcd_db(400), 4096 + 32, b"\5")),
+}
+
+
+def read_both_ways(directory, files, transport):
+    """Return the files' rows, once it is shown that the two readers agree."""
+    for name, content in files.items():
+        (directory / name).write_bytes(content)
+        os.utime(directory / name, (1, 1))
+    on_node = HostStore(node(1).host, transport, str(directory)).files()
+    # Only a node's listing names the format of a file that it cannot read.
+    on_node = [replace(each, kind=None) if each.state is SnapshotState.UNREADABLE else each for each in on_node]
+    here = list_local_snapshots(directory)
+    assert {each.name: replace(each, node=None) for each in on_node} == {each.name: each for each in here}
+    assert {path.name for path in directory.iterdir()} == set(files)
+    return here
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_a_readable_snapshot_is_not_downloaded(tmp_path, shell):
+    real = {version: cases.file(version, "single", "snapshot.db") for version in cases.VERSIONS}
+    transport = LocalTransport(shell)
+    rows = read_both_ways(tmp_path, READ_ON_THE_NODE | real, transport)
+    assert all(each.keys is not None for each in rows)
+    assert "snapshot-fetch" not in transport.names
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_a_cut_oversize_or_unsafe_zip_is_refused_without_unpacking_it(tmp_path, shell):
+    transport = LocalTransport(shell)
+    rows = read_both_ways(tmp_path, REFUSED_BY_THE_DIRECTORY, transport)
+    assert {each.state for each in rows} == {SnapshotState.UNREADABLE}
+    assert not {"snapshot-fetch", "snapshot-facts"} & set(transport.names)
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_a_file_that_does_not_pass_on_its_node_is_judged_on_the_workstation(tmp_path, shell):
+    transport = LocalTransport(shell)
+    read_both_ways(tmp_path, JUDGED_HERE, transport)
+    assert transport.names.count("snapshot-fetch") == len(JUDGED_HERE)
+
+
+@pytest.mark.long
+def test_the_readers_agree_on_random_damage_to_a_zip(tmp_path):
+    dice = random.Random(1)
+    offsets = [*dice.sample(range(200), 20), *dice.sample(range(len(ZIPPED) - 200, len(ZIPPED)), 60)]
+    files = {f"{at}.zip": patched(ZIPPED, at, bytes([ZIPPED[at] ^ 1 << at % 8])) for at in offsets}
+    for name, content in files.items():
+        (tmp_path / name).mkdir()
+        read_both_ways(tmp_path / name, {"a.zip": content}, LocalTransport())
+
+
+def test_a_gzip_beyond_the_limit_is_refused(tmp_path, monkeypatch):
+    monkeypatch.setattr(archive, "MAX_SIZE", len(WHOLE) - 1)
+    [row] = read_both_ways(tmp_path, {"a.gz": gzip.compress(WHOLE)}, LocalTransport())
+    assert "more than the limit" in row.reason
+
+
+@pytest.mark.parametrize("missing", ["perl", "gzip"])
+def test_a_node_without_a_program_sends_the_file(tmp_path, missing):
+    transport = LocalTransport(path=f"{program(tmp_path / 'bin', missing, 'exit 127')}:{os.defpath}")
+    (tmp_path / "node").mkdir()
+    [row] = read_both_ways(tmp_path / "node", {"a.zip": ZIPPED}, transport)
+    assert (row.state, transport.names.count("snapshot-fetch")) == (SnapshotState.WHOLE, 1)
+
+
+def test_a_summary_has_no_value_and_counts_only_so_many_rows(tmp_path, monkeypatch):
+    size = (tmp_path / "a").write_bytes(with_a_past())
+    monkeypatch.setattr(bounds, "COUNTED_ROWS", 100)
+    probe = summarize_database(PackedDatabase(path=str(tmp_path / "a"), length=size), size)
+    summary = NodeReader(node(1).host, LocalTransport()).read(probe)
+    assert summary.digest.has_valid_checksum and summary.keys is None
+    assert SECRET not in b"".join(summary.pages.values())
+
+
+def test_a_file_is_opened_again_only_if_it_has_changed(tmp_path):
+    transport = LocalTransport()
+    for content, opened in ((ZIPPED, 1), (ZIPPED, 1), (rke_zip("a", snapshot(3)), 2)):
+        read_both_ways(tmp_path, {"a.zip": content}, transport)
+        assert transport.names.count("snapshot-facts") == opened
+
+
+class TestChoice:
+    """Six daily snapshots, each with as many keys as its day."""
+
+    @pytest.fixture(autouse=True)
+    def _days(self, tmp_path):
+        self.directory = tmp_path / "node"
+        self.directory.mkdir()
+        for day in range(1, 7):
+            self.save(day, snapshot(day))
+
+    def save(self, day, content):
+        path = self.directory / f"2020-01-0{day}T00:00:00Z_etcd.zip"
+        path.write_bytes(rke_zip(path.stem, content))
+        os.utime(path, (0, datetime(2020, 1, day, tzinfo=UTC).timestamp()))
+
+    def find(self, wanted):
+        """Return the day of the chosen snapshot, and how many files were opened."""
+        fleet, transport = survey(node(1)).fleet, LocalTransport()
+        fleet = replace(fleet, etcd=replace(fleet.etcd, snapshots=str(self.directory)))
+        _, file = SnapshotFinder(fleet, transport, Quiet(), ignore_progress).find_and_fetch(
+            wanted, self.directory.parent
+        )
+        assert transport.names.count("snapshot-fetch") == 1
+        return file.content.keys, transport.names.count("snapshot-facts")
+
+    def test_a_name_and_latest_open_one_file(self):
+        assert self.find("2020-01-02T00:00:00Z_etcd") == (2, 1)
+        assert self.find("2020-01-03T00:00:00Z_etcd.zip@etcd1") == (3, 1)
+        assert self.find("latest") == (6, 1)
+
+    def test_latest_passes_over_a_damaged_snapshot(self):
+        self.save(6, snapshot(6)[:-32] + bytes(32))
+        assert self.find("latest") == (5, 2)
+
+    def test_an_old_snapshot_that_was_unzipped_today_is_not_the_latest(self):
+        (self.directory / "unzipped").write_bytes(snapshot(2))
+        assert self.find("latest")[0] == 6
+
+    def test_a_hash_is_found_and_a_typo_gets_a_suggestion(self):
+        with pytest.raises(InputError) as refusal:
+            self.find("2020-01-02T00:00:00Z")
+        assert "2020-01-02T00:00:00Z_etcd" in refusal.value.hint
+        assert self.find(snapshot(2)[-32:].hex()[:12]) == (2, 6)
