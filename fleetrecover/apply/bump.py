@@ -247,6 +247,8 @@ def read_key_digest(driver: Driver, step: s.Step, container: str) -> commands.Ke
     )
     node = driver.survey.node(step.node)
     size = node.db.size if node.db is not None else 0
+    if isinstance(step, s.TrialBoot):  # the copy is the snapshot's, and the host may have no data at all
+        size = step.size
     from_index = parse_version_numbers(etcd_version_of(driver.survey, node), 2) >= (3, 7)
     listing = commands.hash_unleased_keys(
         ctl, values=size <= WITH_VALUES, pages=size // commands.PAGE_BYTES + 1, from_index=from_index
