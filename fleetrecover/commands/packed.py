@@ -42,27 +42,31 @@ def format_unpack_command(packed: PackedDatabase) -> str:
     return f"{content} | gzip -dc" if packed.is_compressed else content
 
 
+@dataclass(frozen=True)
+class SentPages:
+    """The meta pages of a database, and the beginning of some pages in the tree below the page `root`."""
+
+    root: int
+    by_offset: Mapping[int, bytes]
+
+    def read(self, wanted: Ranges) -> list[bytes]:
+        """Read the database as `bbolt.ReadPages` does. What the node has not sent reads as zeros, which is no valid page."""
+        parts = []
+        for offset, size in wanted:
+            start = max((each for each in self.by_offset if each <= offset), default=offset)
+            sent = self.by_offset.get(start, b"")[offset - start :]
+            parts.append(sent[:size].ljust(size, b"\0"))
+        return parts
+
+
 @dataclass(frozen=True, kw_only=True)
 class DatabaseSummary:
-    """What a node has read from a database of `size` bytes. `keys` is None if there are too many to count.
-
-    `pages` has the beginning of some pages by their offset, from the tree below the page `root`.
-    """
+    """What a node has read from a database of `size` bytes. `keys` is None if there are too many to count."""
 
     size: int
     digest: Digest
     keys: int | None
-    root: int
-    pages: Mapping[int, bytes]
-
-    def read_pages(self, wanted: Ranges) -> list[bytes]:
-        """Read the database as `bbolt.ReadPages` does. What the node has not sent reads as zeros, which is no valid page."""
-        parts = []
-        for offset, size in wanted:
-            start = max((each for each in self.pages if each <= offset), default=offset)
-            sent = self.pages.get(start, b"")[offset - start :]
-            parts.append(sent[:size].ljust(size, b"\0"))
-        return parts
+    pages: SentPages
 
 
 def summarize_database(packed: PackedDatabase, max_size: int) -> Probe[DatabaseSummary | None]:
@@ -70,18 +74,29 @@ def summarize_database(packed: PackedDatabase, max_size: int) -> Probe[DatabaseS
 
     The result is None if the node lacks gzip or a 64-bit perl, or if either of them fails.
     """
-    numbers = (max_size, MAX_DEPTH, MAX_NODE, bounds.SUMMARY, bounds.COUNTED_ROWS)
-    perl = join(["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers)])
     # A pipeline hides the failure of gzip, which finds a wrong CRC only after it has printed everything.
     unpack = f"{{ {format_unpack_command(packed)} && echo unpacked >&3; }}"
-    script = f"{SHA}{{ {unpack} | LC_ALL=C {perl} | sha | sed 's/^/sha256 /'; }} 3>&1 2>/dev/null\n"
-    command = Command(
-        "snapshot-facts", script, timeout=limits.disk_io_timeout(max_size), shown=f"read {packed.path} with perl"
-    )
-    return Probe(command, _parse_database_summary)
+    pipeline = f"{unpack} | {_format_perl_command(max_size, peeks=False)} | sha | sed 's/^/sha256 /'"
+    return Probe(_build_command("snapshot-facts", pipeline, packed, max_size), _parse_database_summary)
 
 
-def _parse_database_summary(result: Result) -> DatabaseSummary | None:
+def peek_into_database(packed: PackedDatabase, max_size: int) -> Probe[SentPages | None]:
+    """Like `summarize_database`, but unpack only as far as the pages with the database's facts, and verify nothing."""
+    pipeline = f"{format_unpack_command(packed)} | {_format_perl_command(max_size, peeks=True)}"
+    return Probe(_build_command("snapshot-peek", pipeline, packed, max_size), lambda result: _parse_answer(result)[0])
+
+
+def _format_perl_command(max_size: int, *, peeks: bool) -> str:
+    numbers = (int(peeks), max_size, MAX_DEPTH, MAX_NODE, bounds.SUMMARY, bounds.COUNTED_ROWS)
+    return "LC_ALL=C " + join(["perl", "-e", load_node_script("snapshot-facts.pl"), "--", *map(str, numbers)])
+
+
+def _build_command(name: str, pipeline: str, packed: PackedDatabase, max_size: int) -> Command:
+    script = f"{SHA}{{ {pipeline}; }} 3>&1 2>/dev/null || true\n"
+    return Command(name, script, timeout=limits.disk_io_timeout(max_size), shown=f"read {packed.path} with perl")
+
+
+def _parse_answer(result: Result) -> tuple[SentPages | None, dict[str, str]]:
     facts: dict[str, str] = {}
     pages: dict[int, bytes] = {}
     for line in result.text.splitlines():
@@ -91,13 +106,17 @@ def _parse_database_summary(result: Result) -> DatabaseSummary | None:
             pages[int(offset)] = bytes.fromhex(content)
         else:
             facts[name] = value
-    is_complete = {"unpacked", "size"} <= facts.keys() and re.fullmatch("[0-9a-f]{64}", facts.get("sha256", ""))
-    if not is_complete:
+    is_complete = "size" in facts  # perl's last line
+    return SentPages(int(facts["root"]), pages) if is_complete else None, facts
+
+
+def _parse_database_summary(result: Result) -> DatabaseSummary | None:
+    pages, facts = _parse_answer(result)
+    if pages is None or "unpacked" not in facts or not re.fullmatch("[0-9a-f]{64}", facts.get("sha256", "")):
         return None
     return DatabaseSummary(
         size=int(facts["size"]),
         digest=Digest(facts["sha256"], facts["checksum"]),
         keys=int(facts["keys"]) if "keys" in facts else None,
-        root=int(facts["root"]),
         pages=pages,
     )

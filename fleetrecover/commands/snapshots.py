@@ -306,8 +306,9 @@ def _build_write_action(path: str, size: int, sha256: str, *, content: str, skip
         f"part={part}; trap 'rm -f \"$part\"' EXIT",
         f"{content} > {part}",
         f'[ "$(stat -c %s {part})" = {size} ] || {{ echo "received $(stat -c %s {part}) of {size} bytes" >&2; exit {DIFFERS}; }}',
-        flush_tree(part),
-        f'[ "$(sha < {part})" = {sha256} ] || exit {DIFFERS}',
+        f"{{ {flush_tree(part)}; }} & flushing=$!",  # the disk works while the file is hashed
+        f'found=$(sha < {part}); wait "$flushing"',
+        f'[ "$found" = {sha256} ] || exit {DIFFERS}',
         f"mv {part} {quote(path)}",
         flush_path(path),
     ]

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import IO
 
 from fleetrecover.errors import FormatError
@@ -29,6 +29,7 @@ class Checksum:
     present: bool
     sound: bool
     sha256: str
+    file_sha256: str = field(default="", kw_only=True, compare=False)  # of the database with its checksum
 
 
 @dataclass(frozen=True)
@@ -93,7 +94,9 @@ def verify_snapshot_checksum(file: IO[bytes], progress: Callable[[int], None] | 
         if progress is not None:
             progress(len(chunk))
     trailer = file.read(TRAILER) if present else b""
-    return Checksum(present, trailer == digest.digest(), digest.hexdigest())
+    expected = digest.digest()
+    digest.update(trailer)
+    return Checksum(present, trailer == expected, expected.hex(), file_sha256=digest.hexdigest())
 
 
 def append_snapshot_checksum(file: IO[bytes]) -> None:

@@ -18,7 +18,7 @@ from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
-from fleetrecover.snapshots.listing import has_readable_wal, list_snapshots
+from fleetrecover.snapshots.listing import best_revision_without_quorum, has_readable_wal, list_snapshots
 from fleetrecover.survey.cache import ReadCache
 
 NEWEST = 2
@@ -38,10 +38,12 @@ def list_latest_snapshots(
     fleet: Fleet, transport: Transport, survey: Survey, cache: ReadCache | None = None
 ) -> Catalogue:
     """List the snapshots on the reachable hosts, opening only the latest. Raises FleetRecoverError."""
+    above = None
     if has_readable_wal(survey):
+        above = best_revision_without_quorum(survey)  # Only a snapshot that is ahead gets a finding.
         fleet = replace(fleet, s3=None)  # A download must not delay a recovery that does not need a snapshot.
     return list_snapshots(
-        without_unreachable_hosts(fleet, survey), transport, survey=survey, newest=NEWEST, cache=cache
+        without_unreachable_hosts(fleet, survey), transport, survey=survey, newest=NEWEST, cache=cache, above=above
     )
 
 

@@ -15,7 +15,7 @@ from typing import IO, cast
 from fleetrecover import bounds
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.packed import summarize_database
+from fleetrecover.commands.packed import PackedDatabase, peek_into_database, summarize_database
 from fleetrecover.commands.probes import read_byte_ranges, read_file_part
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
@@ -58,25 +58,45 @@ def inspect_bare_snapshot(reader: NodeReader, file: commands.SnapshotFile, kind:
     )
 
 
-def _read_on_node(reader: NodeReader, file: commands.SnapshotFile) -> Content | None:
-    """Return a file's contents; None if the node cannot tell. Raises FormatError for a zip whose directory is refused."""
+def peek_at_revision(reader: NodeReader, file: commands.SnapshotFile) -> int | None:
+    """Return the revision that a snapshot has if it is intact, without verifying it. None if the node cannot tell."""
     try:
-        located = archive.locate_database(cast(IO[bytes], _NodeFile(reader, file)), file.path)
+        located = _locate_on_node(reader, file)
+        if located is None:
+            return None
+        packed, declared = located
+        pages = reader.read(peek_into_database(packed, _max_size(declared)))
+        return bbolt.read_db_facts(pages.read, attempts=1).revision if pages is not None else None
+    except FormatError:
+        return None
+
+
+def _locate_on_node(reader: NodeReader, file: commands.SnapshotFile) -> tuple[PackedDatabase, archive.Unpacked] | None:
+    try:
+        return archive.locate_database(cast(IO[bytes], _NodeFile(reader, file)), file.path)
     except OSError:  # the directory is far too large, or leads outside the file
         return None
+
+
+def _max_size(declared: archive.Unpacked) -> int:
+    """A gzip file declares only the last 32 bits of its size."""
+    return archive.MAX_SIZE if declared.kind is archive.ArchiveKind.GZIP else declared.size
+
+
+def _read_on_node(reader: NodeReader, file: commands.SnapshotFile) -> Content | None:
+    """Return a file's contents; None if the node cannot tell. Raises FormatError for a zip whose directory is refused."""
+    located = _locate_on_node(reader, file)
     if located is None:
         return None
     packed, declared = located
-    # A gzip file declares only the last 32 bits of its size.
-    max_size = archive.MAX_SIZE if declared.kind is archive.ArchiveKind.GZIP else declared.size
     try:
-        summary = reader.read(summarize_database(packed, max_size))
+        summary = reader.read(summarize_database(packed, _max_size(declared)))
         # BusyBox's gzip ignores garbage after the stream, which then stands where the size should.
         if summary is None or (summary.size - declared.size) % archive.GZIP_SIZES:
             return None
-        if bbolt.read_meta(summary.read_pages).root != summary.root:  # the node verifies no meta page
+        if bbolt.read_meta(summary.pages.read).root != summary.pages.root:  # the node verifies no meta page
             return None
-        content = _read_content(summary.read_pages, file.name, replace(declared, size=summary.size), summary.digest)
+        content = _read_content(summary.pages.read, file.name, replace(declared, size=summary.size), summary.digest)
     except FormatError:
         return None
     return replace(content, keys=summary.keys)
@@ -97,7 +117,9 @@ class _NodeFile(io.RawIOBase):
         self._reader = reader
         self._file = file
         self._position = 0
-        self._parts = {offset: reader.read(probe) for offset, probe in archive_edge_probes(file).items()}
+        edges = archive_edge_probes(file)
+        reader.prefetch(list(edges.values()))
+        self._parts = {offset: reader.read(probe) for offset, probe in edges.items()}
 
     def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
         position = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._position, io.SEEK_END: self._file.size}[whence]

@@ -52,20 +52,33 @@ def list_snapshots(
     inspects: bool = True,
     losses: bool = True,
     contents: ContentCache | None = None,
+    above: int | None = None,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
     `cache` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
-    on the nodes is opened. A file that is in `contents` is not opened again.
+    on the nodes is opened. A file that is in `contents` is not opened again, and a node's file with a revision up to
+    `above` is not checked.
     """
     reads, known = cache or ReadCache(), contents or ContentCache()
     cut: set[str] = set()
 
     def list_on_host(host: Host) -> list[SnapshotCopy] | str:
         try:
-            store = HostStore(host, transport, fleet.etcd.snapshots, progress, reads, known, only, inspects, cut=cut)
+            store = HostStore(
+                host,
+                transport,
+                fleet.etcd.snapshots,
+                progress,
+                cache=reads,
+                contents=known,
+                only=only,
+                inspects=inspects,
+                cut=cut,
+                above=above,
+            )
             return store.files(newest)
         except StoreError as error:
             return error.message
@@ -179,6 +192,13 @@ def _choose_best_stopped_node(survey: Survey) -> NodeFacts | None:
     nodes = [survey.node(choice.survivor)] if choice is not None else []
     nodes += [node for node in survey.nodes if node.db is not None]
     return History(tuple(nodes)).highest_revision_node if nodes else None
+
+
+def best_revision_without_quorum(survey: Survey) -> int | None:
+    """Return the revision of `find_most_recent_data` if no member serves, without querying a node. Otherwise None."""
+    chosen = None if survey.healthy_nodes else _choose_best_stopped_node(survey)
+    known = chosen and (chosen.status or chosen.db)
+    return known.revision if known else None
 
 
 def has_readable_wal(survey: Survey) -> bool:

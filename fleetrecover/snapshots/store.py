@@ -22,17 +22,22 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
-from fleetrecover.snapshots.inspection import archive_edge_probes, inspect_bare_snapshot, inspect_node_snapshot
+from fleetrecover.snapshots.inspection import (
+    archive_edge_probes,
+    inspect_bare_snapshot,
+    inspect_node_snapshot,
+    peek_at_revision,
+)
 from fleetrecover.snapshots.permissions import describe_read_denial
 from fleetrecover.snapshots.transfer import (
     Content,
     Obtained,
     Progress,
     download_from_node,
+    extract_and_hash_db,
     extract_and_inspect_db,
     ignore_progress,
     require_restorable,
-    sha256_of,
     upload_to_node,
     with_content,
 )
@@ -102,7 +107,7 @@ def fetch_and_extract(store: SnapshotStore, file: SnapshotCopy, directory: Path)
     """Fetch one file and extract its database into `directory`, intact or not. Raises FormatError, StoreError, Refused."""
     fetched, plain = directory / "fetched", directory / "snapshot.db"
     path = store.fetch(file, fetched)
-    content = extract_and_inspect_db(path, file.name, plain, count_keys=file.keys is None)
+    content, sha256 = extract_and_hash_db(path, file.name, plain, count_keys=file.keys is None)
     with path.open("rb") as opened:
         attached = archive.read_zip_attachments(opened)
         located = archive.locate_database(opened, file.path)
@@ -111,7 +116,7 @@ def fetch_and_extract(store: SnapshotStore, file: SnapshotCopy, directory: Path)
         path=plain,
         name=file.name,
         size=content.size,
-        sha256=sha256_of(plain),
+        sha256=sha256,
         content=content if file.keys is None else replace(content, keys=file.keys),
         source=file.location,
         attachments=attached,
@@ -300,6 +305,7 @@ class HostStore:
     only: str = ""
     inspects: bool = True
     cut: set[str] = field(default_factory=set, kw_only=True)  # gets the host's name if its listing is cut
+    above: int | None = field(default=None, kw_only=True)  # a file up to this revision is left unchecked
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
@@ -352,7 +358,7 @@ class HostStore:
             return replace(row, reason=_("the login user may not read it"))
         if file.name.endswith(OLD_PART):
             return replace(row, reason=_("left over from an interrupted save"))
-        if not self.inspects:
+        if not self.inspects or self._is_known_to_be_behind(reader, file):
             return replace(row, state=SnapshotState.NOT_READ)
         try:
             kind = archive.identify_archive_kind(file.head, file.size, file.name)
@@ -362,6 +368,16 @@ class HostStore:
             return with_content(row, inspect_bare_snapshot(reader, file, kind))
         except FormatError as error:
             return replace(row, reason=error.reason)
+
+    def _is_known_to_be_behind(self, reader: NodeReader, file: commands.SnapshotFile) -> bool:
+        """Return whether the file is either damaged or not ahead of `above`. A recovery need not wait to learn which."""
+        if self.above is None:
+            return False
+        key = (self.host.name, file)
+        if key not in self.cache.peeked:
+            self.cache.peeked[key] = peek_at_revision(reader, file)
+        revision = self.cache.peeked[key]
+        return revision is not None and revision <= self.above
 
     def _read_content_cached(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
         """Return a file's contents, opening it unless an identical file was opened before. Raises FormatError."""

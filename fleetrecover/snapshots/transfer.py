@@ -37,6 +37,7 @@ __all__ = [
     "Progress",
     "build_content",
     "download_from_node",
+    "extract_and_hash_db",
     "extract_and_inspect_db",
     "ignore_progress",
     "require_restorable",
@@ -102,6 +103,11 @@ def sha256_of(path: Path) -> str:
 
 def extract_and_inspect_db(path: Path, name: str, db_path: Path, *, count_keys: bool = True) -> Content:
     """Extract the database from the file at `path` into `db_path`, and read it. Raises FormatError if it is unreadable."""
+    return extract_and_hash_db(path, name, db_path, count_keys=count_keys)[0]
+
+
+def extract_and_hash_db(path: Path, name: str, db_path: Path, *, count_keys: bool) -> tuple[Content, str]:
+    """Like `extract_and_inspect_db`, and also return the SHA-256 of the file `db_path`."""
     room = shutil.disk_usage(db_path.parent).free - _SPARE
     with path.open("rb") as file, _open_private_file(db_path) as sink:
         unpacked = archive.extract_database(file, sink, name, limit=max(1, min(room, archive.MAX_SIZE)))
@@ -116,7 +122,7 @@ def extract_and_inspect_db(path: Path, name: str, db_path: Path, *, count_keys: 
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
             raise
-    return replace(build_content(unpacked, checksum, db), keys=keys)
+    return replace(build_content(unpacked, checksum, db), keys=keys), checksum.file_sha256
 
 
 def build_content(unpacked: archive.Unpacked, checksum: snapshot.Checksum, db: bbolt.DbFacts) -> Content:

@@ -34,6 +34,7 @@ DATA = (
     "file-part",
     "tree-check",
     "snapshot-facts",
+    "snapshot-peek",
     "leased-keys",
     "seed-contents",
     "seed-send",

@@ -98,7 +98,7 @@ def test_an_outline_is_cut_only_behind_its_runs(tmp_path):
 
 
 def test_an_outline_tells_about_where_an_entry_ends_also_if_it_was_overwritten(tmp_path):
-    name, data, outline = outline_of(tmp_path, busy(300).entry(3, 303, put("k", "again")).entry(3, 304, put("k", "v")))
+    name, data, outline = outline_of(tmp_path, busy(300).entry(3, 303, put("k", "again")).state(3, 1, 303))
     for _, term, index, _, end in scan_wal_entries(name, data):
         found = find_offset_after_entry(outline, term, index)
         assert found is None if index < 4 else end <= (found or 0) < end + len(data) // 20, (term, index)

@@ -395,6 +395,7 @@ def _snapshots() -> Iterator[Made]:
     yield "fetch_compressed", s.stream_file_compressed(SHELL_ODD, 1 << 20)
     zipped = packed.PackedDatabase(path=SHELL_ODD, offset=60, length=900, is_compressed=True, gzip_trailer=bytes(8))
     yield "summarize", packed.summarize_database(zipped, 1 << 20)
+    yield "peek", packed.peek_into_database(zipped, 1 << 20)
     yield "unpack", s.unpack_snapshot("/f", 1 << 20, "ab" * 32, packed.format_unpack_command(zipped))
     yield "file_size", s.read_file_size("/f")
     script = schedule.build_schedule_script(

@@ -179,7 +179,22 @@ def test_a_summary_has_no_value_and_counts_only_so_many_rows(tmp_path, monkeypat
     probe = summarize_database(PackedDatabase(path=str(tmp_path / "a"), length=size), size)
     summary = NodeReader(node(1).host, LocalTransport()).read(probe)
     assert summary.digest.has_valid_checksum and summary.keys is None
-    assert SECRET not in b"".join(summary.pages.values())
+    assert SECRET not in b"".join(summary.pages.by_offset.values())
+
+
+@pytest.mark.parametrize("name", ["a.zip", "real.gz", "inline", "deep", "past.zip"])
+def test_a_file_is_verified_only_if_it_is_ahead_of_the_survivor(tmp_path, name):
+    (tmp_path / name).write_bytes(READ_ON_THE_NODE[name])
+    [here], transport = list_local_snapshots(tmp_path), LocalTransport()
+    store = HostStore(node(1).host, transport, str(tmp_path), above=here.revision)
+    assert store.files()[0].state is SnapshotState.NOT_READ and "snapshot-facts" not in transport.names
+    assert replace(store, above=here.revision - 1).files()[0].state is SnapshotState.WHOLE
+    assert transport.names.count("snapshot-peek") == 1
+
+
+def test_a_file_whose_revision_the_node_cannot_tell_may_be_ahead(tmp_path):
+    (tmp_path / "a.zip").write_bytes(JUDGED_HERE["stored.zip"])
+    assert HostStore(node(1).host, LocalTransport(), str(tmp_path), above=10**9).files()[0].state is SnapshotState.WHOLE
 
 
 def test_a_file_is_opened_again_only_if_it_has_changed(tmp_path):

@@ -1,70 +1,52 @@
 # Reads a snapshot from standard input, once and without storing it. Standard output gets the database, for its hash.
 # Descriptor 3 gets the facts: the pages that `bbolt.read_db_facts` reads, the number of keys, the size and the checksum.
-# It dies at anything odd, which etcd/bbolt.py then judges.
+# With $peeks, it sends only the pages, and stops as soon as it has them. It dies at anything odd, which bbolt.py then judges.
 use strict;
-my ($max_size, $max_depth, $max_node, $max_kept, $max_rows) = @ARGV;
-my ($buffer, $size, $kept, $rows, %pages, %key_leaves, %seen, %existing) = ("", 0, 0, 0);
+my ($peeks, $max_size, $max_depth, $max_node, $max_kept, $max_rows) = @ARGV;
+my ($buffer, $unhashed, $size, $kept, $rows) = ("", "", 0, 0, 0);
+my (%pages, %key_leaves, %seen, %existing, $answer, $page_size, $root, $high_water, $awaited);
 open my $facts, ">&=3" or die;
 binmode $_ for \*STDIN, \*STDOUT;
 
-# Reads on until the buffer has that many bytes, and returns whether it has.
+# Reads on until the buffer has that many bytes, and returns whether it has. A checksum follows the last block of 512.
 sub fill {
   while (length $buffer < $_[0]) {
-    my $count = sysread STDIN, $buffer, 1 << 16, length $buffer;
+    my $count = sysread STDIN, my $chunk, 1 << 16;
     die unless defined $count and ($size += $count) <= $max_size;
     return 0 unless $count;
+    $buffer .= $chunk;
+    next if $peeks;
+    $unhashed .= $chunk;
+    substr $unhashed, 0, syswrite(STDOUT, $unhashed, length($unhashed) - $size % 512) // die, "";
   }
   1;
 }
 
-# If the buffer begins with a leaf of the bucket `key`, returns its last revision, and its keys after "+", or "-" if deleted.
+# If the page is a leaf of the bucket `key`, returns its last revision, and its keys after "+", or "-" if deleted.
 sub key_leaf {
-  my ($count, $length, $revision, @keys) = @_;
-  for (my $at = 16; $at <= 16 * $count; $at += 16) {
-    my ($flags, $start, $key_size, $value_size) = unpack "V4", substr $buffer, $at, 16;
+  my ($count, $length, $page, $revision, @keys) = @_;
+  for (my $at = $peeks && 16 * $count || 16; $at <= 16 * $count; $at += 16) {
+    my ($flags, $start, $key_size, $value_size) = unpack "V4", substr $$page, $at, 16;
     my $middle = $at + $start + $key_size;
     return if $flags or $key_size < 17 or $key_size > 18 or $middle + $value_size > $length;
-    $revision = substr $buffer, $at + $start, $key_size;
-    return unless substr($revision, 8, 1) eq "_" and substr($buffer, $middle, 5) =~ /^\x0a([\x80-\xff]*[\0-\x7f])/;
+    $revision = substr $$page, $at + $start, $key_size;
+    return unless substr($revision, 8, 1) eq "_" and substr($$page, $middle, 5) =~ /^\x0a([\x80-\xff]*[\0-\x7f])/;
     my ($head, $name_size) = (1 + length $1, 0);
     $name_size = $name_size << 7 | $_ & 127 for reverse unpack "C*", $1;
     return if $head + $name_size > $value_size;
-    push @keys, ($key_size == 17 ? "+" : "-") . substr $buffer, $middle + $head, $name_size if ++$rows <= $max_rows;
+    push @keys, ($key_size == 17 ? "+" : "-") . substr $$page, $middle + $head, $name_size if ++$rows <= $max_rows;
   }
   $count and pack "(w/a)*", $revision, @keys;
 }
 
-# Which pages are in use shows only at the end, so this keeps a summary of each page that carries its own id.
-fill(80) and unpack("x16 V", $buffer) == 0xED0CDAED or die;
-my $page_size = unpack "x24 V", $buffer;
-die if $page_size < 4096 or $page_size > 65536;
-for (my $id = 0; fill($page_size); $id++) {
-  my ($own, $flags, $count, $more) = unpack "Q< v v V", $buffer;
-  my $length = (1 + $more) * $page_size;
-  if ($id < 2) {
-    $pages{$id} = substr $buffer, 0, 80;
-  } elsif ($own == $id and ($flags == 1 or $flags == 2) and $length <= $max_node and 16 * $count < $length and fill($length)) {
-    if (my $leaf = $flags == 2 && key_leaf($count, $length)) {
-      $kept += length($key_leaves{$id} = $leaf);
-    } else {
-      $kept += length($pages{$id} = substr $buffer, 0, $flags == 1 ? 16 + 16 * $count : $length);
-    }
-    die if $kept > $max_kept;
-  }
-  print substr $buffer, 0, $page_size, "" or die;
-}
-my $checksum = $size % 512 == 32 ? substr $buffer, -32, 32, "" : "";
-print $buffer or die;
-
-my ($meta) = sort { $b->[2] <=> $a->[2] } map { [unpack "x32 Q< x16 Q< Q<", $pages{$_}] } 0, 1;
-my ($root, $high_water) = @$meta;
-
-sub send_page { print $facts "page ", $_[0] * $page_size, " ", unpack("H*", $_[1]), "\n" }
+sub send_page { $answer .= "page " . $_[0] * $page_size . " " . unpack("H*", $_[1]) . "\n" }
 
 # Calls $visit for each leaf below a page, and sends the branches. Of the bucket `key`, only the last of each level is sent.
 sub walk {
   my ($id, $visit, $only_last, $is_sent, $depth) = @_;
+  return if $peeks and not $is_sent;
   die if $id < 2 or $id >= $high_water or $seen{$id}++ or $depth > $max_depth;
+  $awaited = $id;
   my ($flags, $count) = $key_leaves{$id} ? 2 : unpack "x8 v v", $pages{$id} // die;
   return $visit->($id, $is_sent) if $flags == 2;
   die unless $count;
@@ -80,7 +62,7 @@ sub visit_small_leaf { send_page($_[0], $pages{$_[0]} // die) }
 # The last leaf is sent with its last revision alone, so that no value leaves the host.
 sub visit_key_leaf {
   my ($id, $is_sent) = @_;
-  my ($revision, @keys) = unpack "(w/a)*", delete $key_leaves{$id} // die;
+  my ($revision, @keys) = unpack "(w/a)*", $key_leaves{$id} // die;
   count_keys(@keys) if $rows <= $max_rows;
   send_page($id, pack "Q< v v V V4 a*", $id, 2, 1, 0, 0, 16, length $revision, 0, $revision) if $is_sent;
 }
@@ -96,15 +78,48 @@ sub visit_buckets {
       walk($id, \&visit_small_leaf, 0, 1, 1) if $id and $name ne "lease";
     } elsif ($id) {
       walk($id, \&visit_key_leaf, 1, 1, 1);
-    } elsif (my $count = unpack "x10 v", $buffer = $inline) {
-      my (undef, @keys) = unpack "(w/a)*", key_leaf($count, length $inline) // die;
+    } elsif (my $count = unpack "x10 v", $inline) {
+      my (undef, @keys) = unpack "(w/a)*", key_leaf($count, length $inline, \$inline) // die;
       count_keys(@keys);
     }
   }
 }
 
-send_page($_, $pages{$_}) for 0, 1;
-walk($root, \&visit_buckets, 0, 1, 1);
-print $facts "keys ", scalar keys %existing, "\n" if $rows <= $max_rows;
-print $facts "root $root\nchecksum ", unpack("H*", $checksum), "\nsize $size\n";
+# Dies if a page has not come yet, which $awaited then names.
+sub walk_all {
+  ($answer, %seen) = "root $root\n";
+  send_page($_, $pages{$_}) for 0, 1;
+  walk($root, \&visit_buckets, 0, 1, 1);
+  1;
+}
+
+fill(80) and unpack("x16 V", $buffer) == 0xED0CDAED or die;
+$page_size = unpack "x24 V", $buffer;
+$page_size >= 4096 and $page_size <= 65536 and fill(2 * $page_size) or die;
+$pages{$_} = unpack "a80", substr $buffer, 0, $page_size, "" for 0, 1;
+my ($meta) = sort { $b->[2] <=> $a->[2] } map { [unpack "x32 Q< x16 Q< Q<", $pages{$_}] } 0, 1;
+($root, $high_water) = @$meta;
+$awaited = $root;
+
+# Which pages are in use shows only later, so this keeps a summary of each page that carries its own id.
+for (my $id = 2; length $buffer >= $page_size or fill($page_size); $id++) {
+  my ($own, $flags, $count, $more) = unpack "Q< v v V", $buffer;
+  my $length = (1 + $more) * $page_size;
+  if ($own == $id and ($flags == 1 or $flags == 2) and $length <= $max_node and 16 * $count < $length and fill($length)) {
+    if (my $leaf = $flags == 2 && key_leaf($count, $length, \$buffer)) {
+      $kept += length($key_leaves{$id} = $leaf);
+    } else {
+      $kept += length($pages{$id} = substr $buffer, 0, $flags == 1 ? 16 + 16 * $count : $length);
+    }
+    die if $kept > $max_kept;
+    last if $peeks and $id == $awaited and eval { walk_all() };
+  }
+  substr $buffer, 0, $page_size, "";
+}
+
+walk_all();
+my $checksum = $size % 512 == 32 ? substr $unhashed, -32, 32, "" : "";
+print $unhashed or die;
+$answer .= "keys " . keys(%existing) . "\n" if $rows <= $max_rows;
+print $facts $answer, "checksum ", unpack("H*", $checksum), "\nsize $size\n";
 close $facts and close STDOUT or die;

@@ -6,6 +6,7 @@ Repeating the command resumes it: the plan is made from the nodes' state, so a r
 from __future__ import annotations
 
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
@@ -60,6 +61,7 @@ from fleetrecover.planning.recovery.fingerprint import (
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan
+from fleetrecover.snapshots.advice import list_latest_snapshots
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice, ProofKind
 from fleetrecover.util.text import join_host_messages
@@ -76,8 +78,16 @@ def recover(env: RecoverEnvironment, options: RecoverOptions, *, agreed: SavedPl
         options = replace(
             options, keep_revision=retains_revision, always_learners=agreed.always_learners, saved_bump=agreed.bump
         )
-    env.cache.hooks.while_waiting = partial(precheck_databases, transport=env.transport, cache=env.cache)
+    env.cache.hooks.while_waiting = partial(_read_ahead, env)
     return run_flow(_Recover(env, options, agreed), env)
+
+
+def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
+    """Fill the cache with what the diagnosis of a lost quorum needs, while silent hosts are waited for."""
+    precheck_databases(survey, transport=env.transport, cache=env.cache)
+    if not survey.healthy_nodes:
+        with suppress(FleetRecoverError):  # the diagnosis lists them again, and reports the error
+            list_latest_snapshots(replace(env.fleet, s3=None), env.transport, survey, env.cache)
 
 
 SAVED_WITHOUT_BUMP = _(
