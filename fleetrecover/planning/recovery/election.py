@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
@@ -12,6 +12,7 @@ from fleetrecover.cluster.versions import data_version_of_node
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.evidence import CertificateFiles
 from fleetrecover.etcd.log import Position
+from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
 from fleetrecover.etcd.messages import ANY_TERM
 from fleetrecover.facts import NodeFacts, Survey
 
@@ -50,6 +51,31 @@ def build_election_candidate(
     sender = min(member.id for member in others)
     return replace(
         itself, url=url, member_id=mine.id, sender=sender, term=term, votes=votes, ports=tuple(sorted(ports))
+    )
+
+
+def build_restored_candidate(
+    survey: Survey, node: NodeFacts, peer_urls: Sequence[Sequence[str]], token: str, size: int
+) -> ElectionCandidate | None:
+    """Return the node's member in a cluster that is restored with these members' URLs and `size` bytes, or None as above."""
+    endpoint = peer_url_and_tls_files(survey, node)
+    if endpoint is None or not 1 < len(peer_urls) <= _FEW_VOTERS:
+        return None
+    url, files = endpoint
+    ids = {urls[0]: compute_member_id(urls, token) for urls in peer_urls}
+    ports = {_tls_port(each) for each in ids}
+    if url not in ids or len(ids) < len(peer_urls) or 0 in ports:
+        return None
+    return ElectionCandidate(
+        url=url,
+        member_id=ids[url],
+        sender=min(set(ids.values()) - {ids[url]}),
+        cluster_id=compute_cluster_id(list(ids.values())),
+        term=1,  # etcd's restore writes it. A member that has seen an election since then ignores the message.
+        votes=quorum(len(ids)) - 1,
+        ports=tuple(sorted(ports)),
+        files=files,
+        size=size,
     )
 
 

@@ -23,6 +23,7 @@ from fleetrecover.planning.instances import fleet_restart_policy, note_incomplet
 from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
 from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
+from fleetrecover.planning.recovery.election import build_restored_candidate
 from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.routes import find_peer_route
 from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreJob, RestorePlan, has_restore_moved_data
@@ -164,7 +165,9 @@ def _build_restore_stages(
         ),
     ]
     if any(part is not None for part in stages[2:]) or not any(node.is_healthy for node in targets):
-        wait = AwaitQuorum(*ctx.step_location(trial_node), tuple(hosts), else_reset=False)
+        peer_urls = [urls for __, urls in cluster]
+        candidate = build_restored_candidate(ctx.survey, trial_node, peer_urls, job.token, job.inputs.chosen.size)
+        wait = AwaitQuorum(*ctx.step_location(trial_node), tuple(hosts), else_reset=False, candidate=candidate)
         stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
     again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]

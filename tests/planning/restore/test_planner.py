@@ -17,8 +17,9 @@ from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
-from fleetrecover.etcd.membership import Member
+from fleetrecover.etcd.membership import Member, compute_member_id
 from fleetrecover.facts import EtcdStatus, Problem, RunDir
+from fleetrecover.planning.recovery import election
 from fleetrecover.planning.restore import planner as r
 from fleetrecover.planning.restore.inputs import KIND, RestorePlan, is_from_other_cluster
 from fleetrecover.runtime.containers import Containers
@@ -560,3 +561,12 @@ def test_a_snapshot_above_the_quota_gets_a_warning_or_a_new_container_with_a_lar
         EtcdConfig.from_spec(step.spec).quota_backend_bytes for step in plan.steps if isinstance(step, s.StartNew)
     }
     assert quotas == {7 << 30} and not any("REJECT WRITES" in note for note in plan.notes)
+
+
+@pytest.mark.parametrize(("members", "is_triggered"), [(1, False), (2, True), (3, True), (4, False)])
+def test_a_restore_triggers_the_election_among_two_or_three_members(monkeypatch, members, is_triggered):
+    urls = [(f"https://10.0.0.{number}:2380",) for number in range(members)]
+    monkeypatch.setattr(election, "peer_url_and_tls_files", lambda *_: (urls[0][0], None))
+    candidate = election.build_restored_candidate(None, None, urls, "token", 0)
+    expected = (compute_member_id(urls[0], "token"), 1, 1) if is_triggered else None
+    assert (candidate and (candidate.member_id, candidate.term, candidate.votes)) == expected
