@@ -106,7 +106,7 @@ def test_a_resumed_run_and_its_report_state_the_first_window(fleet: Fleet, tmp_p
 @pytest.mark.timeout(1200)
 @pytest.mark.parametrize("etcd", ["3.5.30", "3.5.16", "3.3.25"])
 def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet, tmp_path, etcd) -> None:
-    """The first task and the closing `recover` state it. A task that asked again would state it too."""
+    """The first task states it. A task that asked again would state it too."""
     lab, tool = fleet(3, etcd)
     lost = lose_writes(lab)
     done = subprocess.run(
@@ -120,7 +120,7 @@ def test_the_runbook_runs_as_printed_states_one_window_and_closes_its_run(fleet,
     )
     assert done.returncode == 0, done.stdout
     statements = done.stdout.split("Data loss:")[1:]
-    assert len(statements) == 2, done.stdout
+    assert len(statements) == 1, done.stdout
     assert len({window for each in statements for window in stated("Data loss:" + each, lost)}) == 1
     after = tool.run("diagnose", "--json")
     assert (after.code, after.document["run"]) == (0, None)

@@ -272,6 +272,8 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.recovery.run: {
         "take_survey": survey_of,
         "Driver": Hands,
+        "mark_snapshots_ahead_of_recovery": nothing,  # a world has no snapshots
+        "query_missing_schedules": lambda *_: "",
         "compute_survivor_choice_losses": lambda *_: None,
     },
     fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},

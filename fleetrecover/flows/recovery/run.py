@@ -34,7 +34,11 @@ from fleetrecover.errors import (
     strip_host_prefix,
 )
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
-from fleetrecover.flows.last_checks import await_and_check_kubernetes, compare_backups_for_clean
+from fleetrecover.flows.last_checks import (
+    await_and_check_kubernetes,
+    compare_backups_for_clean,
+    query_missing_schedules,
+)
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
 from fleetrecover.flows.losses import compute_survivor_choice_losses
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
@@ -62,6 +66,7 @@ from fleetrecover.planning.recovery.agreement import (
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
+from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
 from fleetrecover.steps import (
     AddMember,
     AssemblePair,
@@ -415,6 +420,8 @@ class RecoveryRun:
         lost = {} if verification.ok else _unreachable_host_reasons(latest_survey, hosts)
         outcome = self.classify_outcome(plan, verification, lost_a_host=bool(lost))
         verified_at = self.env.clock()
+        mark_snapshots_ahead_of_recovery(latest_survey, self.env.transport, self.env.events, plan.run)
+        schedules = query_missing_schedules(self.env, latest_survey) if outcome == "recovered" else ""
 
         # Any other run stays open on the nodes, so that the same command resumes it.
         proof = find_reset_proof(latest_survey, plan)
@@ -462,7 +469,7 @@ class RecoveryRun:
                 if member.host is None
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
-            next=self.describe_remaining_work(survey, latest_survey, plan, conclusion),
+            next=join_paragraphs([self.describe_remaining_work(survey, latest_survey, plan, conclusion), schedules]),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
             cleaning=cleaning,
