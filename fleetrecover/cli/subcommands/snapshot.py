@@ -14,6 +14,7 @@ from fleetrecover.cli.context import (
     parse_moment_option,
     print_json,
     print_message,
+    refuse_going_on_to_loss,
     register_plan_with_live_view,
     require_confirmation,
     settings,
@@ -189,6 +190,7 @@ def restore(
         preview_restore,
         restore_snapshot as run,
     )
+    from fleetrecover.planning.data_loss import assess_restore_loss
     from fleetrecover.report.snapshots import (
         print_restore_plan,
         print_restore_result,
@@ -213,6 +215,7 @@ def restore(
 
         def confirm(survey: Any, plan: Any) -> None:
             print_restore_plan(settings.err, survey, plan, commands=settings.verbose)
+            refuse_going_on_to_loss(assess_restore_loss(survey))
             register_plan_with_live_view(plan)
             require_confirmation(fleet.cluster, yes)
 
