@@ -94,10 +94,8 @@ def test_a_write_just_before_the_fence_of_an_empty_side_stops_the_run(fleet):
 
     stopped = on_terminal(command, {CONFIRM: f"{lab.name}\n"}, env=tool.environment, cwd=ROOT)
     assert (stopped.code, "a client wrote to" in stopped.text) == (21, True)
-    again = recover(lab, tool)
-    assert (again.code, again.asked) == (12, ())
-    assert tool.run("undo", "--last", "--yes", lab.name).code == 0
-    lab.wait_healthy(OTHERS)
+    assert "fleetrecover recover --survivor etcd2" in commands_in(tool.run("diagnose").out)
+    assert tool.recover(lab.name, "--survivor", "etcd2").code == 0
     assert lab.client().get("/last", "etcd2") == "moment"
 
 

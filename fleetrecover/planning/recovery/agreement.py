@@ -85,10 +85,7 @@ def require_side_still_empty(confirmed: Survey, fenced: Survey, given_up: Collec
                 "a client wrote to {hosts} after the plan was confirmed. etcd is stopped, and no data was moved",
                 hosts=", ".join(final.hosts),
             ),
-            hint=_(
-                "run the same command again to review and confirm the possible data loss, or {undo}",
-                undo=_("`fleetrecover undo` to start etcd again"),
-            ),
+            hint=_("`fleetrecover diagnose` shows both sides, and the command that keeps each"),
         )
 
 
