@@ -80,6 +80,8 @@ INVENTORY_FILE = 512 * 1024
 """Bytes of a hosts.toml: 200 hosts take 20 kB."""
 SOURCE_FILE = 4 * MIB
 """Bytes of an RKE or Ansible file for `init --from`, and of an ssh configuration file."""
+INI_HOST_LINE = 64 * 1024
+"""Characters of a host's line in an Ansible INI file. Splitting it takes quadratic time."""
 KNOWN_HOSTS_FILE = 64 * MIB
 """Bytes of a known_hosts file."""
 SAVED_FILE = 128 * MIB

@@ -146,6 +146,7 @@ SHOWN = {
             "An RKE or Ansible file that you give to `init --from` may be at most this large. The same limit applies "
             "to each SSH configuration file."
         ),
+        "INI_HOST_LINE": "A host's line in an Ansible INI file may be at most this long.",
         "SAVED_FILE": (
             "A plan saved with `plan -o`, a file saved with `survey --save`, or fleetrecover's journal of one "
             "recovery may be at most this large."

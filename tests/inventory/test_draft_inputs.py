@@ -9,8 +9,9 @@ from typing import Any
 
 import pytest
 
+from fleetrecover import bounds
 from fleetrecover.errors import InputError
-from fleetrecover.inventory.ansible import program
+from fleetrecover.inventory.ansible import ini, program
 from fleetrecover.inventory.ansible.files import read_ansible_inventory
 from fleetrecover.inventory.ansible.ssh_options import parse_proxy_jump_host, parse_ssh_options
 from fleetrecover.inventory.detect import draft_from_path
@@ -375,3 +376,10 @@ def test_the_first_value_of_an_ssh_option_wins() -> None:
 
 def test_an_ipv6_jump_host_is_written_in_brackets() -> None:
     assert format_gateway("[2001:db8::1]", "j", "22") == "j@[2001:db8::1]:22"
+
+
+def test_a_hosts_line_over_the_limit_is_refused_before_it_is_split():
+    longest = "a note=".ljust(bounds.INI_HOST_LINE, "x")
+    ini.parse_ini_inventory(longest, ini.Groups())
+    with pytest.raises(ValueError, match="line 1: a host's line may have at most"):
+        ini.parse_ini_inventory(longest + "'", ini.Groups())

@@ -9,6 +9,7 @@ import warnings
 from dataclasses import dataclass, field
 from typing import Any
 
+from fleetrecover import bounds
 from fleetrecover.inventory.ansible.groups import Groups, expand_host_pattern
 from fleetrecover.language import _
 
@@ -87,6 +88,8 @@ def _start_section(reading: _Reading, name: str, kind: str, written: str) -> Non
 
 
 def _parse_host_line(reading: _Reading, line: str) -> None:
+    if len(line) > bounds.INI_HOST_LINE:
+        raise ValueError(_("a host's line may have at most {limit:,} characters", limit=bounds.INI_HOST_LINE))
     words = shlex.split(line, comments=True)
     if not words:
         return
