@@ -55,6 +55,8 @@ class FleetRecoverError(Exception):
     """The hosts that do not respond, and that `next_command` declares dead."""
     reasons: tuple[str, ...] = ()
     """What happened when each of them was tried."""
+    diagnosed: object = None
+    """The `Diagnosed` whose findings are printed above the error, if a recovery ends without a plan."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message)

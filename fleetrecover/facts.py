@@ -133,6 +133,7 @@ class Container:
     inside: str = ""  # container path of a data or WAL directory that is not on a mounted volume
     server: Server | None = None
     lacks_etcdctl: bool = field(default=False, kw_only=True)  # a service's is neither beside etcd nor on the PATH
+    settings_file: str = field(default="", kw_only=True)  # where a service has its URLs, or would get them, if known
     writable_mounts: tuple[str, ...] = field(default=(), kw_only=True, compare=False)  # only if its settings are hidden
 
     @property
@@ -758,7 +759,7 @@ class NodeFacts:
     wrapper_failed: bool = field(default=False, kw_only=True)  # that error is from k3s, RKE2 or Rancher, not from etcd
     lost_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host lacks them
     listen_addresses: tuple[str, ...] = field(default=(), kw_only=True)  # etcd listens on them; the host has them
-    addresses: tuple[str, ...] = field(default=(), kw_only=True)  # the host's; read if an unhealthy etcd binds one
+    addresses: tuple[str, ...] = field(default=(), kw_only=True)  # the host's; read if etcd binds or has lost one
     other_data: tuple[KeptData, ...] = field(default=(), kw_only=True)  # databases ahead of its etcd, by file
     launcher: Launcher | None = field(default=None, kw_only=True)  # read only if it may be why etcd is down
     pod_setup: PodSetup | None = field(default=None, kw_only=True)  # read only if the runtime shows no running etcd

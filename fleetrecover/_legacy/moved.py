@@ -2322,9 +2322,9 @@ MOVED: dict[str, dict[str, str]] = {
         "report.console": (
             "print_facts=print_name_value_pairs print_judgement=print_verification_checks "
             "print_lines=print_labelled_rows print_next=print_next_step print_report=print_recovery_report "
-            "print_story=print_run_timeline print_times=print_run_durations print_verified=print_verify_result "
-            "what_next=next_step_advice"
+            "print_story=print_run_timeline print_times=print_run_durations print_verified=print_verify_result"
         ),
+        "planning.conclusion": "what_next=next_step_advice",
         "report.diagnosis": "print_diagnosis",
     },
     "report.data_loss": {

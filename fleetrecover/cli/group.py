@@ -86,7 +86,7 @@ class CommandGroup(TyperGroup):
 
 
 _TASKS = {
-    N_("Recover a cluster"): "init diagnose recover plan verify undo clean",
+    N_("Recover a cluster"): "init diagnose recover plan step verify undo clean",
     N_("Bring data back"): "history undelete snapshot",
     N_("Be prepared"): "check drill lab",
     N_("Look closer"): "survey hosts run-config inspect runs report support",

@@ -113,7 +113,7 @@ def lost_survivor_advice(survey: Survey, dead: frozenset[str], run: ActiveRun) -
     names = ", ".join(node.name for node in given)
     if run.survivor not in dead and not gone:
         return _(
-            "bring {survivor} back; or, if it is gone for good and powered off, `fleetrecover recover --dead "
+            "bring {survivor} back; or, if it is powered off, `fleetrecover recover --dead "
             "{argument}` recovers from the copy of its data on {names}",
             survivor=run.survivor,
             argument=quote(run.survivor),

@@ -239,7 +239,7 @@ def _suggest_dead_for_silent_voters(survey: Survey, options: RecoverOptions, fou
     if choose == conflict.advice:
         return found
     advice = render_advice(
-        "make {hosts} reachable; or, if gone for good and powered off, {choose}", hosts=", ".join(silent), choose=choose
+        "make {hosts} reachable; or, if powered off, {choose}", hosts=", ".join(silent), choose=choose
     )
     cause = replace(conflict, advice=advice)
     return replace(found, cause=cause, findings=tuple(cause if each == conflict else each for each in found.findings))

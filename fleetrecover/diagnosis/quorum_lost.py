@@ -44,7 +44,11 @@ from fleetrecover.diagnosis.rules.elections import (
     peers_cannot_connect_finding,
 )
 from fleetrecover.diagnosis.rules.histories import DIVERGED, diverged_histories_finding
-from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding, survivor_obstacle_finding
+from fleetrecover.diagnosis.rules.hosts import (
+    first_host_obstacle_finding,
+    host_obstacle_findings,
+    survivor_obstacle_finding,
+)
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP, runtime_down_finding
 from fleetrecover.diagnosis.rules.members import (
     access_denied_finding,
@@ -662,4 +666,8 @@ def block_if_etcd_cannot_run(
     )
     if cause is None:
         return None
-    return replace(build_blocked_diagnosis(cause, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
+    # The operator can then remove the obstacles of all hosts before the next try.
+    obstacles = [each for node in survey.nodes if node.is_accessible for each in host_obstacle_findings(survey, node)]
+    return replace(
+        build_blocked_diagnosis(cause, known, choice, [*found, *obstacles], run), verdict=Verdict.QUORUM_LOST
+    )

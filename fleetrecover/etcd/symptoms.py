@@ -46,6 +46,10 @@ _REJECTED = re.compile(
 )
 """A failed TLS handshake. A check of the port, such as our own, ends with EOF instead."""
 _PORT_CHECK = re.compile(r'rejected connection.*error(?: |":)"EOF"')
+_AT_EVERY_START = re.compile(
+    "simple token is not cryptographically signed|Running http and grpc server on single port"
+    "|Deprecated '--logger=capnslog'"
+)
 _OTHER_CLUSTER = "cluster ID mismatch"
 _REJECTIONS, _REJECTION_WINDOW = 5, 60.0
 """So many rejections within so many seconds are no single attempt. A peer tries several times a second."""
@@ -202,11 +206,16 @@ def _find_rejected_connections(aged_records: Sequence[tuple[float, LogRecord]]) 
     return tuple(each for each, count in counts.items() if count >= _REJECTIONS)
 
 
+def is_database_lock_warning(warning: str) -> bool:
+    """Return whether etcd logs this while it waits for the lock on its database."""
+    return "another etcd process is using" in warning or "flocked by another process" in warning
+
+
 def _last_distinct_warnings(records: Sequence[LogRecord]) -> tuple[str, ...]:
     """Return the last warnings that differ in more than their numbers. Quoted text may name a key, and is left out."""
     found: dict[str, str] = {}
     for record in reversed(records):
-        if _PORT_CHECK.search(record.text):
+        if _PORT_CHECK.search(record.text) or _AT_EVERY_START.search(record.text):
             continue
         if record.level in (LogLevel.WARNING, LogLevel.ERROR) and len(found) < _MOST_WARNINGS:
             text = truncate_middle(

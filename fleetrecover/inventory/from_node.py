@@ -224,7 +224,7 @@ def _discover_members(node: NodeFacts) -> tuple[list[tuple[str, str]], str]:
     for container in node.containers:
         if container.config is not None and container.config.initial_cluster:
             configured = [(name, list(urls)) for name, urls in container.config.initial_cluster.items()]
-            return _names_and_addresses(configured), _("the container's --initial-cluster, which may be out of date")
+            return _names_and_addresses(configured), _("etcd's --initial-cluster, which may be out of date")
     if any(is_rancher(container.spec) for container in node.containers):
         return [("default", "localhost")], _("Rancher's container, whose etcd has no peers")
     return [], ""

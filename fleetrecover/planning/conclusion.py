@@ -6,9 +6,10 @@ also builds the plan, so that it never suggests a `recover` that would be refuse
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import is_stacked_control_plane
 from fleetrecover.cluster.members import live_members, quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
@@ -33,7 +34,7 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
-from fleetrecover.planning.left_out import return_hosts_advice
+from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 
@@ -63,6 +64,15 @@ class Conclusion:
     def exit_code(self) -> int:
         """The exit code of every command that only reports the state of the cluster."""
         return self.diagnosis.verdict.exit_code
+
+
+@dataclass(frozen=True)
+class Diagnosed:
+    """What a recovery knew when it ended without a plan. Below the findings, `next_step` replaces the error's hint."""
+
+    survey: Survey
+    diagnosis: Diagnosis
+    next_step: str = ""
 
 
 def diagnose_and_verify(survey: Survey, options: RecoverOptions, hashes: Hashes | None = None) -> Conclusion:
@@ -97,9 +107,7 @@ def conclude_from_diagnosis(
     elif diagnosis.verdict is not Verdict.HEALTHY and not bad:
         checks += (CheckResult(_("nothing found"), False, diagnosis.why),)
     missing = non_voter_hosts(survey)
-    next_step = next_step_advice(
-        diagnosis, missing, len(survey.nodes), rke=is_rke(survey), kubeadm=is_stacked_control_plane(survey)
-    )
+    next_step = next_step_for_survey(survey, diagnosis)
     return Conclusion(diagnosis, replace(verification, checks=checks), missing, next_step)
 
 
@@ -131,8 +139,26 @@ def describe_blocking_cause(cause: Finding) -> str:
     return _("Recovery is blocked: {cause}", cause=cause.message)
 
 
+def next_step_for_survey(survey: Survey, diagnosis: Diagnosis) -> str:
+    """Return `next_step_advice` for the hosts and the installer that a survey shows."""
+    return next_step_advice(
+        diagnosis,
+        non_voter_hosts(survey),
+        len(survey.nodes),
+        rke=is_rke(survey),
+        kubeadm=is_stacked_control_plane(survey),
+        responding=[node.name for node in survey.nodes if ssh_responds(node)],
+    )
+
+
 def next_step_advice(
-    diagnosis: Diagnosis, missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False
+    diagnosis: Diagnosis,
+    missing: tuple[str, ...],
+    hosts: int,
+    *,
+    rke: bool = False,
+    kubeadm: bool = False,
+    responding: Collection[str] = (),
 ) -> str:
     """Return the sentence that says what to type next. `rke` and `kubeadm` say which installer manages the hosts."""
     if (cause := find_blocking_cause(diagnosis)) is not None:
@@ -166,7 +192,7 @@ def next_step_advice(
             return format_numbered_steps(_("Left to do:"), [each.advice for each in waits])
         return _("The cluster is available, but needs your action: {advice}.", advice=_merge_advice(waits))
     if missing:
-        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm)
+        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm, responding=responding)
     return _SEE_FINDINGS
 
 
@@ -209,7 +235,7 @@ _SEE_FINDINGS = _("`fleetrecover recover` cannot fix this. Follow the → of eac
 
 
 def standalone_next_advice(conclusion: Conclusion) -> str:
-    """Return `next` for output that shows no findings. If it only refers to their advice, return that advice instead."""
+    """Return `next` for `--json`, whose error has no findings. If it only refers to their advice, return that advice instead."""
     diagnosis = conclusion.diagnosis
     no_remedy = diagnosis.remedy is Remedy.NONE and diagnosis.verdict is not Verdict.HEALTHY and diagnosis.cause is None
     if not no_remedy or conclusion.missing or _waits_for_operator(diagnosis):
@@ -218,13 +244,17 @@ def standalone_next_advice(conclusion: Conclusion) -> str:
     return join_text("; ", filter(None, advice)) or conclusion.next
 
 
-def reduced_cluster_advice(missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False) -> str:
+def reduced_cluster_advice(
+    missing: tuple[str, ...], hosts: int, *, rke: bool = False, kubeadm: bool = False, responding: Collection[str] = ()
+) -> str:
     """Return the state of a cluster that is available on fewer members than the inventory has hosts, and the way back."""
     count = hosts - len(missing)
     on = _("one member") if count == 1 else _("{members} of {total} members", members=count, total=hosts)
     second_cluster = missing if len(missing) >= quorum(hosts) else ()
     installer = rke_alternative_advice(missing) if rke else REINSTALLED if kubeadm else ""
-    rest = return_hosts_advice(missing, second_cluster=second_cluster, installer=installer)
+    absent = [name for name in missing if name not in responding]
+    steps = responding_hosts_advice([name for name in missing if name in responding], absent)
+    rest = return_hosts_advice(absent, second_cluster=second_cluster, installer=installer, first_steps=steps)
     return join_paragraphs([_("The cluster is available on only {members}.", members=on), rest])
 
 
@@ -347,7 +377,9 @@ def drop_recover_promises(diagnosis: Diagnosis) -> Diagnosis:
 
 
 def _drop_recover_promise(diagnosis: Diagnosis, finding: Finding) -> Finding:
-    if not finding_type_of(finding.code).fixed_in_passing or not suggests_recover(finding.advice):
+    declared = finding_type_of(finding.code)
+    is_promise = declared.fixed_in_passing or (declared.needs_repair and not finding.waits)
+    if not is_promise or not suggests_recover(finding.advice):
         return finding
     run = diagnosis.open_run
     if finding.code == RUN_OPEN.code and run is not None:

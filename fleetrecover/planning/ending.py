@@ -18,6 +18,7 @@ from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.symptoms import raised_alarm_kinds
+from fleetrecover.commands.services import LENT
 from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.installers import (
@@ -49,8 +50,9 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
 from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs
 from fleetrecover.planning.failed_hosts import writable_members
-from fleetrecover.planning.left_out import return_hosts_advice
+from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
 from fleetrecover.planning.undo.clean import AcceptedLoss
+from fleetrecover.runtime import manual, uses_systemd_unit
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.text import join_host_messages
 
@@ -209,7 +211,31 @@ def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_
         format_text("{} → {}.", each.message, each.advice) for each in temporary_rancher_etcd_findings(last_survey)
     )
     return join_paragraphs(
-        [etcd_only_advice(first_survey, last_survey, saved_state), unfinished_restore_advice(last_survey), *stand_ins]
+        [
+            etcd_only_advice(first_survey, last_survey, saved_state),
+            unfinished_restore_advice(last_survey),
+            *stand_ins,
+            drop_in_advice(last_survey),
+        ]
+    )
+
+
+def drop_in_advice(survey: Survey) -> str:
+    """Return what is left to do where a run's drop-in starts etcd for good, in place of the unit's own settings; or ""."""
+    hosts_by_unit: dict[str, list[str]] = {}
+    for node in survey.healthy_nodes:
+        for instance in node.running_containers:
+            if instance.created_by_run is not None and uses_systemd_unit(survey.fleet, node.host):
+                hosts_by_unit.setdefault(instance.name, []).append(node.name)
+    return join_paragraphs(
+        _(
+            "Left to do on {hosts}: etcd ignores its settings file, because the drop-in {drop_in} overrides it. Move "
+            "the settings that the drop-in names into that file, delete the drop-in, and run `{restart}` there.",
+            hosts=", ".join(hosts),
+            drop_in=f"{unit}.service.d/{LENT}",
+            restart=manual.restart_unit(unit),
+        )
+        for unit, hosts in hosts_by_unit.items()
     )
 
 
@@ -242,6 +268,7 @@ def missing_hosts_advice(
     recover: Rerun = RECOVER,
     failed: Mapping[str, FleetRecoverError] | None = None,
     saved_state: Path | None = None,
+    lossless_hosts: Collection[str] = (),
 ) -> str:
     """Return the state of a cluster that lacks some hosts, and the steps that bring them in, in a safe order.
 
@@ -251,9 +278,11 @@ def missing_hosts_advice(
     """
     hosts = [node.name for node in last_survey.nodes]
     broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
-    absent = [name for name in missing if name in hosts and name not in unable and name not in broken]
+    unexplained = [name for name in missing if name in hosts and name not in unable and name not in broken]
+    absent = [name for name in unexplained if not ssh_responds(last_survey.node(name))]
     steps = [each.advice for each in given_up_disk_findings(first_survey)]
     steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
+    steps += responding_hosts_advice([name for name in unexplained if name not in absent], absent)
     if broken:
         advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
         steps.append(add_dead_to_commands(advice, tuple(absent)))
@@ -263,7 +292,12 @@ def missing_hosts_advice(
     or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
     installer = _installer_rejoin_advice(first_survey, last_survey, missing, unable, absent)
     rest = return_hosts_advice(
-        absent, second_cluster=second_cluster, installer=installer, first_steps=steps, recover=recover
+        absent,
+        second_cluster=second_cluster,
+        installer=installer,
+        first_steps=steps,
+        recover=recover,
+        lossless_hosts=lossless_hosts,
     )
     return join_paragraphs(
         [

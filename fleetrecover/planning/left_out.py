@@ -6,7 +6,7 @@ backup. Enough of them can still found an empty cluster, and a dead host keeps i
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 
 from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
@@ -64,6 +64,14 @@ def second_cluster_warning(names: Sequence[str]) -> str:
     return _("{hosts} can form a second cluster if a boot or an installer starts etcd there", hosts=", ".join(names))
 
 
+def responding_hosts_advice(hosts: Sequence[str], absent_hosts: Sequence[str]) -> list[str]:
+    """Return the step for hosts that are up but are not members, if there are any. Starting them cannot help."""
+    if not hosts:
+        return []
+    diagnose = Rerun(("diagnose", "-v"), tuple(absent_hosts))
+    return [_("follow the → that `{diagnose}` shows for {hosts}", diagnose=diagnose, hosts=", ".join(hosts))]
+
+
 def return_hosts_advice(
     absent_hosts: Sequence[str],
     *,
@@ -71,17 +79,21 @@ def return_hosts_advice(
     installer: str,
     first_steps: Sequence[str] = (),
     recover: Rerun = RECOVER,
+    lossless_hosts: Collection[str] = (),
 ) -> str:
     """Return the steps that bring the `absent_hosts` back, after the `first_steps`. All commands share this advice.
 
     `second_cluster` are the hosts that could form a quorum of their own. `installer` is advice on using the installer.
+    The cluster is known to have every write of the `lossless_hosts`.
     """
     steps = [*first_steps, *_describe_host_return_steps(absent_hosts, recover, one_by_one=bool(second_cluster))]
-    disk_advice = ngettext(
-        "Keep its disk if you can: it may hold lost writes.",
-        "Keep their disks if you can: they may hold lost writes.",
-        len(absent_hosts),
-    )
+    disk_advice = ""
+    if any(name not in lossless_hosts for name in absent_hosts):
+        disk_advice = ngettext(
+            "Keep its disk if you can: it may hold lost writes.",
+            "Keep their disks if you can: they may hold lost writes.",
+            len(absent_hosts),
+        )
     if second_cluster and len(absent_hosts) > 1:
         warning = _("Together, {hosts} can form a second cluster.", hosts=", ".join(second_cluster))
         return join_paragraphs(
@@ -91,7 +103,7 @@ def return_hosts_advice(
         [
             _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",
             format_numbered_steps(_("Left to do:"), steps) if steps else "",
-            disk_advice if absent_hosts else "",
+            disk_advice,
             installer,
         ]
     )

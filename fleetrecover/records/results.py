@@ -74,6 +74,7 @@ class RecoveryReport:
     has_backups: bool = field(default=False, kw_only=True)  # a node has one, of this run or of an earlier one
     unhealthy: tuple[str, ...] = field(default=(), kw_only=True)  # hosts not seen healthy at the end, voters or not
     after_undelete: str = field(default="", kw_only=True)  # what is left of `next` once its `undelete` has run
+    commented_hosts: str = field(default="", kw_only=True)  # names the hosts that are only a comment in the inventory
     cleaning: str = field(default=CLEAN_FINISHED, kw_only=True)  # how to delete the backups; empty if not yet possible
 
     @property

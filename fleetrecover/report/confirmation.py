@@ -68,7 +68,9 @@ def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) 
     print_labelled(
         out, _("Data loss"), describe_data_loss(survey, diagnosis, plan.lost_objects, runs_undelete=plan.runs_undelete)
     )
-    print_labelled(out, _("Rollback"), [_describe_rollback(plan)])
+    # `recover` gives any other plan a new ID, so `undo` would not find this one.
+    if plan.exact or plan.resumed or not plan.undoable:
+        print_labelled(out, _("Rollback"), [_describe_rollback(plan)])
 
 
 def build_consequence_rows(

@@ -26,8 +26,7 @@ from fleetrecover.planning.conclusion import (
     Conclusion,
     describe_blocking_cause,
     find_blocking_cause,
-    next_step_advice,
-    non_voter_hosts,
+    next_step_for_survey,
 )
 from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import Plan
@@ -236,7 +235,7 @@ def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> N
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
     print_wrapped(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
     if diagnosis.verdict is not Verdict.HEALTHY:
-        print_next_step(out, diagnosis, next_step_advice(diagnosis, non_voter_hosts(survey), len(survey.nodes)))
+        print_next_step(out, diagnosis, next_step_for_survey(survey, diagnosis))
 
 
 def print_next_step(out: Console, diagnosis: Diagnosis, text: str) -> None:
@@ -363,7 +362,13 @@ def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool
                 revision_after=report.revision_after,
             )
         )
-        return
+    else:
+        _print_result_of_run(out, report, verbose=verbose)
+    if report.commented_hosts:
+        print_wrapped(out, report.commented_hosts, then="")
+
+
+def _print_result_of_run(out: Console, report: RecoveryReport, *, verbose: bool) -> None:
     if report.verification is not None:
         print_verification(out, report.verification, verbose=verbose, dead=report.dead)
     can_clean = report.outcome == "recovered" and not report.left_out
@@ -438,7 +443,7 @@ def _describe_recovery_result(report: RecoveryReport) -> str:
         )
     members, total = report.hosts - len({*report.missing, *report.unhealthy}), report.hosts + len(report.outside)
     if report.cause_remains:
-        return _("{members} of {hosts} members are available, but the cause remains.", members=members, hosts=total)
+        return _("{members} of {hosts} members are available, but the cause may remain.", members=members, hosts=total)
     failed = [name for name in report.missing if any(each.node == name and not each.ok for each in report.outcomes)]
     if failed and report.remedy is Remedy.REPAIR:
         return _(

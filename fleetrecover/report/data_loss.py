@@ -9,7 +9,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
-from fleetrecover.facts import Survey
+from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.planning.data_loss import assess_recovery_loss, find_outvoted_nodes
@@ -139,7 +139,9 @@ def _describe_writes_at_risk(survey: Survey, diagnosis: Diagnosis, choice: Choic
     """Say which writes may be lost: by their time if that is known, or else by the data that is missing."""
     if not choice.missing:
         return [window.text, *(_("Reason: {doubt}.", doubt=doubt) for doubt in choice.doubts if not choice.damage)]
-    present = {member.label for member in diagnosis.members if member.host and survey.node(member.host).has_member_data}
+    present = {
+        member.label for member in diagnosis.members if member.host and _has_member_files(survey.node(member.host))
+    }
     absent = [label for label in choice.missing if label not in present]
     if not absent:
         return [window.text]
@@ -150,6 +152,11 @@ def _describe_writes_at_risk(survey: Survey, diagnosis: Diagnosis, choice: Choic
     )
     reattach = _("If a missing disk still exists, reattach it before you recover.")
     return [which if window.last_write is None else window.text, reattach]
+
+
+def _has_member_files(node: NodeFacts) -> bool:
+    """An etcd that keeps crashing on an empty directory creates `member/` there, but neither a WAL nor a key."""
+    return node.has_member_data and (not node.has_no_wal or Replica.from_node(node).has_revisions)
 
 
 def describe_loss_after_recovery(choice: Choice | None, window: LossWindow | None = None) -> Sequence[str]:

@@ -10,23 +10,23 @@ from itertools import zip_longest
 from rich.console import Console
 
 from fleetrecover.cluster.declared_dead import ssh_responds
-from fleetrecover.cluster.distributions import is_stacked_control_plane
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.diagnose import SIDE_GIVEN_UP
 from fleetrecover.diagnosis.finding import Finding, Severity, finding_type_of
 from fleetrecover.diagnosis.result import NOT_CHECKED, Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
+from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext, pluralize
 from fleetrecover.language.message import Message, iter_field_values, map_fields, parse_template
 from fleetrecover.planning.conclusion import (
+    Diagnosed,
+    drop_recover_promises,
     find_blocking_cause,
-    next_step_advice,
-    non_voter_hosts,
+    next_step_for_survey,
     operator_action_findings,
 )
 from fleetrecover.planning.plan import Plan
@@ -43,6 +43,7 @@ from fleetrecover.report.overview import (
     should_show_survivor,
 )
 from fleetrecover.report.tables import print_wrapped
+from fleetrecover.snapshots.catalogue import RESTORE_INSTEAD
 from fleetrecover.survivor.choice import CONDITION, Choice, ProofKind
 
 
@@ -61,22 +62,10 @@ def print_diagnosis(
     loss and the way out of a blocked recovery never do. `again` is the command that was typed, and `next_step` replaces
     the last line.
     """
-    next_step = next_step or next_step_advice(
-        diagnosis,
-        non_voter_hosts(survey),
-        len(survey.nodes),
-        rke=is_rke(survey),
-        kubeadm=is_stacked_control_plane(survey),
-    )
+    next_step = next_step or next_step_for_survey(survey, diagnosis)
     if not verbose:
         diagnosis = _drop_repeated_text(out, survey, diagnosis)
-    findings = _list_findings_to_show(diagnosis) if verbose else _list_unsummarized_findings(diagnosis)
-    if diagnosis.unchecked_hosts:  # each host's own error is shown, and the last line has the advice
-        findings = [_without_advice(each, next_step) for each in findings if each.code != NOT_CHECKED]
-    else:
-        findings = [each for each in findings if not _repeats_failed_login(survey, diagnosis, each, next_step)]
-        findings = findings if verbose else [_without_advice(each, next_step) for each in findings]
-    findings = findings if verbose else _merge_dead_host_findings(survey, findings)
+    findings = _select_findings(survey, diagnosis, next_step, verbose=verbose)
     # Findings are hidden from the end.
     kept = [
         each for each in findings if each.severity is Severity.ERROR or _offers_alternative_command(diagnosis, each)
@@ -97,6 +86,43 @@ def print_diagnosis(
         print_next_step(to, diagnosis, next_step)
 
     print_to_fit_screen(out, show, iter(()) if verbose else list_finding_cuts(spare, WHOLE))
+
+
+def print_findings_above_ending(out: Console, diagnosed: Diagnosed, message: str, hint: str) -> None:
+    """Print the errors and warnings as `diagnose` does, except what the `message` and the `hint` below them say."""
+    diagnosis = drop_recover_promises(diagnosed.diagnosis)
+    cause = diagnosis.cause
+    if cause is not None and not _quotes_finding(message, cause):  # the ending names the way out instead
+        cause = None
+    in_hint = operator_action_findings(diagnosis) if diagnosed.next_step else []
+    findings = []
+    for finding in diagnosis.findings:
+        has_advice_below = finding in in_hint or finding.advice in (hint, *iter_field_values(hint))
+        is_the_ending = diagnosis.remedy is Remedy.BLOCKED and finding.code == RESTORE_INSTEAD.code and cause is None
+        if finding.severity is not Severity.INFO and not is_the_ending:
+            findings.append(replace(finding, advice="") if has_advice_below else finding)
+    diagnosis = replace(diagnosis, why=message, cause=cause, findings=tuple(findings))
+    _print_findings(out, diagnosis, _select_findings(diagnosed.survey, diagnosis, hint, verbose=False), WHOLE, "")
+
+
+def _select_findings(survey: Survey, diagnosis: Diagnosis, next_step: str, *, verbose: bool) -> list[Finding]:
+    """Return the findings to list between the verdict and the next step."""
+    findings = _list_findings_to_show(diagnosis) if verbose else _list_unsummarized_findings(diagnosis)
+    if diagnosis.unchecked_hosts:  # each host's own error is shown, and the last line has the advice
+        findings = [_without_advice(each, next_step) for each in findings if each.code != NOT_CHECKED]
+    else:
+        findings = [each for each in findings if not _repeats_failed_login(survey, diagnosis, each, next_step)]
+        findings = findings if verbose else [_without_advice(each, next_step) for each in findings]
+    if verbose:
+        return findings
+    return _merge_dead_host_findings(survey, _drop_errors_of_absent_non_members(survey, diagnosis, findings))
+
+
+def _drop_errors_of_absent_non_members(survey: Survey, diagnosis: Diagnosis, findings: list[Finding]) -> list[Finding]:
+    """A host that a recovery has left out is expected to be off, and the warning about it quotes the error."""
+    non_members = {each.node for each in diagnosis.findings if each.code == HOST_NOT_MEMBER.code}
+    silent = {(node.name, node.problem.kind) for node in survey.nodes if node.problem and not ssh_responds(node)}
+    return [each for each in findings if each.node not in non_members or (each.node, each.code) not in silent]
 
 
 def _merge_dead_host_findings(survey: Survey, findings: list[Finding]) -> list[Finding]:

@@ -21,8 +21,10 @@ from fleetrecover.kubernetes.objects import DERIVED, NAMESPACES, WORKLOADS, obje
 from fleetrecover.kubernetes.overwrites import Overwrite
 from fleetrecover.kubernetes.removals import find_erased_volume_key
 from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language.message import map_fields
 from fleetrecover.planning.undelete.cautions import MAYBE_TOKEN, erased_volume_warning
 from fleetrecover.planning.undelete.history_listing import Listing, build_deletion_listing
+from fleetrecover.planning.undelete.lost_writes import KeyNames
 from fleetrecover.planning.undelete.planner import Conflict, UndeletePlan, format_key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report.deletion_rows import format_short_object_name, list_deletion_row_texts
@@ -528,8 +530,12 @@ def _print_undelete_caveats(out: Console, report: UndeleteReport, *, verbose: bo
         names = _format_first_names([format_key_name(key) for key in sorted(plan.retained)], verbose=verbose)
         retained = _("{names}: written with the reclaim policy Retain, so that Kubernetes erases nothing.", names=names)
         print_labelled(out, _("Retain"), [retained])
+
+    def name_keys(value: object) -> object:
+        return value.describe(in_full=verbose) if isinstance(value, KeyNames) else value
+
     for caution in plan.cautions:
-        print_labelled(out, _("Check"), [caution])
+        print_labelled(out, _("Check"), [map_fields(caution, name_keys)])
 
 
 def _replace_advice(plan: UndeletePlan) -> list[str]:

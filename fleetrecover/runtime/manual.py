@@ -9,9 +9,11 @@ The functions return a line for a shell on the host, unless they say otherwise. 
 
 from __future__ import annotations
 
+import posixpath
 from collections.abc import Iterable, Sequence
 
 from fleetrecover.commands.paths import DEFAULT_DATA
+from fleetrecover.commands.pods import MANIFESTS, manifest_file_name
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.supervisors import MARK
 from fleetrecover.commands.units import blocking_drop_in_path
@@ -206,19 +208,51 @@ def kubeadm_reissue_peer_cert(certificate: str, key: str, node: str, address: st
 
     `kubeadm certs renew` would keep the names of the old one.
     """
-    edit = quote(f"s/1.2.3.4/{address}/; s/name: node$/name: {node}/")
-    issue = f"kubeadm config print init-defaults | sed {edit} | kubeadm init phase certs etcd-peer --config /dev/stdin"
+    issue = _kubeadm_issue_cert("etcd-peer", node, address)
     return _chain_commands(*(move_file(path, f"{path}.bad") for path in (certificate, key)), issue)
+
+
+def kubeadm_reissue_etcd_certs(directory: str, node: str, address: str) -> str:
+    """Have kubeadm issue etcd's server and peer certificates for a new address. The old ones move to a subdirectory."""
+    # Nothing may be moved on a host that could not issue the new ones.
+    checks = ("kubeadm version -o short", join(("ls", f"{directory}/ca.key")))
+    old = quote(f"before-{address}")
+    move = f"set -e; cd {quote(directory)}; mkdir {old}; mv server.crt server.key peer.crt peer.key {old}"
+    issue = (_kubeadm_issue_cert(name, node, address) for name in ("etcd-server", "etcd-peer"))
+    return _chain_commands(*checks, join(("sh", "-c", move)), *issue)
+
+
+def _kubeadm_issue_cert(name: str, node: str, address: str) -> str:
+    edit = quote(f"s/1.2.3.4/{address}/; s/name: node$/name: {node}/")
+    return f"kubeadm config print init-defaults | sed {edit} | kubeadm init phase certs {name} --config /dev/stdin"
+
+
+def change_address_in_manifest(name: str, old: str, new: str) -> str:
+    """Replace an address in a static pod's URLs. The copy goes outside the kubelet's directory, or it would run too."""
+    file = manifest_file_name(name)
+    return _copy_and_change_address(f"{MANIFESTS}/{file}", f"{posixpath.dirname(MANIFESTS)}/{file}.{old}", old, new)
+
+
+def change_address_in_settings(path: str, unit: str, old: str, new: str) -> str:
+    """Replace an address in a service's URLs, and stop it. A restart would hang until there is a quorum."""
+    return _chain_commands(_copy_and_change_address(path, f"{path}.{old}", old, new), join(("systemctl", "stop", unit)))
+
+
+def _copy_and_change_address(path: str, copy: str, old: str, new: str) -> str:
+    return _chain_commands(join(("cp", "-pn", path, copy)), join(("sed", "-i", f"s,//{old}:,//{new}:,g", path)))
 
 
 def kubeadm_prepare_join() -> str:
     """Have kubeadm upload the control plane's certificates, and print their key and a join command with a new token."""
     # Without a configuration, this phase looks up the latest release, and fails on a host without a default route.
-    upload = "kubeadm config print init-defaults | kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
+    upload = "kubeadm init phase upload-certs --upload-certs --config /dev/stdin"
     # Given admin.conf's default path, a kubeadm with kubernetes#138449 calls that configuration's placeholder, 1.2.3.4.
     # Under any other spelling, every version calls the server in the file, as `token create` does.
+    with_option = f"{upload} --kubeconfig /etc/kubernetes/./admin.conf"
+    has_option = "kubeadm init phase upload-certs -h | grep -q kubeconfig"  # from 1.20 on
     return _chain_commands(
-        f"{upload} --kubeconfig /etc/kubernetes/./admin.conf", "kubeadm token create --print-join-command"
+        f"kubeadm config print init-defaults | if {has_option}; then {with_option}; else {upload}; fi",
+        "kubeadm token create --print-join-command",
     )
 
 

@@ -139,8 +139,19 @@ def read_service_instance(row: ServiceRow, read: Read) -> Container:
         except Unsupported as error:
             problem = error.message
     return replace(
-        parse_or_raise_format_error("services", lambda: _build_service_facts(row, spec, problem)), server=server
+        parse_or_raise_format_error("services", lambda: _build_service_facts(row, spec, problem)),
+        server=server,
+        settings_file="" if server is not None else path or _find_environment_file(row),
     )
+
+
+def _find_environment_file(row: ServiceRow) -> str:
+    """Return the unit's only environment file; empty if etcd's URLs may be set anywhere else."""
+    files = row.get("EnvironmentFiles").splitlines()
+    has_urls_in_unit = "://" in row.get("ExecStart") + row.get("Environment")
+    if len(files) != 1 or has_urls_in_unit or row.get("definition"):
+        return ""
+    return files[0].partition(" (ignore_errors=")[0]
 
 
 def _read_k3s_or_rke2_server(row: ServiceRow, read: Read) -> tuple[Server, bool]:

@@ -68,7 +68,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
         node = replace(node, runs_with_old_ca=_runs_with_old_ca(fleet, reader, node, own))
     if not node.is_healthy:
         node = replace(node, lost_peer_addresses=_find_lost_peer_addresses(reader, node, own))
-        if _binds_peer_address(own):
+        if _binds_peer_address(own) or node.lost_peer_addresses:
             node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
     if node.status is not None:
         return _collect_fuller_databases(fleet, reader, node, own) if may_have_started_empty(node) else node

@@ -447,13 +447,19 @@ def test_the_finding_names_the_healthy_members_and_the_location_of_the_newer_dat
     assert told.startswith("the cluster on etcd1, etcd2 is available, but ") and "a run's backup of" in told
 
 
-@pytest.mark.parametrize(("made", "told"), [(9, "; no side is ahead"), (7, "; ahead: etcd3")])
-def test_two_clusters_are_ranked_unless_a_restore_created_one_of_them(made: int, told: str) -> None:
+@pytest.mark.parametrize(
+    ("made", "is_serving", "told"),
+    [(9, False, "cannot be compared"), (7, True, "cannot be compared"), (7, False, "; ahead: etcd3")],
+)
+def test_two_clusters_are_ranked_unless_one_serves_or_comes_from_a_restore(
+    made: int, is_serving: bool, told: str
+) -> None:
     note = Restored(5, 6, (1, 2, 3), 0, made, (1, 2, 3))
     keep = RunDir(
         RUN, "/k", RunManifest(RUN, "prod", "", "2026-01-01T00:00:00Z", "restore", restored=note), finished=True
     )
-    seen = survey(replace(serves(1), keeps=(keep,)), node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
+    first = replace(serves(1), keeps=(keep,), status=replace(serves(1).status, healthy=is_serving))
+    seen = survey(first, node(3, log(3, [(1, 30)], cluster=8), containers=DOWN))
     assert several_clusters_finding(seen, [History((each,)) for each in seen.nodes]).message.endswith(told)
 
 

@@ -99,7 +99,7 @@ class Life:
         ran = self.type("recover", 0, 20)
         if ran.code == 0:  # of two members, the one that was left can have every entry
             return ran
-        [line] = commands_in(ran.err)
+        [line] = commands_in(ran.error)
         host = line.split()[-1]
         self.lab.shell(host, self.type(line, 0).out)
         if self.row.runtime == rows.POD:  # the kubelet starts it at once

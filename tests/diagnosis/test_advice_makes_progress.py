@@ -58,7 +58,7 @@ def test_the_advice_for_an_unreachable_member_is_to_bring_it_back_or_declare_it_
     remedy, advice, following = told(serving(1, 2))
     assert remedy is Remedy.NONE, "nothing is ours to do"
     for words in (advice, following):
-        assert "bring etcd3 back; or, if gone for good and powered off" in words
+        assert "bring etcd3 back; or, if powered off" in words
         assert "remove with `fleetrecover recover --dead etcd3`" in words
         assert "mends" not in words
 
@@ -271,7 +271,7 @@ def test_the_advice_names_the_unreachable_hosts_that_may_hold_an_unaccounted_mem
     found = diagnose(survey(*known, spare, closed), RecoverOptions())
     assert found.cause is not None
     assert "etcd4 is powered on, but the login failed" in found.cause.advice
-    assert "make etcd202 reachable; or, if gone for good" in found.cause.advice
+    assert "make etcd202 reachable; or, if powered off" in found.cause.advice
     assert "--dead etcd4" not in found.cause.advice
     given_up = diagnose(survey(one, two, unreachable_node(3)), RecoverOptions(frozenset({"etcd3"})))
     assert given_up.cause is not None

@@ -15,14 +15,17 @@ from cryptography.hazmat.primitives import hashes, serialization
 
 from fleetrecover.lab import control_plane, kubeadm, pki, pods, rke, systemd, workload
 from fleetrecover.lab.client import Client, EtcdFailed
+from fleetrecover.lab.packages import fetch_kubernetes_programs
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import types
+from tests.e2e.advice import type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import (
     Newcomer,
     newcomer_fixture,  # noqa: F401 - pytest finds the fixture by its name
 )
+from tests.e2e.tool import ROOT, Tool
+from tests.terminal import commands_in, on_terminal
 
 pytestmark = pytest.mark.lab
 
@@ -233,8 +236,60 @@ def test_a_changed_address_of_a_kubeadm_host_is_named_as_the_cause(newcomer):
     certify(lab, new, authority)
     trust(lab, authority)
     lab.shell("etcd1", f"sed 's/{old.address}:/{new.address}:/g' {pods.MANIFEST} >/root/m; mv /root/m {pods.MANIFEST}")
-    operator.follow(screen)
+    issue, __, recover = screen.commands
+    assert operator.type(issue).code != 0, "the host has no kubeadm, so that line must leave its certificates alone"
+    assert operator.type(recover).code == 0
     assert_served(lab, keys, Client({"etcd1": new.address}, lab.tls))
+
+
+def move_all_hosts(lab, tool):
+    """Give every host a new address, in the inventory too, and return a client for those."""
+    addresses = {spec.name: moved(spec).address for spec in lab.state.hosts}
+    for spec in lab.state.hosts:
+        change_address(lab, spec.name, spec.address, addresses[spec.name])
+        tool.inventory.write_text(tool.inventory.read_text().replace(f'"{spec.address}"', f'"{addresses[spec.name]}"'))
+    lab.kill_etcd(*addresses)
+    return Client(addresses, lab.tls)
+
+
+@pytest.mark.slow
+@types(manual.change_address_in_manifest, manual.kubeadm_reissue_etcd_certs)
+def test_three_static_pods_come_back_at_new_addresses_by_the_printed_lines(newcomer, tmp_path):
+    lab, __ = newcomer(3, "3.5.30", runtime="static-pod")
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    keys, authority = with_a_past(lab), pki.Authority()
+    program = fetch_kubernetes_programs(KUBEADM["kubernetes_version"]) / "kubeadm"
+    for spec in lab.state.hosts:
+        certify(lab, spec, authority)
+        lab.write(spec.name, f"{pods.PKI}/ca.key", authority.key, "600")
+        lab.write(spec.name, "/usr/local/bin/kubeadm", program.read_bytes(), "755")
+    trust(lab, authority)
+    manifest = lab.shell("etcd2", f"cat {pods.MANIFEST}")
+    client = move_all_hosts(lab, tool)
+    await_log(lab, "cat /var/log/pods/*/etcd/*.log", "cannot assign requested address")
+
+    refused = on_terminal(tool.argv("recover"), {}, env=tool.environment, cwd=ROOT)
+    assert refused.code == 20 and "old address back" in refused.text.partition("ssh ")[0]
+    type_lines(refused.text)
+    assert lab.shell("etcd2", "cat /etc/kubernetes/etcd.yaml.*") == manifest
+    assert lab.shell("etcd2", "ls -A /etc/kubernetes/manifests").split() == ["etcd.yaml"]
+    assert commands_in(refused.text)[-1] == "fleetrecover recover"
+    assert tool.recover(lab.name).code == 0
+    assert_served(lab, keys, client)
+
+
+@pytest.mark.slow
+@types(manual.change_address_in_settings)
+def test_a_service_comes_back_at_a_new_address_by_the_printed_line(newcomer, tmp_path):
+    lab, __ = newcomer(1, runtime="debian")
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    keys = with_a_past(lab)
+    # Without TLS, no certificate has to name the new address.
+    lab.shell("etcd1", "sed -i -E '/CERT|KEY|_CA/d; s/https:/http:/g' /etc/default/etcd")
+    move_all_hosts(lab, tool)
+    type_lines(tool.run("recover", "--yes", lab.name).err)
+    assert tool.recover(lab.name).code == 0
+    assert set(lab.shell("etcd1", "etcdctl get --prefix --keys-only /k/").split()) == set(keys)
 
 
 @pytest.mark.slow
@@ -333,7 +388,7 @@ def test_expired_kubeadm_certificates_are_diagnosed(newcomer, seconds):
 def test_a_non_root_login_needs_no_option(newcomer):
     lab, operator = newcomer(1, "3.5.16")
     written = operator.type(f"fleetrecover init --from ops@{lab.hosts[0].address} --cluster prod")
-    assert (written.code, "sudo = true is set" in written.text) == (0, True)
+    assert (written.code, "Commands will use sudo" in written.text) == (0, True)
     assert "Cluster prod: healthy" in operator.follow(written).headline
 
 

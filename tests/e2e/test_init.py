@@ -124,7 +124,8 @@ def test_a_unit_is_found_by_its_command_and_a_child_by_its_wal(newcomer):
         " cp -a /var/lib/etcd/member /srv/the\\ store; rm -r /var/lib/etcd/member;"
         " sed -i 's#^ETCD_DATA_DIR=.*#ETCD_DATA_DIR=\"/srv/the store\"#' /etc/etcd.env; systemctl daemon-reload",
     )
-    assert "from the WAL" in draft(operator).text
+    assert draft(operator).code == 0
+    assert "from the WAL" in (operator.home / "hosts.toml").read_text()
     assert written(operator)["etcd"] == {"runtime": "systemd", "unit": "store"}
 
     lab.shell(

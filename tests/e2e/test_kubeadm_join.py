@@ -82,7 +82,7 @@ def test_two_machines_come_back_by_the_printed_steps_and_the_quorum_holds(stacke
     referred = run_first(tool, first, "--yes", lab.name)
     print(referred.err, referred.out)
     assert referred.code == 10 and "nothing was done" in " ".join(referred.err.split())
-    join_as_printed(cluster, "etcd2", referred.err)
+    join_as_printed(cluster, "etcd2", referred.error)
     store(cluster, "etcd2", "joined")
 
     lab.power_on("etcd3")

@@ -86,7 +86,7 @@ def test_missing_programs_are_named_before_anything_is_stopped(fleet):
         refused = tool.run("recover", "--yes", lab.name)
         assert refused.code == 20
         assert [state_of(lab, host.name) for host in lab.hosts] == before
-        type_lines(refused.err)
+        type_lines(refused.error)
         assert_serves_without(lab, tool.run("recover", "--yes", lab.name), written, ["etcd3"], "mv")
     assert tool.recover(lab.name).code == 0
     assert_whole(lab, tool, written)
@@ -302,8 +302,8 @@ def test_members_that_run_without_a_leader_are_not_started_and_the_printed_comma
         lab.shell(host.name, "docker restart -t 1 etcd")
     refused = tool.run("recover", "--yes", lab.name)
     assert (refused.code, "already runs" in refused.err) == (20, True)
-    type_lines(refused.err)
-    rebuilt = run_first(tool, refused.err, "--yes", lab.name)
+    type_lines(refused.error)
+    rebuilt = run_first(tool, refused.error, "--yes", lab.name)
     assert rebuilt.code == 10
     for host in lab.hosts:
         lab.shell(host.name, "iptables -F INPUT")

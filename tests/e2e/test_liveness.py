@@ -123,7 +123,7 @@ def test_a_member_outside_the_inventory_can_be_declared_dead_if_another_cluster_
     lab.shell("etcd2", f"docker rm -f etcd; rm -r /var/lib/etcd/member; {command} {alone}")
     lab.wait_healthy(["etcd2"])
     tool = edited(tool, tmp_path, only_etcd1(lab))
-    [line] = commands_in(tool.run("recover", "--yes", lab.name).err)
+    [line] = commands_in(tool.run("recover", "--yes", lab.name).error)
     ran = tool.run(*shlex.split(line)[1:], "--yes", lab.name)
     assert ran.code == 0, ran.err
     assert (lab.client().count("/before/", "etcd1"), lab.client().count("/", "etcd2")) == (20, 0)

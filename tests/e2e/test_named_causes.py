@@ -5,8 +5,9 @@ import shlex
 import pytest
 
 from fleetrecover.lab import rke
+from fleetrecover.lab.debian import read_packaged_unit_files
 from fleetrecover.lab.system import wait_until
-from tests.e2e.advice import finding, type_lines, types
+from tests.e2e.advice import finding, type_lines, types, with_sudo_password
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.outages import assert_whole
 from tests.e2e.tool import Tool
@@ -30,6 +31,28 @@ def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_add
     assert lab.client().verify(written, "etcd1").is_intact
     type_lines(finding(tool, "user-missing")["advice"])
     tool.recover(lab.name)
+    assert_whole(lab, tool, written)
+
+
+def test_a_new_machine_with_debians_package_is_told_which_file_to_fill_in(newcomer, tmp_path):
+    """The program, the unit and the settings are the package's own."""
+    lab, __ = newcomer(3, VERSION, runtime="debian")
+    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    written = lab.client().fill("/before/", 50)
+    __, defaults = read_packaged_unit_files(VERSION)
+    lab.shell("etcd3", "systemctl stop etcd; rm -r /var/lib/etcd/*; cp /etc/default/etcd /root/settings")
+    lab.write("etcd3", "/etc/default/etcd", defaults)
+    lab.shell("etcd3", "systemctl start etcd; etcdctl put /own write")
+    blocked = tool.run("recover", "--yes", lab.name)
+    assert (blocked.code, "/etc/default/etcd" in blocked.err) == (12, False), blocked.err
+
+    lab.shell("etcd3", "systemctl stop etcd; rm -r /var/lib/etcd/*; systemctl start etcd")
+    told = tool.run("recover", "--yes", lab.name)
+    print(told.err)
+    assert told.code == 12 and "write /etc/default/etcd on etcd3" in told.err and "--survivor" not in told.err
+    lab.shell("etcd3", "cp /root/settings /etc/default/etcd")
+    type_lines(told.err)
+    assert not tool.recover(lab.name).document["next"]
     assert_whole(lab, tool, written)
 
 

@@ -112,7 +112,7 @@ def outsider(fleet, tmp_path):
 def test_a_program_that_is_no_etcd_on_a_dead_members_client_port_does_not_block(outsider):
     lab, tool, written = outsider
     lab.shell("etcd2", _STRANGER.format(port=2379))
-    [line] = commands_in(tool.run("recover", "--yes", lab.name).err)
+    [line] = commands_in(tool.run("recover", "--yes", lab.name).error)
     ran = tool.run(*shlex.split(line)[1:], "--yes", lab.name)
     assert ran.code == 0, ran.err
     assert lab.client().verify(written, "etcd1").is_intact
@@ -135,6 +135,6 @@ def test_a_peer_port_that_cannot_be_identified_blocks_until_the_printed_rule_hid
     lab.shell("etcd2", _STRANGER.format(port=2380))
     refused = tool.run("recover", "--dead", "etcd-node2", "--yes", lab.name)
     assert (refused.code, "whose etcd answers" in refused.err) == (20, False), refused.err
-    type_lines(refused.err)
+    type_lines(refused.error)
     assert tool.recover(lab.name, "--dead", "etcd-node2").code == 0
     assert lab.client().verify(written, "etcd1").is_intact

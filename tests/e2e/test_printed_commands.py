@@ -129,7 +129,7 @@ def test_a_container_is_built_from_an_image_that_has_to_be_pulled(fleet: Fleet) 
         lab.shell(
             "etcd1", "curl -s --noproxy '*' --retry 60 --retry-connrefused --retry-delay 1 http://127.0.0.1:5000/v2/"
         )
-        type_lines(refused.err)
+        type_lines(refused.error)
     finally:
         lab.shell("etcd1", f"kill {server.strip()}; rm /root/image.tar /root/registry.py")
     tool.recover(lab.name, "--image", image)

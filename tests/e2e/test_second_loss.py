@@ -32,9 +32,9 @@ def test_losing_the_survivor_after_its_data_was_staged_loses_nothing(fleet: Flee
     assert "`fleetrecover recover --dead etcd1`" in " ".join(away.err.split())
     ready = tool.run("recover", "--yes", lab.name, "--dead", "etcd1")
     assert ready.code == 12, ready.err
-    lines = re.findall(r"`(ssh [^`]+)`", " ".join(ready.err.split()))
+    lines = re.findall(r"`(ssh [^`]+)`", " ".join(ready.error.split()))
     assert len(lines) == 2, ready.err
-    type_lines(ready.err)
+    type_lines(ready.error)
     done = tool.run("recover", "--yes", lab.name, "--dead", "etcd1")
     assert done.code == 10, done.err
     assert len(content(lab, "etcd2")) == len(content(lab, "etcd3")) == 200

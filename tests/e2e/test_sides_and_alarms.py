@@ -63,7 +63,7 @@ def test_survivor_fences_a_second_cluster_that_serves_and_backs_up_its_data(flee
     lab.wait_healthy(["etcd2", "etcd3"])
     lab.client().put("/stray", "1", "etcd2")
     found = finding(tool, "two-clusters")
-    assert "no side is ahead" in found["message"] and "(ahead)" not in found["advice"]
+    assert "cannot be compared" in found["message"] and "(ahead)" not in found["advice"]
     assert tool.run("recover", "--yes", lab.name).code == 12
     with lab.client().writer("/strays/", threads=1, hosts=["etcd2", "etcd3"]) as writer:
         writer.wait_for(1)

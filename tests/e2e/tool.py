@@ -50,6 +50,11 @@ class Ran:
     err: str
 
     @property
+    def error(self) -> str:
+        """The error and its advice, without the findings above them."""
+        return self.err.rpartition("fleetrecover: ")[2]
+
+    @property
     def document(self) -> dict[str, Any]:
         """The JSON document on stdout; there must be nothing else."""
         found = json.loads(self.out)

@@ -161,3 +161,7 @@ def test_a_check_of_the_port_is_no_warning_and_a_long_warning_keeps_its_end():
     unequal = capnslog(9, f"E | etcdmain: error validating peerURLs {'{ID:1} ' * 40}: member count is unequal")
     [warning] = read(unequal, check).warnings
     assert warning.startswith("etcdmain: error validating") and warning.endswith("member count is unequal")
+
+
+def test_what_every_start_logs_is_not_among_the_last_warnings():
+    assert read(capnslog(9, "W | auth: simple token is not cryptographically signed")).warnings == ()

@@ -180,7 +180,7 @@ def test_init_writes_a_private_inventory_file(tmp_path: Path, capsys: pytest.Cap
     assert root.run_command_line(["init", "--from", str(source), "-o", str(target)]) == 0
     assert target.stat().st_mode & 0o777 == 0o600
     before = target.read_text()
-    assert "2 hosts" in capsys.readouterr().err
+    assert "db-two (203.0.113.2), and wrote" in capsys.readouterr().err
     assert root.run_command_line(["init", "--from", str(source), "-o", str(target)]) == 3
     assert target.read_text() == before
     assert root.run_command_line(["init", "--from", str(source), "-o", "-"]) == 0

@@ -85,6 +85,8 @@ class Answer:
     report: RecoveryReport | None = None
     verdict: str = ""
     crash: str = ""
+    survey: Survey | None = None
+    refusal: FleetRecoverError | None = None
 
     @property
     def choices(self) -> list[Choice]:
@@ -354,6 +356,7 @@ def type_in(world: World, command: Command) -> Answer:
         _DOERS[command.verb](world, command, answer)
     except FleetRecoverError as error:
         answer.code, answer.message = error.code, error.message
+        answer.refusal = error
         answer.report = getattr(error, "report", None)
         if error.hint:
             answer.hints.insert(0, (error.hint, None, "error"))
@@ -399,6 +402,7 @@ def _diagnose(world: World, command: Command, answer: Answer) -> None:
     diagnosis = diagnose(survey, options)
     told = fleetrecover.flows.recovery.observe.check_and_conclude(survey, diagnosis, world, options)  # type: ignore[arg-type]
     diagnosis = told.diagnosis
+    answer.survey = survey
     answer.diagnoses.append(diagnosis)
     answer.code, answer.message, answer.verdict = diagnosis.verdict.exit_code, diagnosis.why, diagnosis.verdict.value
     _advice(answer, told)

@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import io
 import re
 from collections import Counter
 from collections.abc import Callable, Iterator
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Protocol
+from unittest import mock
 
+from fleetrecover.cli.context import settings
+from fleetrecover.cli.root import report_error
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.report.diagnosis import print_diagnosis
+from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.steps import Fence
 from fleetrecover.survivor.choice import ProofKind
 from tests.worlds import oracle
@@ -169,6 +175,30 @@ def one_judgement(night: Night, step: Step) -> Found:
     if answer.code in (0, 10) and answer.code != looked.code:
         kind = f"recover {answer.code}, diagnose {looked.code} [{cause_of(night.world, looked)}]"
         yield Failure("I3", kind, f"recover: {answer.message}; diagnose: {looked.message}")
+
+
+def every_error_is_shown(night: Night, step: Step) -> Found:
+    """I3: a recover that ends without a plan shows every error that diagnose shows."""
+    answer = step.answer
+    if answer is None or answer.command.verb != "recover" or answer.plans or answer.code not in (10, 12, 20):
+        return
+    looked = look(step.before, replace(answer.command, verb="diagnose"))
+    if answer.refusal is None or not looked.diagnoses:  # diagnose has refused the same options
+        return
+    [diagnosis] = looked.diagnoses
+    by_diagnose = _screen_of(lambda: print_diagnosis(settings.err, looked.survey, diagnosis))
+    by_recover = _screen_of(lambda: report_error(answer.refusal))
+    for finding in diagnosis.findings:
+        text = finding.message.removeprefix(f"{finding.node}: ")  # hosts with the same error share a line
+        if finding.severity.value == "error" and text in by_diagnose and text not in by_recover:
+            yield Failure("I3", f"recover hides the error [{finding.code}]", finding.message)
+
+
+def _screen_of(show: Callable[[], object]) -> str:
+    screen = io.StringIO()
+    with mock.patch.multiple(settings, _consoles={True: SafeConsole(file=screen)}, json=False, fab_options=None):
+        show()
+    return screen.getvalue()
 
 
 def originals_are_kept(night: Night, step: Step) -> Found:
@@ -363,6 +393,7 @@ def serving_is_left_alone(night: Night, step: Step) -> Found:
 INVARIANTS: tuple[Callable[[Night, Step], Found], ...] = (
     nothing_is_lost,
     one_judgement,
+    every_error_is_shown,
     originals_are_kept,
     undo_gives_back,
     refused_is_unchanged,

@@ -57,7 +57,7 @@ def history(
     ] = None,
     named: _Object = None,
 ) -> None:
-    """Show the moments that can be reached, and the latest deletions (changes no key).
+    """Show the latest deletions, and how far back `undelete` can go (changes no key).
 
     With --object, list that object's versions instead, without their values.
     """

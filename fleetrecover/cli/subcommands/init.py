@@ -14,6 +14,7 @@ from fleetrecover.cli.discovery import (
     build_unreachable_node_error,
     draft_inventory_from_host,
     print_draft_hosts_and_notes,
+    print_draft_summary,
 )
 from fleetrecover.cli.source import (
     FILE_ENDS,
@@ -89,7 +90,10 @@ def init(
         sys.stdout.write(text)
     elif not to_stdout:
         write_private(output, text)
-    print_draft_hosts_and_notes(draft, "" if to_stdout else f" → {output}")
+    if to_stdout:
+        print_draft_hosts_and_notes(draft, "")
+    else:
+        print_draft_summary(draft, output)
     _print_next_steps(draft)
 
 

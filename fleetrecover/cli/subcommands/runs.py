@@ -101,6 +101,7 @@ def clean(
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
     from fleetrecover.flows.undo.cleanup import delete_run_backups as work
+    from fleetrecover.records.journal import state_directory
     from fleetrecover.report.tables import print_wrapped
 
     wanted = _require_run_or_option(run, "" if finished else None, "--finished")
@@ -128,6 +129,11 @@ def clean(
         )
     if not done:
         print_wrapped(settings.out, _("Nothing to do: no finished or undone run has backups."))
+    for path in sorted((state_directory() / fleet.cluster).glob("*-rkestate.zip")):
+        print_wrapped(
+            settings.out,
+            _("{path} still holds the cluster's private keys. Delete it once you have cluster.rkestate.", path=path),
+        )
 
 
 @contextmanager

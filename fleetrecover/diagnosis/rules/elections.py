@@ -115,7 +115,7 @@ def peers_cannot_connect_finding(
     if len(nodes) < needed:
         return None
     if _count_most_reachable_votes(survey, nodes, _are_cut_off) < needed:
-        if (moved := lost_peer_address_finding(nodes)) is not None:
+        if (moved := lost_peer_address_finding(nodes, survey=survey)) is not None:
             return moved
         addresses = set()
         for one, other in combinations(nodes, 2):

@@ -35,10 +35,11 @@ from fleetrecover.diagnosis.data_advice import (
     stay_or_switch_side_advice,
 )
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
 from fleetrecover.diagnosis.suggestions import Rerun, recover_command_with_survivor, render_advice
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import NodeFacts, Survey
-from fleetrecover.language import N_, NN_, _, format_text
+from fleetrecover.language import N_, NN_, _, format_text, join_text
 from fleetrecover.language.message import format_bullet_list
 from fleetrecover.util.run_names import short_run_id
 
@@ -394,13 +395,27 @@ def several_clusters_finding(survey: Survey, sides: Sequence[History]) -> Findin
     else:
         advice = conflict_advice(survey, sorted(sides, key=lambda side: side.cluster_id not in restored), level=level)
     advice += _("; remove any node that belongs to neither from the inventory")
-    described = _describe_sides(sides, cluster=True, level=level)
+    advice = _configure_hosts_advice(survey, sides) or advice
+    # A cluster that serves may come from a restore that the other side has missed.
+    is_unranked = level or (bool(serving) and not any(side.is_empty for side in sides))
+    described = _describe_sides(sides, cluster=True, level=is_unranked)
     return with_conflict_sides(
         SEVERAL_CLUSTERS.build_finding(None, count=len(sides), sides=described, advice=advice), sides
     )
 
 
+def _configure_hosts_advice(survey: Survey, sides: Sequence[History]) -> str:
+    """Return the advice for hosts without settings, if only they are beside a serving cluster. No `--survivor` adds those."""
+    unconfigured = {node.name: each for node in survey.nodes for each in unconfigured_etcd_findings(survey, node)}
+    others = [side for side in sides if any(node.name not in unconfigured for node in side.nodes)]
+    if len(others) != 1 or not others[0].has_quorum:
+        return ""
+    return join_text("; ", (each.advice for each in unconfigured.values()))
+
+
 def _describe_sides(sides: Sequence[History], *, cluster: bool = False, level: bool = False) -> str:
     best = None if level else best_history(sides)
     ahead = _("ahead: {names}", names=best.host_names) if best is not None else _("no side is ahead")
+    if level:
+        ahead = _("their revisions cannot be compared")
     return format_bullet_list([side.describe(cluster=cluster, positions=False) for side in sides], ahead)

@@ -13,6 +13,7 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings
+from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
 from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
@@ -29,6 +30,7 @@ from fleetrecover.diagnosis.rules.prerequisites import (
 )
 from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE as ADDRESS_GONE, lost_peer_address_finding
 from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
+from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding
 from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import NodeFacts, Survey
@@ -50,7 +52,7 @@ def host_findings(survey: Survey) -> Iterator[Finding]:
                 else NODE_RULES
             ):
                 yield from rule(survey, node)
-    yield from filter(None, [lost_peer_address_finding(survey.nodes)])
+    yield from filter(None, [lost_peer_address_finding(survey.nodes, survey=survey)])
     yield from remaining_backup_findings(survey)
 
 
@@ -180,7 +182,10 @@ def _unusable_host_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding
     if node.data is not None and is_data_dir_read_only(node):
         yield READ_ONLY.build_finding(node.name, path=node.data.real)
     if node.lost_addresses:
-        yield ADDRESS_GONE.build_finding(node.name, addresses=", ".join(node.lost_addresses))
+        yield ADDRESS_GONE.build_finding(
+            node.name, addresses=", ".join(node.lost_addresses), advice=new_address_advice(survey)
+        )
+    yield from unconfigured_etcd_findings(survey, node)
     if node.is_accessible:  # otherwise `connection_and_runtime_findings` has reported it
         yield from broken_launcher_findings(survey, node)
 

@@ -33,10 +33,12 @@ from fleetrecover.diagnosis.advice import (
 )
 from fleetrecover.diagnosis.data_advice import restore_latest_backup_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.result import NOT_CHECKED
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import InputError, MissingProgram, Refused, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
+from fleetrecover.etcd.symptoms import is_database_lock_warning
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import N_, NN_, _, format_text, join_text, ngettext
 from fleetrecover.runtime import runtime_of
@@ -216,7 +218,7 @@ def unreachable_member_finding(survey: Survey, member: ClusterMember, dead: froz
     gone = (
         ""
         if member.id in reported_leader_ids(survey)
-        else _("; or, if gone for good and powered off, remove with `{removes}`", removes=removes)
+        else _("; or, if powered off, remove with `{removes}`", removes=removes)
     )
     if member.host is None and member.id in live_members_outside_inventory(survey):
         return MEMBER_WITHOUT_HOST.build_finding(
@@ -267,9 +269,9 @@ def disconnected_voter_advice(survey: Survey, listed: Sequence[Member]) -> str:
     )
     return ngettext(
         "etcd accepts no new member until every voter is connected, and {names} is unreachable: bring {names} back; "
-        "or, if gone for good and powered off: {gone}",
+        "or, if powered off: {gone}",
         "etcd accepts no new member until every voter is connected, and {names} are unreachable: bring {names} back; "
-        "or, if gone for good and powered off: {gone}",
+        "or, if powered off: {gone}",
         len(away),
         names=names,
         gone=gone,
@@ -353,8 +355,8 @@ class Again:
         if not silent:
             return ""
         return ngettext(
-            "; if {silent} is gone for good and powered off: {command}",
-            "; if {silent} are gone for good and powered off: {command}",
+            "; if {silent} is powered off: {command}",
+            "; if {silent} are powered off: {command}",
             len(silent),
             silent=", ".join(silent),
             command=self.format_with_dead(silent),
@@ -367,7 +369,7 @@ def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Seque
     if not any(node.log is not None for node in survey.nodes):
         if restore_latest_backup_advice(survey):
             return _(
-                "make {names} reachable. If gone for good and powered off, {command} shows how to restore the older "
+                "make {names} reachable. If powered off, {command} shows how to restore the older "
                 "data that a run has backed up",
                 names=names,
                 command=Again("diagnose", again.dead).format_with_dead(words),
@@ -378,9 +380,7 @@ def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Seque
             names=names,
         )
     if has_hosts:
-        return _(
-            "make {names} reachable; or, if gone for good and powered off: {command}", names=names, command=command
-        )
+        return _("make {names} reachable; or, if powered off: {command}", names=names, command=command)
     there = (
         node for node in survey.nodes if node.is_accessible and node.has_member_data and not is_data_given_up(node)
     )
@@ -513,11 +513,23 @@ STATUS_UNKNOWN = FindingType(
 )
 
 
+_DATABASE_LOCKED = STATUS_UNKNOWN.with_wording(
+    STATUS_UNKNOWN.message,
+    N_(
+        "etcd on {node} waits for the lock on its database, or is still loading it. End any other process that has "
+        "{database} open, then run the same command again"
+    ),
+)
+
+
 def unresponsive_finding(survey: Survey, mute: Sequence[str]) -> Finding:
     """Return the finding for hosts whose etcd runs and could form a quorum, but could not be queried."""
     first = survey.node(mute[0])
-    return STATUS_UNKNOWN.build_finding(
+    # A restart would only bring the same wait back.
+    is_locked = first.symptoms is not None and any(map(is_database_lock_warning, first.symptoms.warnings))
+    return (_DATABASE_LOCKED if is_locked else STATUS_UNKNOWN).build_finding(
         first.name,
+        database=f"{first.log_path}/snap/db",
         hosts=", ".join(mute),
         problem=first.status_problem.message if first.status_problem is not None else _("no answer"),
         status=format_etcdctl_line(survey, first, "endpoint status"),
@@ -697,7 +709,7 @@ _PEER_ADDRESS_GONE = ADDRESS_GONE.with_wording(
 )
 
 
-def lost_peer_address_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
+def lost_peer_address_finding(nodes: Sequence[NodeFacts], *, survey: Survey | None = None) -> Finding | None:
     """Return one finding for those of the hosts that advertise an address which leads nowhere.
 
     It leaves no host out, because a NAT may forward that address for every host but the one behind it.
@@ -710,4 +722,5 @@ def lost_peer_address_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
         len(moved),
         hosts=", ".join(node.name for node in moved),
         addresses=", ".join(address for node in moved for address in node.lost_peer_addresses),
+        advice=new_address_advice(survey) if survey is not None else None,
     )

@@ -88,7 +88,9 @@ REPEATED_STOPS = FindingType(
     "keeps-stopping",
     Severity.WARNING,
     N_("{node}: etcd was stopped {count} times in {minutes} minutes while it served: {cause}"),
-    N_("end whatever stops it. `{recover}` treats the member as usual {minutes} minutes later"),
+    N_(
+        "unless you stopped it yourself, end whatever stops it. `{recover}` treats the member as usual {minutes} minutes later"
+    ),
     waits=True,
 )
 

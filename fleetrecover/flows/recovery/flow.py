@@ -41,12 +41,14 @@ from fleetrecover.flows.recovery.observe import (
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.salvage import precheck_databases
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, lock_nodes, run_flow
+from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
     Conclusion,
+    Diagnosed,
     standalone_next_advice,
 )
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
@@ -79,7 +81,8 @@ def recover(env: RecoverEnvironment, options: RecoverOptions, *, agreed: SavedPl
             options, keep_revision=retains_revision, always_learners=agreed.always_learners, saved_bump=agreed.bump
         )
     env.cache.hooks.while_waiting = partial(_read_ahead, env)
-    return run_flow(_Recover(env, options, agreed), env)
+    report = run_flow(_Recover(env, options, agreed), env)
+    return replace(report, commented_hosts=describe_commented_hosts(env.fleet))
 
 
 def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
@@ -287,16 +290,19 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
     conclusion = check_and_conclude(survey, diagnosis, env.transport)
     if conclusion.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in conclusion.diagnosis.findings if finding.code == LEFT_OUT]
-        raise Degraded(
+        obstacles = _obstacles_advice(survey, conclusion)
+        error = Degraded(
             join_text("; ", [conclusion.diagnosis.why, *away, _("nothing was done")]),
-            hint=_advice_without_plan(survey, conclusion),
+            hint=obstacles or standalone_next_advice(conclusion),
         )
+        error.diagnosed = Diagnosed(survey, conclusion.diagnosis, "" if obstacles else conclusion.next)
+        raise error
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
     return RecoveryReport("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
 
 
-def _advice_without_plan(survey: Survey, conclusion: Conclusion) -> str:
-    """Return what the operator has to do first. A host that is there but cannot join needs more than to come back."""
+def _obstacles_advice(survey: Survey, conclusion: Conclusion) -> str:
+    """Return the steps for the hosts that are there but cannot join; empty if there is none."""
     unable = {}
     for node in map(survey.node, conclusion.missing):
         if (
@@ -305,7 +311,7 @@ def _advice_without_plan(survey: Survey, conclusion: Conclusion) -> str:
         ):
             unable[node.name] = cause.message
     if not unable:
-        return standalone_next_advice(conclusion)
+        return ""
     second_cluster = conclusion.missing if len(conclusion.missing) >= quorum(len(survey.nodes)) else ()
     return missing_hosts_advice(
         survey, survey, missing=conclusion.missing, unable=unable, second_cluster=second_cluster

@@ -56,6 +56,7 @@ from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_act
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import (
     Conclusion,
+    Diagnosed,
     conclude_from_diagnosis,
     mark_diagnosis_blocked,
     update_diagnosis_from_plan,
@@ -119,22 +120,32 @@ def survey_and_plan(
             )
         with attach_next_command_to_refusal(survey, options, diagnosis):
             refuse_blocked_diagnosis(diagnosis, survey=survey)
-        finder = _build_definition_finder(env.fleet, env.transport, options, env.events if run is None else None)
-        diagnosis = replace(diagnosis, definition=find_survivor_definition(survey, diagnosis, finder))
-        attached = partial(_download_attachments_if_needed, survey, env.transport, env.cache)
-        survey = collect_survivor_definition_needs(survey, diagnosis, finder, attached=attached)
-        work = read_survivor_work_dir(env, options, survey, diagnosis)
-        if diagnosis.remedy is Remedy.RESET:
-            current = diagnosis.open_run.run if diagnosis.open_run else run
-            options = replace(options, journaled_revision=read_highest_journaled_revision(env.fleet.cluster, current))
-        return plan_from_diagnosis(
-            survey,
-            diagnosis,
-            options,
-            run or generate_run_id(survey),
-            work=work,
-            link=measure_link_if_data_is_large(env, survey, diagnosis),
-        )
+        try:
+            return _collect_inputs_and_plan(env, options, survey, diagnosis, run)
+        except Refused as refusal:
+            refusal.diagnosed = Diagnosed(survey, mark_diagnosis_blocked(diagnosis, refusal))
+            raise
+
+
+def _collect_inputs_and_plan(
+    env: RecoverEnvironment, options: RecoverOptions, survey: Survey, diagnosis: Diagnosis, run: str | None
+) -> tuple[Survey, Diagnosis, Plan | None]:
+    finder = _build_definition_finder(env.fleet, env.transport, options, env.events if run is None else None)
+    diagnosis = replace(diagnosis, definition=find_survivor_definition(survey, diagnosis, finder))
+    attached = partial(_download_attachments_if_needed, survey, env.transport, env.cache)
+    survey = collect_survivor_definition_needs(survey, diagnosis, finder, attached=attached)
+    work = read_survivor_work_dir(env, options, survey, diagnosis)
+    if diagnosis.remedy is Remedy.RESET:
+        current = diagnosis.open_run.run if diagnosis.open_run else run
+        options = replace(options, journaled_revision=read_highest_journaled_revision(env.fleet.cluster, current))
+    return plan_from_diagnosis(
+        survey,
+        diagnosis,
+        options,
+        run or generate_run_id(survey),
+        work=work,
+        link=measure_link_if_data_is_large(env, survey, diagnosis),
+    )
 
 
 @contextmanager
@@ -331,8 +342,10 @@ def merge_dead_hosts(options: RecoverOptions, survey: Survey) -> RecoverOptions:
 
 
 def refuse_blocked_diagnosis(diagnosis: Diagnosis, *, survey: Survey | None = None) -> None:
-    """Raise Refused or Undetermined if the diagnosis allows no safe action. With `survey`, name all that the hosts lack."""
+    """Raise Refused or Undetermined if the diagnosis allows no safe action. With `survey`, it carries the findings."""
     if (refusal := build_refusal_error(diagnosis, survey)) is not None:
+        if survey is not None:
+            refusal.diagnosed = Diagnosed(survey, diagnosis)
         raise refusal
 
 

@@ -1,4 +1,4 @@
-"""The error with which a recovery ends before it begins. It has all that the operator must do before the next try."""
+"""The error with which a recovery ends before it begins. The other findings are printed above it."""
 
 from __future__ import annotations
 
@@ -8,14 +8,12 @@ from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.hosts import host_obstacle_findings
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
-from fleetrecover.language import _, join_text
-from fleetrecover.language.message import format_bullet_list, map_fields
+from fleetrecover.language.message import map_fields
 from fleetrecover.snapshots.catalogue import RESTORE_INSTEAD
 
 
@@ -31,12 +29,6 @@ def build_refusal_error(diagnosis: Diagnosis, survey: Survey | None) -> Refused 
         return kind.with_nothing_changed(diagnosis.why)
     if (restore := _restore_instead_finding(diagnosis, cause, survey)) is not None:
         return kind.with_nothing_changed(restore.message, hint=restore.advice)
-    if others := _other_obstacle_findings(cause, survey):
-        advice = dict.fromkeys(each.advice for each in (cause, *others) if each.advice)
-        also = format_bullet_list([each.message for each in others], _("nothing was changed"))
-        error = kind(_("{problem}. Also: {others}", problem=diagnosis.why, others=also), hint=join_text(". ", advice))
-        error.problem = diagnosis.why
-        return error
     return kind.with_nothing_changed(diagnosis.why, hint=cause.advice)
 
 
@@ -77,13 +69,3 @@ def _restore_instead_finding(diagnosis: Diagnosis, cause: Finding, survey: Surve
     if cause.code != NO_SURVIVOR.code or survey is None or any(node.has_member_data for node in survey.nodes):
         return None
     return next((each for each in diagnosis.findings if each.code == RESTORE_INSTEAD.code and each.advice), None)
-
-
-def _other_obstacle_findings(cause: Finding, survey: Survey | None) -> list[Finding]:
-    """Return every other obstacle on any host, if the cause is one."""
-    if survey is None:
-        return []
-    found = [each for node in survey.nodes if node.is_accessible for each in host_obstacle_findings(survey, node)]
-    if cause.code not in {each.code for each in found}:
-        return []
-    return [each for each in dict.fromkeys(found) if each.message not in cause.message]

@@ -55,7 +55,7 @@ from fleetrecover.planning.conclusion import (
     diagnose_and_verify,
     explain_excluded_hosts,
 )
-from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
+from fleetrecover.planning.ending import drop_in_advice, installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import (
@@ -499,11 +499,20 @@ class RecoveryRun:
                 unable=unable,
                 second_cluster=self.second_cluster,
                 failed=failed,
+                lossless_hosts=self._list_lossless_hosts(),
             )
             return join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), rest])
         if conclusion.verdict is Verdict.HEALTHY:
             return installer_follow_up_advice(survey, latest_survey)
-        return format_text("{}. {}", conclusion.diagnosis.why, conclusion.next)
+        state = format_text("{}. {}", conclusion.diagnosis.why, conclusion.next)
+        return join_paragraphs([state, drop_in_advice(latest_survey)])
+
+    def _list_lossless_hosts(self) -> list[str]:
+        """Return the hosts that were members when a plan without any possible loss was confirmed."""
+        confirmed = self._confirmed
+        if confirmed is None or confirmed.diagnosis.loss_window(confirmed.survey) is not None:
+            return []
+        return [member.host for member in confirmed.diagnosis.members if member.host is not None]
 
     def verify_members(
         self, survey: Survey, plan: Plan, hosts: tuple[str, ...], absent_hosts: dict[str, str]

@@ -211,7 +211,8 @@ def _remedy_stages(
     if ctx.revision is None and diagnosis.given_up and ctx.options.keep_revision:
         ctx.revision = RevisionChange(RevisionAction.KEEP)
     if ctx.remedy is Remedy.START:
-        return start_intact_members_stages(ctx, diagnosis.startable), []
+        latest = diagnosis.choice.survivor if diagnosis.choice is not None else None
+        return start_intact_members_stages(ctx, diagnosis.startable, latest=latest), []
     if ctx.remedy in (Remedy.REPAIR, Remedy.FINISH):
         # A repair has no survivor, and a run made with another inventory may name a host that is not in this one.
         if run is not None and any(node.name == run.survivor for node in ctx.survey.nodes):

@@ -30,10 +30,12 @@ from fleetrecover.steps import (
 )
 
 
-def start_intact_members_stages(ctx: PlanContext, names: tuple[str, ...]) -> list[Stage | None]:
+def start_intact_members_stages(
+    ctx: PlanContext, names: tuple[str, ...], *, latest: str | None = None
+) -> list[Stage | None]:
     """Start the members in `names`, which have all their data and form a quorum, and let Raft elect a leader.
 
-    Raises Refused if they all run already, and the plan would only wait.
+    Raises Refused if they all run already, and the plan would only wait. `latest` is the host with the latest WAL.
     """
     lanes: list[list[Step]] = []
     for name in names:
@@ -58,7 +60,7 @@ def start_intact_members_stages(ctx: PlanContext, names: tuple[str, ...]) -> lis
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
     running = [node for node in others if node.active_containers]
     if not (starting or running or any(ctx.survey.node(name).supplied_files for name in names)):
-        raise _nothing_to_start_error(ctx, names, first)
+        raise _nothing_to_start_error(ctx, names, ctx.survey.node(latest) if latest else first)
     for node in others:
         if (found := first_host_obstacle_finding(ctx.survey, node, first)) is not None and k3s_or_rke2_server_of(
             ctx.survey, node

@@ -176,6 +176,21 @@ def _format_key_names(keys: Sequence[bytes], limit: int = _NAMED) -> str:
     return _("{names} and {more:,} more", names=names, more=len(keys) - limit) if len(keys) > limit else names
 
 
+@dataclass(frozen=True)
+class KeyNames:
+    """Keys as a field of a message. A screen may name a few of them, and count the rest."""
+
+    keys: tuple[bytes, ...]
+
+    def describe(self, *, in_full: bool) -> str:
+        """Return their names."""
+        return _format_key_names(self.keys, bounds.LOSS_NAMES if in_full else _NAMED)
+
+    def __str__(self) -> str:
+        """Return the full list."""
+        return str(self.describe(in_full=True))
+
+
 def append_lost_keys(message: str, lost: LostWrites) -> str:
     """Return a message about the lost writes, followed by their keys. Like the message, it ends without a full stop."""
     *lines, last = (message, *_describe_lost_keys(lost), *lost.doubts)
@@ -255,20 +270,20 @@ def lost_writes_warnings(lost: LostWrites, unchanged: Sequence[bytes]) -> tuple[
             _(
                 "the lost writes changed these keys, which stay as they are: {names}. To take the lost version of the last: "
                 "`{undelete}`",
-                names=_format_key_names(unchanged, bounds.LOSS_NAMES),
+                names=KeyNames(tuple(unchanged)),
                 undelete=Rerun(("undelete", "--from", lost.backup_location, *selector, "--replace")),
             )
         )
     if rewritten := sorted(set(unchanged) & set(lost.rewritten)):
-        names = _format_key_names(rewritten, bounds.LOSS_NAMES)
+        names = KeyNames(tuple(rewritten))
         found.append(
             _("clients have written these keys since the recovery, and --replace overwrites that: {names}", names=names)
         )
     if lost.deleted:
-        names = _format_key_names(lost.deleted, bounds.LOSS_NAMES)
+        names = KeyNames(lost.deleted)
         found.append(_("the lost writes deleted these keys, which stay until you delete them: {names}", names=names))
     if lost.gone:
-        names = _format_key_names(lost.gone, bounds.LOSS_NAMES)
+        names = KeyNames(lost.gone)
         found.append(
             _("clients have deleted these keys since the recovery, so they stay deleted: {names}", names=names)
         )

@@ -49,14 +49,14 @@ def seats(there: Survey, *voters: int) -> tuple[ClusterMember, ...]:
             ["etcd3"],
             (1, 2, 3),
             [],
-            "make etcd3 reachable; or, if gone for good and powered off: `fleetrecover recover --dead etcd3`",
+            "make etcd3 reachable; or, if powered off: `fleetrecover recover --dead etcd3`",
         ),
         (
             [FIRST, unreachable_node(2), unreachable_node(3)],
             ["etcd2"],
             (1, 2),
             [],
-            "make etcd2 reachable; or, if gone for good and powered off: `fleetrecover recover --dead etcd2`",
+            "make etcd2 reachable; or, if powered off: `fleetrecover recover --dead etcd2`",
         ),
         ([FIRST, node(2)], ["etcd9"], (1, 2, 9), [], f"{NO_HOST_HAS}`fleetrecover recover --dead etcd9`"),
         (
@@ -131,7 +131,7 @@ def test_the_finding_names_each_unaccounted_voter_and_the_reason() -> None:
     )
 
 
-REMOVED = "; or, if gone for good and powered off, remove with `fleetrecover recover --dead {}`"
+REMOVED = "; or, if powered off, remove with `fleetrecover recover --dead {}`"
 LED = replace(FIRST, status=status(1, healthy=True, leader=2))
 
 
@@ -193,7 +193,7 @@ def test_only_unreachable_voters_prevent_adding_a_member(members: Sequence[Membe
     who, verb = " and ".join(names), "is" if len(names) == 1 else "are"
     assert told == (
         f"etcd accepts no new member until every voter is connected, and {who} {verb} unreachable: bring {who} back; "
-        f"or, if gone for good and powered off: `fleetrecover recover {' '.join(f'--dead {name}' for name in names)}`"
+        f"or, if powered off: `fleetrecover recover {' '.join(f'--dead {name}' for name in names)}`"
         if names
         else ""
     )
@@ -264,7 +264,7 @@ def test_a_member_with_the_name_of_a_live_member_is_declared_dead_by_its_id() ->
 )
 def test_the_advice_has_one_dead_option_for_each_awaited_host(silent: list[str], who: str, words: str) -> None:
     told = Again("recover", frozenset()).format_if_gone_clause(silent)
-    assert told == f"; if {who} gone for good and powered off: `fleetrecover recover {words}`"
+    assert told == f"; if {who} powered off: `fleetrecover recover {words}`"
 
 
 def test_a_new_host_with_a_lost_members_name_does_not_account_for_that_member() -> None:

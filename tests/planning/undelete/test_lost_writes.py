@@ -218,3 +218,9 @@ def test_a_member_has_served_since_if_its_log_has_a_later_request_or_lease(paylo
     member, lost = node(2, replace(wal.log, renewed=renewed)), list(read_newest_requests_after(wal, 3))
     assert has_served_since_recovery(member, lost, replace(FORK, began=BEGAN)) is has_served
     assert has_served_since_recovery(member, lost, replace(FORK, began=None))
+
+
+def test_a_long_list_of_keys_can_be_shown_as_a_few_and_a_count():
+    [warning] = lost_writes_warnings(replace(LOST, deleted=tuple(b"/%d" % number for number in range(40))), [])
+    assert warning.endswith("/39")
+    assert warning.fields["names"].describe(in_full=False).endswith("/4 and 35 more")
