@@ -3,7 +3,8 @@
 Importing this module adds an import hook. Once one of our modules has run, the hook gives it what the tables in `_legacy/` list
 for it: old names of functions, methods and attributes, and old keywords. It also serves the modules that are gone.
 
-Type checkers do not see old names, and patching an old name has no effect. Our own code never uses them.
+Type checkers see only the old names that the documented modules declare, and patching an old name has no effect. Our own code
+never uses them.
 """
 
 from __future__ import annotations
@@ -12,13 +13,14 @@ import sys
 from functools import partial, wraps
 from importlib import import_module
 from importlib.machinery import ModuleSpec, PathFinder
+from types import FunctionType
 
 from fleetrecover._legacy.moved import MOVED
 from fleetrecover._legacy.renamed import ADAPTED, ATTRIBUTES, KEYWORDS
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Sequence
+    from collections.abc import Callable, Collection, Sequence
     from inspect import Signature
     from types import ModuleType
     from typing import Any, TypeVar
@@ -77,7 +79,6 @@ class _RemovedModuleLoader:
         """Leave it to the import system to create an empty module."""
 
     def exec_module(self, module: ModuleType) -> None:
-        vars(module)["__all__"] = sorted(_find_homes(_table_key(module.__name__)))
         _add_old_names(module)
 
 
@@ -100,6 +101,9 @@ def _add_old_names(module: ModuleType) -> None:
             vars(module)[path].__signature__ = _AdapterSignature(vars(module)[path], adapter)
     for name, entries in ATTRIBUTES.get(key, {}).items():
         _alias_attributes(vars(module)[name], _parse_renames(entries))
+    for name in {path.partition(".")[0] for path in (*KEYWORDS.get(key, ()), *ATTRIBUTES.get(key, ()))}:
+        if isinstance(vars(module)[name], type):
+            _adapt_subclasses(vars(module)[name], key)
     if key in MOVED:
         _serve_moved_names(module, key)
 
@@ -116,13 +120,19 @@ def _serve_moved_names(module: ModuleType, key: str) -> None:
     """Make a module answer for its old names. A name that is now in another module is imported when it is first used."""
     namespace = vars(module)
     for old, new in _parse_renames(MOVED[key].get(key, "")).items():
-        namespace.setdefault(old, namespace[new])
+        namespace[old] = namespace[new]
+    if "__all__" in namespace:
+        namespace["__all__"] = list(dict.fromkeys([*namespace["__all__"], *_find_homes(key)]))
     own_lookup = namespace.get("__getattr__")
 
     def find_moved_name(name: str) -> object:
+        if name == "__all__":  # `import *` would see only the namespace
+            present = [each for each in namespace if not each.startswith("_")]
+            return sorted({*present, *_find_homes(key), *_find_signature_classes(key)})
         if not name.startswith("_") and name in (homes := _find_homes(key)):
-            home, new_name = homes[name]
-            return getattr(import_module(f"{PACKAGE}.{home}"), new_name)
+            return _import_name(*homes[name])
+        if name[:1].isupper() and name in (classes := _find_signature_classes(key)):
+            return classes[name]
         if own_lookup is not None:
             return own_lookup(name)
         raise AttributeError(f"module {module.__name__!r} has no attribute {name!r}")
@@ -131,11 +141,29 @@ def _serve_moved_names(module: ModuleType, key: str) -> None:
         namespace["__getattr__"] = find_moved_name
 
 
+def _import_name(home: str, name: str) -> Any:
+    return getattr(import_module(f"{PACKAGE}.{home}".rstrip(".")), name)
+
+
+def _find_signature_classes(key: str) -> dict[str, type]:
+    """Return our classes in the signatures of a module's moved functions. It had imported them, so programs took them there."""
+    classes = {}
+    for home, name in _find_homes(key).values():
+        function = _import_name(home, name)
+        if not isinstance(function, FunctionType):
+            continue
+        namespace = vars(sys.modules[function.__module__])
+        for word in import_module("re").findall(r"\w+", str(function.__annotations__)):
+            if isinstance(namespace.get(word), type) and _is_ours(namespace[word]):
+                classes[word] = namespace[word]
+    return classes
+
+
 # --- methods and attributes ---
 
 
 def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
-    """Give a class its old names. A subclass that overrides a method under its old name overrides it under both."""
+    """Give a class its old names."""
     for old, new in renames.items():
         if "." in new:
             setattr(owner, old, _forward_to_field(owner, *new.split(".")))
@@ -143,14 +171,6 @@ def _alias_attributes(owner: Any, renames: dict[str, str]) -> None:
         value = vars(owner).get(new)
         belongs_to_class = hasattr(value, "__get__") or new.isupper()
         setattr(owner, old, value if belongs_to_class else _forward_attribute(new))
-
-    def adopt_overrides(subclass: type, /, **kwargs: object) -> None:
-        super(owner, subclass).__init_subclass__(**kwargs)
-        for old, new in renames.items():
-            if old in vars(subclass) and new not in vars(subclass):
-                setattr(subclass, new, vars(subclass)[old])
-
-    owner.__init_subclass__ = classmethod(adopt_overrides)
 
 
 def _forward_attribute(name: str) -> property:
@@ -169,10 +189,78 @@ def _forward_to_field(owner: Any, field: str, name: str) -> Any:
     return property(read, lambda self, value: setattr(getattr(self, field), name, value))
 
 
+# --- other programs' subclasses ---
+
+
+def _adapt_subclasses(owner: Any, key: str) -> None:
+    """Let a subclass override a method under its old name and with its old keywords, and be built with old keywords."""
+
+    def adapt(subclass: type, /, **kwargs: object) -> None:
+        super(owner, subclass).__init_subclass__(**kwargs)
+        if _is_ours(subclass):
+            return
+        for old, new in _parse_renames(ATTRIBUTES.get(key, {}).get(owner.__name__, "")).items():
+            overrides = _find_overrides(subclass, old, new)
+            if old in overrides and new not in overrides:
+                setattr(subclass, new, overrides[old])
+        for path, entries in KEYWORDS.get(key, {}).items():
+            class_name, _, method = path.partition(".")
+            if class_name == owner.__name__ and method:
+                _pass_old_keywords(subclass, method, _parse_renames(entries))
+            elif class_name == owner.__name__:
+                _adapt_constructor_at_first_call(subclass, _parse_renames(entries))
+
+    owner.__init_subclass__ = classmethod(adapt)
+
+
+def _is_ours(cls: type) -> bool:
+    return cls.__module__.partition(".")[0] == PACKAGE
+
+
+def _find_overrides(subclass: type, *names: str) -> dict[str, Any]:
+    """Return the attributes of the first class in the MRO that has one of the names, such as a mixin, unless it is ours."""
+    for base in subclass.__mro__:
+        if vars(base).keys() & names:
+            return {} if _is_ours(base) else dict(vars(base))
+    return {}
+
+
+def _parameters_of(function: Any) -> Collection[str]:
+    parameters: Collection[str] = import_module("inspect").signature(function).parameters  # slow, so not at start-up
+    return parameters
+
+
+def _pass_old_keywords(subclass: type, method: str, keywords: dict[str, str]) -> None:
+    """Translate the keywords of our calls for an override that has the old ones."""
+    override = _find_overrides(subclass, method).get(method)
+    if override is None or not callable(getattr(subclass, method)):
+        return
+    taken = _parameters_of(getattr(subclass, method))
+    if backwards := {new: old for old, new in keywords.items() if old in taken and new not in taken}:
+        setattr(subclass, method, override)
+        _decorate(subclass, method, partial(_accept_old_keywords, keywords=backwards))
+
+
+def _adapt_constructor_at_first_call(subclass: Any, keywords: dict[str, str]) -> None:
+    """Wrap the `__init__` that `@dataclass` writes for a subclass. It does not exist yet while the class is created."""
+    create = subclass.__new__
+    adapted = set()
+
+    def adapt_and_create(cls: Any, /, *args: Any, **kwargs: Any) -> Any:
+        if cls not in adapted:
+            taken = _parameters_of(cls.__init__)
+            missing = {old: new for old, new in keywords.items() if new in taken and old not in taken}
+            cls.__init__ = _accept_old_keywords(cls.__init__, missing)
+            adapted.add(cls)
+        return create(cls) if create is object.__new__ else create(cls, *args, **kwargs)
+
+    subclass.__new__ = staticmethod(adapt_and_create)
+
+
 # --- parameters ---
 
 
-def _decorate(module: ModuleType, path: str, decorator: Callable[[Any], Any]) -> None:
+def _decorate(module: ModuleType | type, path: str, decorator: Callable[[Any], Any]) -> None:
     """Decorate a function, a method or a class's constructor in its place."""
     class_name, _, name = path.rpartition(".")
     owner = vars(module)[class_name] if class_name else module

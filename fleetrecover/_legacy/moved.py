@@ -1,6 +1,6 @@
 """Where the released functions, classes and constants are now. `_compat.py` serves them from their old modules.
 
-Add an entry when you move or rename a released name. `tests/compat` names every one that is missing.
+Add an entry when you move a released name. `tests/compat` names every one that is missing.
 """
 
 # {old module: {present module: "name old_name=new_name ..."}}
@@ -1571,7 +1571,8 @@ MOVED: dict[str, dict[str, str]] = {
             "look_at_work_dir=read_survivor_work_dir planned=plan_from_diagnosis refuse=refuse_blocked_diagnosis "
             "settled_survey=survey_until_settled survey_for=survey_for_recovery "
             "with_runs=reconcile_with_earlier_runs with_snapshots=collect_snapshot_advice"
-        )
+        ),
+        "planning.ending": "LastLook=FinalState",
     },
     "flows.offline": {
         "flows.offline": (

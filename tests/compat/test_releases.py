@@ -3,23 +3,21 @@
 from __future__ import annotations
 
 import dataclasses
-import enum
 import json
 import re
 import shutil
 import subprocess
 import threading
-import typing
 from collections.abc import Iterable
 from functools import cache
+from importlib import import_module
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.flows import offline
-from fleetrecover.util.codec import field_type_hints
 from tests import forked
-from tests.compat import stored, surface
+from tests.compat import shapes, stored, surface, survey_fields
 
 HERE = Path(__file__).parent
 RELEASES = sorted(path.stem for path in HERE.glob("*.json"))
@@ -102,6 +100,23 @@ def test_files_stored_by_every_release_still_open(release: str, case: dict, tmp_
     assert list(stored.problems(["fleetrecover"], case, home, run_forked)) == []
 
 
+@pytest.mark.parametrize("release", sorted(path.name.partition(".")[0] for path in HERE.glob("*.shapes.txt")))
+def test_star_imports_and_dataclass_fields_keep_their_names(release: str) -> None:
+    gone = []
+    for module, what, *names in map(str.split, (HERE / f"{release}.shapes.txt").read_text().splitlines()):
+        if what == "*":
+            offered = shapes.star_import(module)
+        elif what == "import":
+            offered = [name for name in names if hasattr(import_module(module), name)]
+        else:
+            cls = getattr(import_module(module), what)
+            offered = [field.name for field in dataclasses.fields(cls)]
+            if release == "e261bd5d":  # 0.8.0 renamed some of its fields, which remain as attributes
+                offered += dir(cls)
+        gone += [f"{module} {what} {name}" for name in names if name not in offered]
+    assert not gone, "\n".join(gone)
+
+
 def test_a_missing_name_and_a_moved_parameter_are_breaks(checkout: surface.Release) -> None:
     offered = {"fleetrecover.etcd.wal": {"never_there": "", "read_log": "(another_name)"}}
     assert as_listed("python", surface.python_breaks(checkout, offered)) == [
@@ -110,21 +125,8 @@ def test_a_missing_name_and_a_moved_parameter_are_breaks(checkout: surface.Relea
     ]
 
 
-def saved_fields(hint, found: set[str]) -> set[str]:
-    """Add the fields of every class that a saved value of this type can hold, as CLASS.FIELD, and the values of its enums."""
-    if isinstance(hint, type) and issubclass(hint, enum.Enum):
-        found.update(f"{hint.__name__}={each.value}" for each in hint)
-    for name, inner in field_type_hints(hint).items() if dataclasses.is_dataclass(hint) else ():
-        if f"{hint.__name__}.{name}" not in found:
-            found.add(f"{hint.__name__}.{name}")
-            saved_fields(inner, found)
-    for inner in typing.get_args(hint):
-        saved_fields(inner, found)
-    return found
-
-
 def test_a_new_field_of_a_saved_survey_has_a_new_format_number() -> None:
     """An earlier reader rejects an unknown key, and can name the reason only if the number is higher than its own."""
-    fields = saved_fields(offline.SavedSurvey, set())
-    recorded = set((HERE / f"survey-{offline.SCHEMA}.txt").read_text().splitlines())
-    assert fields == recorded, f"raise offline.SCHEMA, and record its fields in survey-{offline.SCHEMA + 1}.txt"
+    fields = survey_fields.saved_fields(offline.SavedSurvey, set())
+    recorded = set(survey_fields.RECORD.read_text().splitlines()) if survey_fields.RECORD.exists() else set()
+    assert fields == recorded, "raise offline.SCHEMA if it is released, and run python -m tests.compat.survey_fields"
