@@ -6,31 +6,18 @@ cannot read to its end is downloaded, so a damaged archive gets the same refusal
 
 from __future__ import annotations
 
-import errno
-import io
-import os
 from dataclasses import replace
-from typing import IO, cast
 
-from fleetrecover import bounds
 from fleetrecover.commands import snapshots as commands
-from fleetrecover.commands.base import Probe
 from fleetrecover.commands.packed import PackedDatabase, peek_into_database, summarize_database
-from fleetrecover.commands.probes import read_byte_ranges, read_file_part
+from fleetrecover.commands.probes import read_byte_ranges
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.snapshots import archive
+from fleetrecover.snapshots.node_file import open_node_file
 from fleetrecover.snapshots.transfer import Content, Progress, build_content, download_from_node, extract_and_inspect_db
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.signals import scratch_directory
-
-_EDGE = 1024
-"""The bytes at each end of RKE's zip that hold its first entry's header, and its directory."""
-
-
-def archive_edge_probes(file: commands.SnapshotFile) -> dict[int, Probe[bytes]]:
-    """Return the first probes of `inspect_node_snapshot` by their offset in the file, for prefetching."""
-    return {offset: read_file_part(file.path, offset, _EDGE) for offset in (0, max(0, file.size - _EDGE))}
 
 
 def inspect_node_snapshot(
@@ -73,7 +60,7 @@ def peek_at_revision(reader: NodeReader, file: commands.SnapshotFile) -> int | N
 
 def _locate_on_node(reader: NodeReader, file: commands.SnapshotFile) -> tuple[PackedDatabase, archive.Unpacked] | None:
     try:
-        return archive.locate_database(cast(IO[bytes], _NodeFile(reader, file)), file.path)
+        return archive.locate_database(open_node_file(reader, file.path, file.size), file.path)
     except OSError:  # the directory is far too large, or leads outside the file
         return None
 
@@ -108,36 +95,3 @@ def _read_content(read: bbolt.ReadPages, name: str, unpacked: archive.Unpacked, 
     )
     size = unpacked.size - snapshot.TRAILER if checksum.present else unpacked.size
     return build_content(unpacked, checksum, bbolt.read_db_facts(read, source=name, size=size, attempts=1))
-
-
-class _NodeFile(io.RawIOBase):
-    """A file on a node, for `zipfile` to read its directory."""
-
-    def __init__(self, reader: NodeReader, file: commands.SnapshotFile) -> None:
-        self._reader = reader
-        self._file = file
-        self._position = 0
-        edges = archive_edge_probes(file)
-        reader.prefetch(list(edges.values()))
-        self._parts = {offset: reader.read(probe) for offset, probe in edges.items()}
-
-    def seek(self, offset: int, whence: int = io.SEEK_SET) -> int:
-        position = offset + {io.SEEK_SET: 0, io.SEEK_CUR: self._position, io.SEEK_END: self._file.size}[whence]
-        if position < 0:
-            raise OSError(errno.EINVAL, os.strerror(errno.EINVAL))
-        self._position = position
-        return position
-
-    def read(self, size: int = -1) -> bytes:
-        start = self._position
-        end = self._file.size if size < 0 else min(self._file.size, start + size)
-        if end <= start:
-            return b""
-        if end - start > bounds.MIB:
-            raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
-        self._position = end
-        for offset, part in self._parts.items():
-            if offset <= start and end <= offset + len(part):
-                return part[start - offset : end - offset]
-        self._parts[start] = self._reader.read(read_file_part(self._file.path, start, end - start))
-        return self._parts[start]

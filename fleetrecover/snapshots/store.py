@@ -23,11 +23,11 @@ from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
 from fleetrecover.snapshots.inspection import (
-    archive_edge_probes,
     inspect_bare_snapshot,
     inspect_node_snapshot,
     peek_at_revision,
 )
+from fleetrecover.snapshots.node_file import file_edge_probes
 from fleetrecover.snapshots.permissions import describe_read_denial
 from fleetrecover.snapshots.transfer import (
     Content,
@@ -382,7 +382,7 @@ class HostStore:
     def _read_content_cached(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
         """Return a file's contents, opening it unless an identical file was opened before. Raises FormatError."""
         hashing = commands.hash_snapshot_file(file.path, file.size, checksum=False)
-        reader.prefetch([hashing, *archive_edge_probes(file).values()])
+        reader.prefetch([hashing, *file_edge_probes(file.path, file.size).values()])
         sha256 = reader.read(hashing).body
 
         def open_once() -> Content | FormatError:
