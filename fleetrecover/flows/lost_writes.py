@@ -35,6 +35,7 @@ from fleetrecover.planning.undelete.lost_writes import (
     append_lost_keys,
     classify_lost_writes,
     describe_writes_left_behind,
+    find_blocked_keys,
     find_last_shared_revision,
     last_writes_after,
     read_newest_requests_after,
@@ -203,7 +204,9 @@ def _try_read_lost_writes(survey: Survey, transport: Transport, source: _Source)
     """Return the source's lost writes. A read error is returned in `problem`, so that it hides no refusal or result."""
     try:
         with open_history_reader(survey, transport, cast("Events", _NoNotes()), ignore_progress) as reader:
-            return _read_history_and_lost_writes(reader, source)[1]
+            history, lost = _read_history_and_lost_writes(reader, source)
+            member = RunningMember(survey, transport, survey.healthy_nodes[0])
+            return replace(lost, blocked=find_blocked_keys(lost, history, member))
     except FleetRecoverError as error:
         return replace(source.empty_lost_writes, problem=error.problem)
 

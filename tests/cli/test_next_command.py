@@ -172,7 +172,7 @@ def test_the_other_side_is_not_kept_against_the_operators_choice(tmp_path):
         ({"changed": (b"/a",)}, "the change of 1 key"),
         ({"deleted": (b"/a", b"/b")}, "the deletion of 2 keys"),
         ({"gone": (b"/a",), "changed_and_gone": (b"/a",)}, "the change of 1 key"),
-        ({"leased": (b"/a",)}, "1 key with a lease"),
+        ({"leased": (b"/a",)}, "the creation of 1 key"),
         ({"is_incomplete": True}, "any write that could not be listed"),
         ({"problem": "it is too large"}, "any write that could not be listed"),
     ],

@@ -11,6 +11,7 @@ from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.diagnosis.suggestions import Rerun
+from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
 from fleetrecover.etcd.integrity import KeyVersion
 from fleetrecover.etcd.requests import Request, iter_requests_backwards
@@ -19,7 +20,8 @@ from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import Effect, Losses, classify_key, summarize_losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
 from fleetrecover.language.message import join_paragraphs
-from fleetrecover.planning.undelete.planner import format_key_name
+from fleetrecover.planning.undelete.planner import Wanted, format_key_name, plan_undelete
+from fleetrecover.planning.undelete.rules import RunningCluster
 from fleetrecover.util.run_names import short_run_id
 
 _NAMED = 5
@@ -37,6 +39,7 @@ class LostWrites:
 
     `undelete` never offers the `leased` keys, which the cluster lacks or has with other content. `changed_and_gone` are
     those of `gone` that the survivor had. `is_incomplete`: one of the doubts is about writes that no list has.
+    `blocked` are those of `missing` that `undelete` would refuse or leave out.
     """
 
     run: str
@@ -54,6 +57,7 @@ class LostWrites:
     leased: tuple[bytes, ...] = ()
     changed_and_gone: tuple[bytes, ...] = ()
     is_incomplete: bool = False
+    blocked: tuple[bytes, ...] = ()
 
     @property
     def backup_location(self) -> str:
@@ -64,10 +68,10 @@ class LostWrites:
         """Return what is lost if the data of `hosts`, which has these writes, is replaced and `undelete` is run."""
         return DataLoss(
             hosts=tuple(hosts),
-            created=len(self.leased),
+            created=len(self.leased) + len(self.blocked),
             changed=len(self.changed) + len(self.changed_and_gone),
             deleted=len(self.deleted),
-            returning=len(self.missing),
+            returning=len(self.missing) - len(self.blocked),
             is_unknown=bool(self.problem) or self.is_incomplete,
         )
 
@@ -171,6 +175,19 @@ def with_later_deletions_applied(lost: LostWrites, later_requests: Iterable[Requ
     return replace(lost, missing=tuple(sorted(missing)), gone=tuple(gone))
 
 
+def find_blocked_keys(lost: LostWrites, history: KeyHistory, cluster: RunningCluster) -> tuple[bytes, ...]:
+    """Return the `missing` keys that `undelete` would not bring back, such as those in a namespace that is gone."""
+    if not lost.missing:
+        return ()
+    wanted = Wanted(keys=frozenset((*lost.missing, *lost.present)))
+    try:
+        plan = plan_undelete(history, wanted, history.last, cluster, missing_key=lambda __: "")
+    except Refused:
+        return lost.missing
+    left_out = {key for keys in plan.unrecovered_keys.values() for key in keys}
+    return tuple(key for key in lost.missing if key in left_out)
+
+
 def _format_key_names(keys: Sequence[bytes], limit: int = _NAMED) -> str:
     names = ", ".join(map(format_key_name, keys[:limit]))
     return _("{names} and {more:,} more", names=names, more=len(keys) - limit) if len(keys) > limit else names
@@ -204,6 +221,8 @@ def _describe_lost_keys(lost: LostWrites) -> list[str]:
     if lost.missing:
         count, names = pluralize(len(lost.missing), "key"), _format_key_names(lost.missing)
         lines.append(_("Created only on {host} ({count}): {names}", host=lost.host, count=count, names=names))
+    if lost.blocked:
+        lines.append(_("Of those, `undelete` would not bring back: {names}", names=_format_key_names(lost.blocked)))
     if lost.changed:
         lines.append(_("With another value on {host}: {names}", host=lost.host, names=_format_key_names(lost.changed)))
     if lost.deleted:
@@ -219,7 +238,7 @@ def describe_writes_left_behind(loss: DataLoss) -> str:
     """Return the sentence, without a full stop, on the lost writes that stay lost after a plain `undelete`."""
     counts = []
     if loss.created:
-        counts.append(_("{keys} with a lease", keys=pluralize(loss.created, "key")))
+        counts.append(_("the creation of {keys}", keys=pluralize(loss.created, "key")))
     if loss.changed:
         counts.append(_("the change of {keys}", keys=pluralize(loss.changed, "key")))
     if loss.deleted:

@@ -18,6 +18,7 @@ from fleetrecover.planning.undelete.lost_writes import (
     LostWrites,
     append_lost_keys,
     classify_lost_writes,
+    find_blocked_keys,
     find_last_shared_revision,
     has_served_since_recovery,
     last_writes_after,
@@ -154,9 +155,11 @@ def read_from_member(monkeypatch, tmp_path, payloads, live, *, v2_written=0):
     seen = survey(node(1, status=status(1, healthy=True, leader=1)), node(2, wal.log), node(3, wal.log))
     reader = SimpleNamespace(survey=seen, transport=None, events=None, progress=None)
     reader.load_key_history = lambda *_: Story().history
+    member = Story()
+    member.read_keys = lambda keys: live.items()
     stand_ins = {
         "WalCopier": copier,
-        "RunningMember": SimpleNamespace(read_keys=lambda keys: live.items()),
+        "RunningMember": member,
         "open_history_reader": nullcontext(reader),
         "query_member_files": (),
         "read_leases_and_permissions": None,
@@ -188,6 +191,25 @@ OLD = {b"/old": StoredKey(b"old", 1, 2, created=2)}
 )
 def test_each_kind_of_write_is_counted_except_heartbeats(payloads, live, loss, monkeypatch, tmp_path):
     assert read_from_member(monkeypatch, tmp_path, payloads, live)(RUN, RUN) == loss
+
+
+@pytest.mark.parametrize(("namespace", "blocked"), [("exists", 0), ("gone", 1), ("terminating", 2)])
+def test_a_namespace_that_was_deleted_since_blocks_keys(namespace, blocked):
+    returned, running = Story(), Story()
+    for name in ("namespaces/shop", "configmaps/shop/new", "/plain"):
+        returned.put(name)
+    if namespace != "gone":
+        running.put("namespaces/shop", terminating=namespace == "terminating")
+    lost = replace(LOST, missing=(b"/registry/configmaps/shop/new", b"/plain"))
+    found = find_blocked_keys(lost, returned.history, running)
+    assert found == lost.missing[:blocked]
+    assert ("would not bring back" in append_lost_keys("Lost", replace(lost, blocked=found))) == bool(blocked)
+
+
+def test_a_key_that_undelete_would_not_bring_back_is_a_loss(monkeypatch, tmp_path):
+    monkeypatch.setattr(lost_writes, "find_blocked_keys", lambda lost, *_: lost.missing[:1])
+    count = read_from_member(monkeypatch, tmp_path, [put("/a"), put("/b")], OLD)
+    assert count(RUN) == DataLoss(created=1, returning=1)
 
 
 def test_writes_that_no_list_has_make_the_loss_unknown(monkeypatch, tmp_path):
