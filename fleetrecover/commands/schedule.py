@@ -352,6 +352,11 @@ class ScheduleStatus:
         """The installed options."""
         return Schedule(self.every, self.keep, self.keep_for, is_keep_default=self.is_keep_default)
 
+    @property
+    def ignores_marks(self) -> bool:
+        """Whether scheduled snapshots are marked, but the script is from before there were marks."""
+        return self.held > 0 and self.version == 1
+
     def without_schedule(self) -> ScheduleStatus:
         """Return the status of the same node with nothing installed."""
         return replace(_parse_schedule_status(""), clock=self.clock, marks=self.marks)

@@ -12,9 +12,9 @@ from fleetrecover.diagnosis.kubernetes import KubernetesHealth, check_api_server
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import Environment
-from fleetrecover.language import _
+from fleetrecover.language import _, format_text
 from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
-from fleetrecover.snapshots.schedule import hosts_without_schedule, query_schedule_statuses
+from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.kubernetes import query_control_plane, wait_for_servers_ready
@@ -27,14 +27,15 @@ def await_and_check_kubernetes(env: Environment, last_survey: Survey, clock: Cal
 
 
 def query_missing_schedules(env: Environment, last_survey: Survey) -> str:
-    """Return the command that gives new members the others' snapshot schedule, or "" if none is known to lack it."""
+    """Return the command that gives new members the others' snapshot schedule, or makes it honour marks; else ""."""
     members = replace(env.fleet, hosts=tuple(node.host for node in last_survey.healthy_nodes))
-    if len(members.hosts) < 2:
-        return ""
     rows = query_schedule_statuses(members, env.transport, last_survey)
     lacking = hosts_without_schedule(rows)
-    if not lacking or any(row.other_etcd for row in rows):  # the command would refuse
+    if any(row.other_etcd for row in rows):  # the command would refuse
         return ""
+    if not lacking:
+        outdated = [row.node for row in rows if row.installed and row.installed.ignores_marks]
+        return format_text("{}: {}", ", ".join(outdated), OUTDATED) if outdated else ""
     return _(
         "The snapshot schedule is missing on {hosts}. To install it with the other members' options, run "
         "`fleetrecover snapshot schedule`",

@@ -48,6 +48,10 @@ from fleetrecover.survey.status import find_running_etcd
 
 LATE = 2.5
 """A schedule is reported as late after this many intervals without a good snapshot."""
+OUTDATED = _(
+    "an earlier release installed the schedule, and it can delete snapshots too early. To update it with the same "
+    "options, run `fleetrecover snapshot schedule`"
+)
 
 
 @dataclass(frozen=True)
@@ -93,9 +97,14 @@ def install_schedules(
     paths, members = SchedulePaths(fleet.etcd.snapshots), serialize_member_definitions(survey, events)
 
     def install_on_host(host: Host) -> str:
+        old = installed.get(host.name)
+        if old is not None and old.directory and SchedulePaths(old.directory).home != paths.home:
+            run_action_or_raise(
+                transport, host, remove_schedule(SchedulePaths(old.directory))
+            )  # it may have a password
         scheduler = install_node_schedule(fleet, transport, nodes[host.name], paths, wanted[host.name], members)
         # The bare command is advised for many reasons, so only a limit that was typed lets marked snapshots go.
-        if settings.has_limit and host.name in installed and installed[host.name].held:
+        if settings.has_limit and old is not None and old.held and not old.ignores_marks:
             run_action_or_raise(transport, host, unmark_scheduled_snapshots(paths))
             events.note(_("{node}: the snapshots from before a restore or wipe now expire too", node=host.name))
         return scheduler
@@ -300,17 +309,13 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
         other = f"{status.instance} ({status.data_dir})"
         note = _("the schedule on this host saves another etcd, {etcd}", etcd=other)
         return replace(row, status=status.without_schedule(), note=note, other_etcd=other)
-    problem, note = describe_schedule_problem(status), ""
+    problem = describe_schedule_problem(status)
     if posixpath.normpath(status.directory) != posixpath.normpath(survey.fleet.etcd.snapshots):
         problem = problem or _(
             "it saves to {directory}, which is not the inventory's directory; run `fleetrecover snapshot schedule` again",
             directory=status.directory,
         )
-    if status.version < SCRIPT_VERSION:
-        note = _(
-            "an earlier release installed it, and it can delete snapshots too early. To update it with the same "
-            "options, run `fleetrecover snapshot schedule`"
-        )
+    note = OUTDATED if status.version < SCRIPT_VERSION else ""
     return replace(row, problem=problem, note=note)
 
 
@@ -332,6 +337,8 @@ def describe_schedule_problem(status: ScheduleStatus) -> str:
         )
     if status.good is not None and status.clock - status.good > LATE * max(status.every, 60):
         return _("the last good snapshot is {minutes:,.0f} min old", minutes=(status.clock - status.good) / 60)
+    if status.ignores_marks:
+        return OUTDATED
     if status.held:
         return _(
             "pruning is paused for {snapshots} from before a restore or wipe. If you no longer need that data, run "

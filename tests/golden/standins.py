@@ -27,7 +27,7 @@ from fleetrecover.records.results import RecoveryReport
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import Catalogue, LatestData, SnapshotCopy, SnapshotState, make_catalogue
-from fleetrecover.snapshots.prune import select_expired_snapshots
+from fleetrecover.snapshots.prune import Pruning
 from fleetrecover.snapshots.save import SavedSnapshot
 from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.snapshots.transfer import Content
@@ -50,8 +50,8 @@ def exchanged(survey: Survey) -> Iterator[tuple[Any, str, Any]]:
         "remove_schedules",
         lambda *_: tuple(ScheduleRow(f"n{n}", gone) for n in (1, 2, 3)),
     )
-    late = datetime(2026, 2, 1, tzinfo=UTC)
-    yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: select_expired_snapshots(catalogue(), 1, 0, late)
+    latest, named = (row for row in catalogue().rows if row.state is SnapshotState.WHOLE)
+    yield fleetrecover.snapshots.prune, "plan_pruning", lambda *_: Pruning((), (latest,), by_hand=(named,))
     yield fleetrecover.snapshots.prune, "delete_pruned_snapshots", lambda *_: None
     yield fleetrecover.lab.drill, "require_root", lambda: None
     yield fleetrecover.lab.drill, "run_drill", lambda _recover, _say, **_: _proof()

@@ -123,6 +123,7 @@ def test_our_schedule_moves_to_a_new_directory_with_its_options(cluster):
     assert cluster.type("status")[0] == 10
     succeed(cluster, "schedule")
     assert "keep 9" in succeed(cluster, "status")
+    assert len(list(cluster.directory.rglob("snapshot.sh"))) == 1
 
 
 def test_a_schedule_that_cannot_be_read_is_unknown_and_stops_every_change(cluster):
@@ -167,6 +168,17 @@ def test_snapshots_for_which_0_8_0_has_paused_stay_after_the_takeover(cluster):
     succeed(cluster, "schedule")
     cluster.tick(HOUR)
     assert before < cluster.files()
+
+
+def test_a_restore_advises_updating_a_script_that_ignores_its_marks(cluster):
+    install_script(cluster, RELEASED)
+    cluster.tick(HOUR)
+    env = SimpleNamespace(fleet=cluster.survey().fleet, transport=cluster)
+    assert query_missing_schedules(env, cluster.survey()) == ""
+    cluster.restore(5, 0)
+    assert "`fleetrecover snapshot schedule`" in query_missing_schedules(env, cluster.survey())
+    assert "pruning is paused" not in cluster.type("status")[1]
+    assert "pruning is paused" in succeed(cluster, "schedule")
 
 
 def test_the_options_of_a_script_of_0_1_0_are_read(cluster):
