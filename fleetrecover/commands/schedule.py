@@ -272,6 +272,7 @@ def install_schedule(
             "systemctl daemon-reload",
             f"systemctl enable --now {UNIT}.timer >/dev/null",
             f"systemctl is-active {UNIT}.timer >/dev/null",
+            flush_file("/etc/systemd/system/timers.target.wants"),  # or a power cut loses the link that enables it
         ]
     elif scheduler_name == CRON:
         script_word = quote(paths.script).replace("%", r"\%")  # cron takes a bare one for the end of the line
@@ -304,10 +305,13 @@ def _remove_scheduler_entries(paths: SchedulePaths) -> list[str]:
 
 
 def remove_schedule(paths: SchedulePaths) -> Action:
-    """Remove the schedule. The snapshots stay."""
+    """Remove the schedule, and wait for a snapshot that it is taking. The snapshots stay."""
     lines = [
         *_remove_scheduler_entries(paths),
         f"rm -f {quote(paths.script)} {quote(paths.members_file)} {quote(paths.login_file)}",
+        # A run that cron or the loop has started would still add and delete snapshots.
+        f'other=$(cat {quote(paths.home)}/lock/pid 2>/dev/null) || other=""',
+        f"while [ -d {quote(paths.home)}/lock ] && {_LOOP_LIVES}; do sleep 1; done",
     ]
     return action_with_default_umask(
         "remove-schedule", lines, undo="snapshot schedule", shown=f"remove {paths.script} and what runs it"

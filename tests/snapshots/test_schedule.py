@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 import os
+from dataclasses import replace
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule
+from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule, remove_schedule
 from fleetrecover.facts import Proof, Restored, RunDir
 from fleetrecover.flows.last_checks import query_missing_schedules
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
@@ -132,6 +133,16 @@ def test_a_schedule_that_cannot_be_read_is_unknown_and_stops_every_change(cluste
     lines = ("status", "schedule", "unschedule", "prune --keep 1 --yes prod")
     assert [cluster.type(line)[0] for line in lines] == [12, 20, 21, 20]
     assert [each.code for each in cluster.check()] == ["snapshot-late"]
+
+
+def test_unschedule_waits_for_a_snapshot_that_is_being_taken(cluster):
+    paths = SchedulePaths(cluster.survey().fleet.etcd.snapshots)
+    running = f"""mkdir -p {paths.home}/lock; echo "$$-$(cut -d' ' -f22 /proc/$$/stat)" >{paths.home}/lock/pid
+sleep() {{ echo waited; rm -r {paths.home}/lock; }}
+"""
+    command = remove_schedule(paths).command
+    result = cluster.run(cluster.survey().fleet.hosts[0], replace(command, script=running + command.script), b"")
+    assert (result.ok, result.text) == (True, "waited\n")
 
 
 def test_a_replaced_host_is_reported_and_gets_the_others_options(pair):

@@ -37,7 +37,7 @@ def test_the_service_and_timer_units_have_the_expected_settings() -> None:
     assert "OnUnitInactiveSec=60s" in timer
     assert "OnUnitInactiveSec=5s" in build_timer_unit_files(paths, 5)[f"/etc/systemd/system/{UNIT}.timer"]
     script = install_schedule(paths, "#!/bin/sh\n", SYSTEMD, 60).command.script
-    assert "systemctl enable --now" in script
+    assert "sync -d /etc/systemd/system/timers.target.wants" in script.partition("systemctl enable --now")[2]
     for other in (CRON, LOOP):
         assert "enable --now" not in install_schedule(paths, "#!/bin/sh\n", other, 60).command.script
 

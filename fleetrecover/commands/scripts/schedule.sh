@@ -54,6 +54,7 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
   until take_lock; do [ "$1" = first ] || exit 0; sleep 1; done
   echo "$$-$(born $$)" > "$lock/pid"
   trap 'rm -rf "$lock"; rm -f "$onhost" "$onhost.part" "$dir/.$prefix.part"' EXIT
+  [ -f "$home/snapshot.sh" ] || exit 0 # it was unscheduled a moment ago
   most=$(value most); cluster=$(value cluster)
   file=$prefix$(date -u +%Y-%m-%dT%H:%M:%SZ)
   tries=0
