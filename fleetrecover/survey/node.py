@@ -98,9 +98,8 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
 def _has_other_etcd(names: Sequence[str], own: Sequence[Container], wanted: str) -> bool:
     """Return whether an instance with the name that installers use was listed, and is not among the cluster's."""
     others = set(names) - {each.name for each in own}
-    if is_name_variant_of(
-        wanted, DEFAULT_NAME
-    ):  # Kubespray's `etcd1` is the control plane's, unless there is an `etcd`
+    # Kubespray's `etcd1` is the control plane's, unless there is an `etcd`.
+    if is_name_variant_of(wanted, DEFAULT_NAME):
         return DEFAULT_NAME in others
     return any(is_name_variant_of(name, DEFAULT_NAME) for name in others)
 

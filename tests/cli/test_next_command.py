@@ -14,11 +14,13 @@ import fleetrecover.flows.lost_writes
 import fleetrecover.flows.restore.observe
 import fleetrecover.flows.session
 import fleetrecover.flows.undelete.flow
-from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused, StoppedPartWay
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AbsentDisk, Problem
 from fleetrecover.flows.recovery import observe
+from fleetrecover.flows.recovery.refusal import find_harmless_next_command
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.recovery.agreement import require_side_still_empty
 from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
@@ -256,9 +258,16 @@ def test_a_restore_that_finds_data_is_not_gone_on_with(empty_surveys, code, aske
 def test_an_empty_side_is_not_given_up_while_a_disk_is_absent(tmp_path):
     survey = two_sides(0).survey
     data = replace(survey.node("n2").data, absent=AbsentDisk("/var/lib/etcd", "/etc/fstab", written=60, bypassed=True))
-    done = type_on_terminal(Situation(with_node_facts(survey, "n2", data=data)), "recover", {}, tmp_path)
+    unmounted = with_node_facts(survey, "n2", data=data)
+    done = type_on_terminal(Situation(unmounted), "recover", {}, tmp_path)
     assert (done.code, done.asked) == (12, ())
     assert "fleetrecover recover --survivor n1" in commands_in(done.text)
+
+    # That advice has a second command, which alone stops `recover`. The disk must stop it whatever the advice says.
+    options = RecoverOptions()
+    diagnosis = diagnose(survey, options)
+    assert find_harmless_next_command(survey, options, diagnosis, diagnosis.cause.advice).survivor == "n1"
+    assert find_harmless_next_command(unmounted, options, diagnosis, diagnosis.cause.advice) is None
 
 
 @pytest.mark.parametrize("options", ["", "-v"])
