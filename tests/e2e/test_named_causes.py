@@ -34,19 +34,28 @@ def test_a_host_without_the_units_user_is_left_out_until_the_printed_command_add
     assert_whole(lab, tool, written)
 
 
-def test_a_new_machine_with_debians_package_is_told_which_file_to_fill_in(newcomer, tmp_path):
-    """The program, the unit and the settings are the package's own."""
+@pytest.fixture
+def unconfigured(newcomer, tmp_path):
+    """etcd3 is a new machine. Its program, its unit and its settings are those of Debian's package."""
     lab, __ = newcomer(3, VERSION, runtime="debian")
     lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
     written = lab.client().fill("/before/", 50)
     __, defaults = read_packaged_unit_files(VERSION)
     lab.shell("etcd3", "systemctl stop etcd; rm -r /var/lib/etcd/*; cp /etc/default/etcd /root/settings")
     lab.write("etcd3", "/etc/default/etcd", defaults)
-    lab.shell("etcd3", "systemctl start etcd; etcdctl put /own write")
+    lab.shell("etcd3", "systemctl start etcd")
+    return lab, tool, written
+
+
+def test_a_packaged_etcd_that_has_taken_a_write_is_a_cluster_of_its_own(unconfigured):
+    lab, tool, __ = unconfigured
+    lab.shell("etcd3", "etcdctl put /own write")
     blocked = tool.run("recover", "--yes", lab.name)
     assert (blocked.code, "/etc/default/etcd" in blocked.err) == (12, False), blocked.err
 
-    lab.shell("etcd3", "systemctl stop etcd; rm -r /var/lib/etcd/*; systemctl start etcd")
+
+def test_a_new_machine_with_debians_package_is_told_which_file_to_fill_in(unconfigured):
+    lab, tool, written = unconfigured
     told = tool.run("recover", "--yes", lab.name)
     print(told.err)
     assert told.code == 12 and "write /etc/default/etcd on etcd3" in told.err and "--survivor" not in told.err

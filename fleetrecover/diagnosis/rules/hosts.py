@@ -255,6 +255,9 @@ def _peer_port_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
             other = survey.node(port.name)
         except KeyError:
             continue
+        # An etcd without settings advertises this name, under which the node has only tried itself.
+        if port.address == "localhost":
+            continue
         # A published port is forwarded only while its container runs, and a firewall may drop the rest.
         is_closed = not other.running_containers and any(each.network != "host" for each in other.containers)
         if port.answer == "silent" and other.reachable and not is_closed:

@@ -187,6 +187,11 @@ def test_a_blocked_peer_port_is_reported_only_if_the_peer_should_answer(
     only(told(node(1, ports=ports), node(2, **other)), "peer-port" if says else None, says)
 
 
+def test_a_refusal_at_localhost_says_nothing_about_another_host() -> None:
+    ports = (PeerPort("etcd2", "localhost", 2380, "refused"),)
+    only(told(node(1, ports=ports), node(2, status=status(2))), None, "")
+
+
 JOINING = {RUN_LABEL: "r1", ROLE_LABEL: "joining"}
 ASIDE: dict[str, Any] = {"restart_policy": "no", "id": "d" * 64}
 
