@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from rich.console import Console
 
     from fleetrecover.apply.events import Events
-    from fleetrecover.cluster.data_loss import DataLoss
+    from fleetrecover.cluster.replica import DataLoss
     from fleetrecover.diagnosis.result import Diagnosis
     from fleetrecover.facts import Survey
     from fleetrecover.flows.recovery.observe import RecoverEnvironment

@@ -9,6 +9,8 @@ from fleetrecover.facts import KEPT_INFIX, DataDir
 
 LAST_CLEANED_RUN = "/run/fleetrecover-cleaned"
 """An empty file, dated to the end of the last run that `clean` has removed. The run's stops of etcd are still in the log."""
+RUN_DROP_IN = "70-fleetrecover.conf"
+"""The drop-in with which a run overrides the settings of etcd's unit."""
 DEFAULT_DATA = "/var/lib/etcd"
 
 

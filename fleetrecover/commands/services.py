@@ -26,7 +26,7 @@ from fleetrecover.commands import pods, wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
-from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.paths import RUN_DROP_IN, RunPaths
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
 from fleetrecover.commands.units import DOES_NOT_START, RUNS_ON, SETTINGS
@@ -36,7 +36,7 @@ from fleetrecover.model import Command, Result
 
 RECORDS = "/var/lib/fleetrecover/services"
 VOLATILE = "/run/systemd/system"
-HELD, LENT = "60-fleetrecover-held.conf", "70-fleetrecover.conf"
+HELD, LENT = "60-fleetrecover-held.conf", RUN_DROP_IN
 MARK = "FLEETRECOVER_INSTANCE"
 """The environment variable that identifies the instance that a unit is running."""
 OPENED = "opened"

@@ -5,9 +5,9 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.diagnosis.finding import (
     Finding,

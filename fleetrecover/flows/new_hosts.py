@@ -12,7 +12,6 @@ from fleetrecover import bounds
 from fleetrecover.apply.actions import read_like_certificates, read_like_file
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.certificates import list_tls_file_faults
-from fleetrecover.cluster.data_loss import may_have_client_writes
 from fleetrecover.cluster.instances import (
     build_planned_instance,
     choose_template_node,
@@ -22,6 +21,7 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.members import ClusterMember, host_of_url
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
+from fleetrecover.cluster.replica import may_have_client_writes
 from fleetrecover.commands import probes
 from fleetrecover.commands.restore import read_operating_system
 from fleetrecover.diagnosis.advice import pull_image_advice

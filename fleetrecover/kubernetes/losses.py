@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 
 from fleetrecover import bounds
-from fleetrecover.cluster.data_loss import DataLoss
+from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.language import _
 
 REGISTRY = "/registry/"

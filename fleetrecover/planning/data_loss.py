@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.data_loss import DataLoss, loss_of_replacing
 from fleetrecover.cluster.histories import hosts_discarded_for_survivor
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.replica import DataLoss, loss_of_replacing
 from fleetrecover.diagnosis.advice import is_content_chosen_by_operator
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused

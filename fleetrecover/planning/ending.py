@@ -18,7 +18,7 @@ from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.symptoms import raised_alarm_kinds
-from fleetrecover.commands.services import LENT
+from fleetrecover.commands.paths import RUN_DROP_IN
 from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.installers import (
@@ -232,7 +232,7 @@ def drop_in_advice(survey: Survey) -> str:
             "Left to do on {hosts}: etcd ignores its settings file, because the drop-in {drop_in} overrides it. Move "
             "the settings that the drop-in names into that file, delete the drop-in, and run `{restart}` there.",
             hosts=", ".join(hosts),
-            drop_in=f"{unit}.service.d/{LENT}",
+            drop_in=f"{unit}.service.d/{RUN_DROP_IN}",
             restart=manual.restart_unit(unit),
         )
         for unit, hosts in hosts_by_unit.items()

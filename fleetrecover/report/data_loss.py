@@ -4,9 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.replica import Replica
+from fleetrecover.cluster.replica import DataLoss, Replica
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.facts import NodeFacts, Survey

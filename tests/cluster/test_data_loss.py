@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.data_loss import DataLoss, loss_of_replacing
+from fleetrecover.cluster.replica import DataLoss, loss_of_replacing
 from fleetrecover.facts import Problem
 from tests.fakes.logs import log
 from tests.fakes.surveys import database, node

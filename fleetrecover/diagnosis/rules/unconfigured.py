@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from fleetrecover.cluster.data_loss import may_have_client_writes
 from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.instances import own_container
+from fleetrecover.cluster.replica import may_have_client_writes
 from fleetrecover.diagnosis.advice import format_stop_etcd_line
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.facts import NodeFacts, Survey

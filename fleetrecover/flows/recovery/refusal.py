@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR

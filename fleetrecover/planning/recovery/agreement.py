@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
-from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey

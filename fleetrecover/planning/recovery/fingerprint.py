@@ -14,9 +14,9 @@ from collections.abc import Mapping
 
 from fleetrecover import steps as s
 from fleetrecover.cluster.bumps import calculate_revision_bump
-from fleetrecover.cluster.data_loss import loss_of_replacing
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.cluster.supervisors import is_recreated_by_unit, units_recreating_container
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, join_text

@@ -7,8 +7,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from fleetrecover import bounds
-from fleetrecover.cluster.data_loss import DataLoss
 from fleetrecover.cluster.lineage import ForkPoint
+from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused

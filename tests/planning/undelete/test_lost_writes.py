@@ -6,8 +6,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover.cluster.data_loss import DataLoss
+from fleetrecover._legacy.replicas import has_served_since_recovery
 from fleetrecover.cluster.lineage import ForkPoint
+from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd.replay import replay_wal
 from fleetrecover.etcd.requests import Grants
@@ -20,7 +21,6 @@ from fleetrecover.planning.undelete.lost_writes import (
     classify_lost_writes,
     find_blocked_keys,
     find_last_shared_revision,
-    has_served_since_recovery,
     last_writes_after,
     lost_writes_warnings,
     read_newest_requests_after,
