@@ -135,12 +135,14 @@ def snapshot_findings(observed: Observed) -> Iterator[Finding]:
             yield _rolling_stopped_finding(observed.survey, seen.node)
     hosts = {node.name for node in observed.survey.nodes}
     on_nodes = [seen for seen in observed.snapshots if seen.node in hosts and seen.taken is not None]
+    uploads = [seen for seen in observed.snapshots if seen.node not in hosts]
     if observed.snapshots_problem:
         yield SNAPSHOTS_UNREADABLE.build_finding(None, problem=observed.snapshots_problem)
-    if on_nodes or not observed.snapshots_problem:  # what could not be listed is not missing
+    # What could not be listed is not missing, and a job that uploads need not leave a file on the nodes.
+    if on_nodes or not (observed.snapshots_problem or uploads):
         yield from _node_findings(observed, on_nodes)
     if not observed.snapshots_problem:
-        yield from _bucket_findings(observed.survey, [seen for seen in observed.snapshots if seen.node not in hosts])
+        yield from _bucket_findings(observed.survey, uploads)
 
 
 def _rolling_stopped_finding(survey: Survey, name: str) -> Finding:

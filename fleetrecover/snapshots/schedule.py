@@ -259,7 +259,7 @@ def query_schedule_statuses(
             status = _follow_scheduler_entry(reader, paths, reader.parse(probe, results[0]))
         except FormatError as error:
             return ScheduleRow(host.name, None, problem=error.reason)
-        rolling, _ = reader.try_parse(around, results[1])
+        rolling, __ = reader.try_parse(around, results[1])
         return ScheduleRow(host.name, status, next(iter(rolling or ()), None))
 
     rows = [

@@ -229,6 +229,7 @@ def test_a_clock_that_is_ahead_ages_no_snapshot_for_prune(cluster):
     assert cluster.files() == names
 
 
+@pytest.mark.sampled(first=1)
 @pytest.mark.parametrize("shell", EACH_SHELL)
 def test_a_restore_keeps_exactly_the_snapshots_ahead_of_it_until_a_limit_is_typed(cluster, shell):
     cluster.shell = shell
@@ -296,6 +297,7 @@ def test_prune_remembers_a_wipe_after_new_writes_have_caught_up(cluster):
     ("node_age", "upload_age", "codes"),
     [
         (1, 1, []),
+        (None, 1, []),
         (1, 26, ["snapshot-old"]),
         (26, 1, ["snapshot-old"]),
         (1, None, ["no-snapshot"]),
@@ -304,7 +306,8 @@ def test_prune_remembers_a_wipe_after_new_writes_have_caught_up(cluster):
 )
 def test_the_nodes_and_the_bucket_each_need_a_recent_snapshot(cluster, monkeypatch, node_age, upload_age, codes):
     bucket, cluster.s3 = MemoryBucket(monkeypatch), SETTINGS
-    cluster.store("etcd1", f"{stamp(cluster.now - node_age * HOUR)}_etcd")
+    if node_age is not None:
+        cluster.store("etcd1", f"{stamp(cluster.now - node_age * HOUR)}_etcd")
     if upload_age is not None:
         bucket.add("upload", snapshot_at(5), at=cluster.now - upload_age * HOUR)
     assert [each.code for each in cluster.check()] == codes

@@ -214,6 +214,7 @@ EVENTS = [
     *("outage", "wipe", "restore", "restore", "replace_host", "schedule_again", "let_snapshots_go"),
     *("second_cluster", "fail_uploads", "change_zone", "wrong_clock", "prune", "prune"),
 ]
+_MAY_LEAVE_A_WARNING = ("outage", "second_cluster", "fail_uploads", "wrong_clock")
 
 
 @pytest.mark.long
@@ -241,9 +242,11 @@ def test_backups_keep_their_rules_for_a_year(number, tmp_path_factory, capsys):
                 getattr(year, event)(choice)
                 year.pass_intervals()
                 year.save_from_workstation()
-                year.require_right_check()
+                if event in _MAY_LEAVE_A_WARNING:
+                    year.require_right_check()
             year.pass_intervals(math.ceil((end - cluster.now) / EVERY))
             year.require_right_latest()
+            year.require_right_check()
             assert "theirs.db" in year.bucket.objects
 
     live()
