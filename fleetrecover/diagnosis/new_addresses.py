@@ -69,10 +69,13 @@ def _edit_command(survey: Survey, node: NodeFacts, old: str, new: str) -> str:
 
 def _certificate_steps(survey: Survey, node: NodeFacts, address: str) -> list[str]:
     """Return the step that gives a host certificates for an address, unless it has them or uses none."""
-    certificate = peer_certificate(node)
-    if not node.certificates or (certificate is not None and address in certificate.names):
+    if not node.certificates:
         return []
-    if certificate is None or certificate.path not in KUBEADM_FILES:
+    # No other member checks the certificate of a single one, so none of its files is marked as the peer's.
+    certificate = peer_certificate(node) or node.certificates[-1]
+    if address in certificate.names:
+        return []
+    if certificate.problem or certificate.path not in KUBEADM_FILES:
         return [_("have your CA issue etcd's certificates on {node} for {address}", node=node.name, address=address)]
     issue = manual.kubeadm_reissue_etcd_certs(posixpath.dirname(certificate.path), node.hostname, address)
     line = OnHost(survey.fleet, node.host, issue)

@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.symptoms import Symptoms
-from fleetrecover.facts import RUN_LABEL, Launcher, Problem
+from fleetrecover.facts import RUN_LABEL, Certificate, Launcher, Problem
 from fleetrecover.inventory.draft import Draft, HostRow, render_inventory_toml
 from fleetrecover.planning.ending import installer_follow_up_advice, missing_hosts_advice
 from fleetrecover.systemd.unit import UnitSpec
@@ -107,6 +107,21 @@ def test_a_line_for_a_new_address_is_printed_only_if_the_host_has_that_address()
     assert advice.startswith("give each host its old address back")
     assert "/etc/kubernetes/etcd.yaml.10.9.0.1 && sed -i s,//10.9.0.1:,//10.0.0.1:,g" in advice
     assert new_address_advice(with_runtime(survey(replace(moved, addresses=("10.5.0.1",))), "static-pod")) is None
+
+
+@pytest.mark.parametrize(
+    ("path", "name", "issuers"),
+    [
+        ("/etc/kubernetes/pki/etcd/peer.crt", "10.9.0.1", ["kubeadm"]),
+        ("/etc/kubernetes/pki/etcd/peer.crt", "10.0.0.1", []),
+        ("/ssl/peer.pem", "10.9.0.1", ["your CA"]),
+    ],
+)
+def test_a_single_member_is_told_who_issues_its_certificates_for_a_new_address(path, name, issuers):
+    certificate = Certificate(path, "", "", "", expired=False, names=(name,), key_matches=True, ca_matches=True)
+    moved = node(1, lost_addresses=("10.9.0.1",), addresses=("10.0.0.1",), certificates=(certificate,))
+    advice = new_address_advice(with_runtime(survey(moved), "static-pod"))
+    assert [each for each in ("kubeadm", "your CA") if f"have {each} issue" in advice] == issuers
 
 
 @pytest.mark.parametrize(("wiped", "is_named"), [(1, True), (2, False)])

@@ -235,9 +235,9 @@ def test_a_changed_address_of_a_kubeadm_host_is_named_as_the_cause(newcomer):
     assert_cause(screen, old.address, "no longer has")
     certify(lab, new, authority)
     trust(lab, authority)
-    lab.shell("etcd1", f"sed 's/{old.address}:/{new.address}:/g' {pods.MANIFEST} >/root/m; mv /root/m {pods.MANIFEST}")
-    issue, __, recover = screen.commands
+    issue, edit, recover = screen.commands
     assert operator.type(issue).code != 0, "the host has no kubeadm, so that line must leave its certificates alone"
+    assert operator.type(edit).code == 0
     assert operator.type(recover).code == 0
     assert_served(lab, keys, Client({"etcd1": new.address}, lab.tls))
 
