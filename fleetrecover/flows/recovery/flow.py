@@ -14,6 +14,7 @@ from typing import Any
 from fleetrecover.cluster.histories import highest_revision
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import (
@@ -88,7 +89,7 @@ def recover(env: RecoverEnvironment, options: RecoverOptions, *, agreed: SavedPl
 def _read_ahead(env: RecoverEnvironment, survey: Survey) -> None:
     """Fill the cache with what the diagnosis of a lost quorum needs, while silent hosts are waited for."""
     precheck_databases(survey, transport=env.transport, cache=env.cache)
-    if not survey.healthy_nodes:
+    if not survey.healthy_nodes and find_open_run(survey) is None:
         with suppress(FleetRecoverError):  # the diagnosis lists them again, and reports the error
             list_latest_snapshots(replace(env.fleet, s3=None), env.transport, survey, env.cache)
 
