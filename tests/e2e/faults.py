@@ -28,10 +28,10 @@ def some_version(of: str) -> str:
     return random.Random(f"{os.environ[SEED]} {of}").choice(VERSIONS)
 
 
-def some_cells(version: str, *, undo: bool = False, job: str = "recover") -> None:
+def some_cells(version: str, *, undo: bool = False, job: str = "recover", only: str = "") -> None:
     """Run random cells: converged, nothing acknowledged lost, the original as it was, nothing left over."""
     seed = int(os.environ[SEED])
     cells = int(os.environ.get("FLEETRECOVER_CELLS", "1"))
-    found = matrix.run_cells(f"tf-{os.getpid()}", version, cells, seed, None, undo=undo, job=job)
+    found = matrix.run_cells(f"tf-{os.getpid()}", version, cells, seed, None, undo=undo, job=job, only=only)
     assert len(found) == cells
     assert [finding for finding in found if not finding.good] == [], f"{SEED}={seed}"
