@@ -186,12 +186,11 @@ def test_an_unknown_method_exits_2_and_lists_the_methods(tmp_path: Path) -> None
         assert "auto, reseed, reset" in done.stderr
 
 
-def test_the_help_groups_commands_by_task_and_hides_aliases(capsys: pytest.CaptureFixture[str]) -> None:
+def test_the_help_groups_commands_by_task_and_lists_them_all(capsys: pytest.CaptureFixture[str]) -> None:
     assert root.run_command_line(["--help"]) == 0
     listed = capsys.readouterr().out.partition("Recover a cluster:")[2]
     assert re.findall(r"(?m)^  (\S+)", listed)[:3] == ["init", "diagnose", "recover"] and "Commands:" not in listed
-    hidden = [name for name, command in root.build_click_group().commands.items() if command.hidden]
-    assert hidden and not set(hidden) & set(re.findall(r"(?m)^  (\S+)", listed))
+    assert set(root.build_click_group().commands) <= set(re.findall(r"(?m)^  (\S+)", listed))
 
 
 def test_the_help_of_recover_has_its_main_options_first_and_every_option_once(capsys) -> None:

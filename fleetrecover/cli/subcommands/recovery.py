@@ -276,6 +276,7 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
     document = plan_document(found, diagnosis, recovery_plan)
     if output is not None:
         write_private(output, format_plan_file(document))
+        recovery_plan = replace(recovery_plan, exact=True)
         argument = shlex.quote(str(output)) + diagnosis.options
         print_message(
             _(
@@ -303,12 +304,17 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
+    from fleetrecover.planning.conclusion import Diagnosed, next_step_for_survey
     from fleetrecover.report.console import print_nothing_to_do
+    from fleetrecover.report.diagnosis import print_findings_above_ending
 
     if settings.json:
         base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
         print_json({**base, "excluded": [], "stages": []})
     else:
+        if diagnosis.verdict.exit_code:
+            next_step = next_step_for_survey(found, diagnosis)
+            print_findings_above_ending(settings.out, Diagnosed(found, diagnosis, next_step), diagnosis.why, next_step)
         print_nothing_to_do(settings.out, found, diagnosis)
 
 
@@ -439,7 +445,7 @@ def verify() -> None:
     raise typer.Exit(conclusion.exit_code)
 
 
-@app.command(hidden=True)
+@app.command()
 def step(
     task: Annotated[
         str, typer.Argument(metavar="TASK", help=_("fence, keep-data, reset, start, member-add, join or promote."))
