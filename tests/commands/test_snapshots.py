@@ -276,6 +276,20 @@ def test_the_schedule_keeps_its_snapshots_from_before_a_wipe(shell: list[str], t
 
 
 @pytest.mark.sampled(first=0)
+@pytest.mark.parametrize(("root", "end"), [(".fleetrecover", "finished"), ("/.fleetrecover", "undone")])
+def test_the_schedule_deletes_nothing_while_a_run_is_open(shell, tmp_path, root, end) -> None:
+    """The quorum is back before the recovery has marked the snapshots that are ahead of the survivor."""
+    node = Node(tmp_path, shell, keep=1)
+    old = node.old(2)
+    run_dir = Path(f"{node.data}{root}/r1")
+    run_dir.mkdir(parents=True)
+    (run_dir / "run.json").touch()
+    assert node.run() == 0 and set(old) < node.names
+    (run_dir / end).touch()
+    assert node.run() == 0 and len(node.names) == 1
+
+
+@pytest.mark.sampled(first=0)
 def test_the_schedule_works_if_the_revision_cannot_be_read(shell: list[str], tmp_path: Path) -> None:
     """Who has users and roles asks who we are: a snapshot can be taken all the same, and such a cluster was not emptied."""
     node = Node(tmp_path, shell, keep=2)

@@ -90,7 +90,15 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
   [ ! -e "$dir/.$file$sidecar" ] || flush "$dir/.$file$sidecar"
   flush "$dir"
   note saved "$(stat -c %s "$dir/$file") bytes"
-  [ "$1" = first ] || prune
+  [ "$1" = first ] || is_run_open || prune
+}
+
+is_run_open() { # A recovery marks snapshots at its end, and the quorum is back before that.
+  data=$(readlink -f "${onhost%/*}")
+  for run in "$data.fleetrecover"/r* "$data/.fleetrecover"/r*; do
+    if [ -e "$run/run.json" ] && [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ]; then return 0; fi
+  done
+  return 1
 }
 
 others() { # those that count, but for the new one, the newest first
