@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, findi
 from fleetrecover.facts import Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime.manual import start_instance_command
 from fleetrecover.steps import ROLLING
 from fleetrecover.util.timestamps import parse_iso_timestamp
 
@@ -147,7 +148,7 @@ def snapshot_findings(observed: Observed) -> Iterator[Finding]:
 
 def _rolling_stopped_finding(survey: Survey, name: str) -> Finding:
     host = survey.node(name).host
-    start = format_ssh_line(survey.fleet, host, runtime_of(survey.fleet, host).hand.start(ROLLING))
+    start = format_ssh_line(survey.fleet, host, start_instance_command(runtime_of(survey.fleet, host).hand, ROLLING))
     return _ROLLING_STOPPED.build_finding(name, container=ROLLING, start=start)
 
 

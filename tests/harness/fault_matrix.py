@@ -347,8 +347,9 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         healed = Fault(lab.name, elsewhere=cell.elsewhere, hash_file=str(before), shape=cell.shape)
         if code == 10:
             # The run has left the host out. Its last advice brings that back.
-            advised = re.findall(r"`fleetrecover (recover[^`]*)`", " ".join(said.split()))[-1]
-            code, said = run(lab, healed, *advised.split(), "--yes", lab.name)
+            advised = re.findall(r"`fleetrecover (recover[^`]*)`", " ".join(said.split()))
+            assert advised, f"{cell.key} ended without advice:\n{said}"
+            code, said = run(lab, healed, *advised[-1].split(), "--yes", lab.name)
             codes.append(code)
         elif code != 0:
             # The fault has stopped the first run. One more must finish it.
@@ -377,6 +378,10 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
             dead = {f"{name}: hold is left" for name in HOSTS if cell.target in (name, ALL)}
             left = tuple(text for text in left if text not in dead)
         left += (f"verify: {checked}: {said[-300:]}",) if checked else ()
+    if cell.lasting and cell.kind == "cut":
+        lab.flush()
+        lab.power_off(cell.target)  # the next cell must not find that shell
+        mend(lab, cell.target, cell.shape)
     seconds = round(time.monotonic() - begun, 1)
     finding = Finding(tuple(codes), code == 0, len(acknowledged), lost, intact, left, seconds)
     if finding.good and not was_struck:  # its shortened waits stopped the run before the fault
