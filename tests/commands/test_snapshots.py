@@ -281,9 +281,10 @@ def test_the_schedule_deletes_nothing_while_a_run_is_open(shell, tmp_path, root,
     """The quorum is back before the recovery has marked the snapshots that are ahead of the survivor."""
     node = Node(tmp_path, shell, keep=1)
     old = node.old(2)
-    run_dir = Path(f"{node.data}{root}/r1")
-    run_dir.mkdir(parents=True)
-    (run_dir / "run.json").touch()
+    for name in ("r1-abandoned", "r2"):
+        run_dir = Path(f"{node.data}{root}/{name}")
+        run_dir.mkdir(parents=True)
+        (run_dir / "run.json").touch()
     assert node.run() == 0 and set(old) < node.names
     (run_dir / end).touch()
     assert node.run() == 0 and len(node.names) == 1

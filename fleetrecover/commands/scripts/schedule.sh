@@ -95,10 +95,11 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
 
 is_run_open() { # A recovery marks snapshots at its end, and the quorum is back before that.
   data=$(readlink -f "${onhost%/*}")
+  latest= # ids sort by time. An earlier run stays unfinished on a host that it has left out.
   for run in "$data.fleetrecover"/r* "$data/.fleetrecover"/r*; do
-    if [ -e "$run/run.json" ] && [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ]; then return 0; fi
+    if [ -e "$run/run.json" ]; then latest=$run; fi
   done
-  return 1
+  [ -n "$latest" ] && [ ! -e "$latest/finished" ] && [ ! -e "$latest/undone" ]
 }
 
 others() { # those that count, but for the new one, the newest first
