@@ -19,7 +19,6 @@ extra:
   polyfills: [assets/iframe-worker.js]  # the offline plugin would load it from the network
 plugins:
   - search
-  - offline  # search works from disk
   - i18n:
       docs_structure: suffix
       fallback_to_default: true
@@ -42,6 +41,7 @@ plugins:
             Commands: 命令
             Exit codes and errors: 退出码与错误信息
             Findings: 诊断项
+  - offline  # search works from disk; after i18n, so that it gets the index of both languages
 markdown_extensions:
   - admonition
   - attr_list
