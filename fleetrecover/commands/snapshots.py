@@ -182,7 +182,7 @@ def stream_file_compressed(path: str, size: int) -> Command:
         f'if [ "$size" -gt {2 * _SAMPLE} ] && command -v gzip >/dev/null && [ "$(sample)" -lt {_SAMPLE * 3 // 4} ]; then\n'
         f'  printf {COMPRESSED}; gzip -1 -c < "$f"\n'
         "else\n"
-        '  echo "sending $size" >&2; printf =; cat "$f"\n'
+        '  echo "sending $size" >&2; printf p; cat "$f"\n'
         "fi\n"
     )
     return replace(stream_file(path, size), script=script)

@@ -93,6 +93,7 @@ SHOTS = {
 NO_SHOTS = {
     "completion": "a script for a shell, alike at every width",
     "manual": "a page for man(1), which lays it out",
+    "step": "it is what the fab tasks run; tests/e2e/test_drill.py reads their output",
     "lab ssh": "the terminal is ssh's",
     **dict.fromkeys(("history", "undelete"), "they need real files; tests/e2e/test_history.py reads their output"),
 }

@@ -149,7 +149,7 @@ def test_a_file_that_does_not_pass_on_its_node_is_judged_on_the_workstation(tmp_
     assert transport.names.count("snapshot-fetch") == len(JUDGED_HERE)
 
 
-@pytest.mark.long
+@pytest.mark.slow
 def test_the_readers_agree_on_random_damage_to_a_zip(tmp_path):
     dice = random.Random(1)
     offsets = [*dice.sample(range(200), 20), *dice.sample(range(len(ZIPPED) - 200, len(ZIPPED)), 60)]
