@@ -282,7 +282,13 @@ def missing_hosts_advice(
     absent = [name for name in unexplained if not ssh_responds(last_survey.node(name))]
     steps = [each.advice for each in given_up_disk_findings(first_survey)]
     steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
-    steps += responding_hosts_advice([name for name in unexplained if name not in absent], absent)
+    responding = [name for name in unexplained if name not in absent]
+    # The run has lost these hosts although SSH responds, as when Docker stops. "Left out" shows the cause.
+    lost = [name for name in responding if name in (failed or {})]
+    steps += responding_hosts_advice([name for name in responding if name not in lost], absent)
+    if lost:
+        retry = _("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(lost), recover=recover)
+        steps.append(add_dead_to_commands(retry, tuple(absent)))
     if broken:
         advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
         steps.append(add_dead_to_commands(advice, tuple(absent)))

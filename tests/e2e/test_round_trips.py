@@ -26,6 +26,8 @@ FOR_THE_BUMP = 16
 """Additional round trips of a revision bump: two more boots, and the patch with its read-back."""
 FOR_ROLLING_SNAPSHOTS = 3
 """RKE's snapshot container is started again at the end: the run's record is read, it is started, and it is checked."""
+FOR_RETENTION = 2
+"""Once the cluster takes writes, the snapshots that are ahead of it are marked, and the schedules are read."""
 
 
 @pytest.mark.slow
@@ -44,7 +46,7 @@ def test_a_reseed_stays_within_its_round_trip_budget(
     waited = [each for each, _ in groupby(row.named)]
     closed = max(number for number, each in enumerate(waited) if "mark-finished" in each)
     comparing = waited[closed + 1 : -1]  # the last one releases the lock
-    budget = MOST + FOR_ROLLING_SNAPSHOTS + (0 if keep else FOR_THE_BUMP)
+    budget = MOST + FOR_ROLLING_SNAPSHOTS + FOR_RETENTION + (0 if keep else FOR_THE_BUMP)
     assert len(waited) - len(comparing) <= budget, "\n".join(waited)
     # What it takes to compare the backups depends on how they differ. The survivor's alone needs no comparison.
     assert members - len(lost) > 1 or not comparing, "\n".join(waited)

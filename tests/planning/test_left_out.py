@@ -9,9 +9,10 @@ from fleetrecover.cluster.obstacles import cannot_write_run_files, must_skip_idl
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.paths import runs_root_for_absent_disk
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.errors import Refused
+from fleetrecover.errors import Refused, Unreachable
 from fleetrecover.facts import UNMOUNTED, AbsentDisk, Certificate, PeerPort, Problem
 from fleetrecover.flows.recovery.replan import with_confirmed_choices
+from fleetrecover.planning.ending import missing_hosts_advice
 from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.planning.space import JOIN_MARGIN
@@ -334,3 +335,11 @@ def with_cluster_of(survey, node):
 def test_a_repair_neither_starts_nor_replaces_a_member_that_is_cut_off(outward, steps):
     made = plan(with_ports(with_node(healthy_survey(3), "n3", **NO_STATUS), outward, "silent"))
     assert (bool(made.steps), made.joins, made.hosts_unable_to_join) == (steps, (), () if steps else ("n3",))
+
+
+def test_a_host_that_the_run_has_lost_and_that_responds_gets_the_command_that_adds_it():
+    survey = FakeFleet.broken(3, wiped=1).survey()
+    failed = {"n3": Unreachable("n3", "Cannot connect to the Docker daemon")}
+    advice = missing_hosts_advice(survey, survey, missing=["n3"], unable={}, second_cluster=(), failed=failed)
+    assert "remove the cause on n3, then run `fleetrecover recover`" in advice
+    assert "start n3" not in advice
