@@ -16,8 +16,8 @@ This page lists the timeouts and size limits that you may run into while you use
 `fleetrecover/limits.py` and `fleetrecover/bounds.py`, which also contain the limits that matter only internally.
 
 If your nodes are slow, raise [`connect_timeout`](ssh.md#slow-and-silent-hosts) in the inventory, and most timeouts for nodes grow
-by the same factor. On this page, the *workstation* is the machine on which you run fleetrecover. The
-[glossary](reference.md#glossary) explains our other terms.
+by the same factor. The setting does not change how long etcd is given to shut down, or the waits that are built into
+fleetrecover's scripts on the nodes, such as the wait for a kubelet.
 """
 SHOWN = {
     limits: {
@@ -25,10 +25,6 @@ SHOWN = {
             "fleetrecover waits this long for a host to accept the SSH connection and the login. The time that you "
             "spend typing a password does not count. To change the limit, set `connect_timeout` in the inventory or "
             "`ConnectTimeout` in your SSH configuration."
-        ),
-        "LEAST_SILENCE": (
-            "fleetrecover waits at least this long for a host before you can declare the host dead, even if "
-            "`ConnectTimeout` in your SSH configuration is shorter."
         ),
         "SESSION": (
             "After a host has accepted the login, a shell must start within this time. The limit is generous because "
@@ -47,25 +43,14 @@ SHOWN = {
             "If a host becomes unreachable while the cluster accepts no writes, and the recovery can safely continue "
             "without that host, fleetrecover waits only this long for it."
         ),
-        "SEGMENT": (
-            "Downloading one file of etcd's write-ahead log (WAL) may take this long. Such a file usually has 64 MB, "
-            "and the limit allows for a slow network."
-        ),
-        "HASH": (
-            "etcd gets this long to compute a hash of a member's database with `hashkv`. That is enough to read a "
-            "database of 8 GB at 4.5 MB a second."
-        ),
         "STOP_GRACE": (
             "When fleetrecover stops etcd, it sends SIGTERM and waits this long before it sends SIGKILL, so that etcd "
             "can save its data and hand over leadership."
         ),
         "SHORT_GRACE": (
             "If a member has no leader, or the whole cluster is being stopped, fleetrecover "
-            "[usually](how-it-works.md#stopping-etcd) waits only this long between SIGTERM and SIGKILL. A clean "
+            "usually waits only this long between SIGTERM and SIGKILL. A clean "
             "shutdown could otherwise spend minutes waiting for clients and dead peers."
-        ),
-        "COPY": (
-            "Copying a whole data directory on a node may take this long. That is enough for 100 GB at 14 MB a second."
         ),
         "BYTES_A_SECOND": (
             "fleetrecover assumes that a node's disk is at least this fast. The timeout for reading or writing a file "
@@ -75,29 +60,9 @@ SHOWN = {
             "fleetrecover assumes that the network between a node and the workstation is at least this fast, and "
             "calculates the timeouts for transfers from this speed. The value is low enough for a VPN."
         ),
-        "S3_SILENCE": "If the S3 server sends nothing for this long during a request, that attempt fails.",
         "HEALTHY": (
             "After fleetrecover starts a member, the member must answer a linearizable read within this time. That is "
             "enough to elect a leader and to replay several gigabytes of WAL."
-        ),
-        "ISOLATED_BOOT": (
-            "fleetrecover tests a copy of the data in a temporary etcd that has no network access. That temporary "
-            "etcd must respond within this time."
-        ),
-        "TRIAL": (
-            "Before a restore, fleetrecover tests the snapshot in a temporary etcd. That temporary etcd must load the "
-            "snapshot and respond within this time."
-        ),
-        "AT_WORK": (
-            "If etcd has not responded by the end of a wait for it to start, fleetrecover watches its process for "
-            "this long. If etcd is still busy loading data, fleetrecover keeps waiting, for up to one second per "
-            "megabyte of data."
-        ),
-        "JOINED": "A member that is being added to the cluster must start and create its WAL within this time.",
-        "MEMBER": (
-            "fleetrecover keeps retrying a membership change for this long, because etcd refuses such changes for "
-            "about 5 seconds after a member has joined. Before each retry, it checks whether the previous attempt "
-            "took effect."
         ),
         "PROMOTE": (
             "fleetrecover keeps trying to promote a learner for this long. etcd refuses the promotion until the "
@@ -113,10 +78,6 @@ SHOWN = {
         ),
     },
     bounds: {
-        "ANSWER": (
-            "Most commands that fleetrecover runs on a node may print this much to stdout, and this much to stderr. "
-            "For comparison, `docker inspect` prints about 3 MB for a hundred containers."
-        ),
         "NOISE": (
             "Your login shell on a node may print this much text, such as a message of the day, before fleetrecover's "
             "commands start. The limit applies to stdout and stderr separately."
@@ -150,14 +111,6 @@ SHOWN = {
         "SAVED_FILE": (
             "A plan saved with `plan -o`, a file saved with `survey --save`, or fleetrecover's journal of one "
             "recovery may be at most this large."
-        ),
-        "FILE_DEPTH": (
-            "A TOML, YAML or JSON file may have at most this many levels of nesting. YAML aliases are expanded before "
-            "the levels are counted."
-        ),
-        "FILE_YAML_VALUES": (
-            "A YAML file may contain at most this many values after its aliases are expanded. A long string counts as "
-            "one value for every 64 characters."
         ),
     },
 }
