@@ -37,6 +37,7 @@ plugins:
             Support: 支持范围
             Background: 原理
             Reference: 参考
+            For developers: 开发者文档
             Overview: 概览
             Commands: 命令
             Exit codes and errors: 退出码与错误信息
@@ -60,8 +61,8 @@ nav:
   - Outage: [recover.md, options.md, troubleshooting.md, clients.md, runbook.md, snapshots.md, history.md]
   - Setup: [install.md, inventory.md, ssh.md]
   - Preparation: [check.md, lab.md]
-  - Support: [kubernetes.md, runtimes.md, versions.md]
-  - Background: [data-loss.md, how-it-works.md, design.md, testing.md, comparison.md]
+  - Support: [runtimes.md, versions.md]
+  - Background: [data-loss.md, how-it-works.md, testing.md, comparison.md]
   - Reference:
       - Overview: reference.md
       - Commands: reference/commands/index.md
@@ -69,3 +70,4 @@ nav:
       - Findings: reference/findings/index.md
       - limits.md
       - schema/README.md
+  - For developers: [design.md, test-suite.md]

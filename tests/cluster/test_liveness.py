@@ -1,4 +1,4 @@
-"""The table in docs/ssh.md."""
+"""The table in docs/design.md."""
 
 import pytest
 

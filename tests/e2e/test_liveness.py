@@ -1,4 +1,4 @@
-"""Each row of the table that says whether a member is alive (docs/ssh.md), on real hosts."""
+"""Each row of the table that says whether a member is alive (docs/design.md), on real hosts."""
 
 import re
 import shlex

@@ -1,4 +1,4 @@
-"""Another cluster on the same hosts, at a member's address or behind a snapshot is never changed. See docs/runtimes.md."""
+"""Another cluster on the same hosts, at a member's address or behind a snapshot is never changed. See docs/design.md."""
 
 import shlex
 from dataclasses import replace

@@ -27,9 +27,9 @@ pytestmark = pytest.mark.lab
 
 
 def practice_commands(page: str) -> str:
-    """Return the page's block that begins with `lab up`, without its comments."""
+    """Return the page's block that goes from `lab up` to `lab down`, without its comments."""
     text = (ROOT / "docs" / page).read_text(encoding="utf-8")
-    [block] = [each for each in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if "lab up" in each]
+    [block] = [each for each in re.findall(r"```sh\n(.*?)```", text, re.DOTALL) if "lab down" in each]
     return re.sub(r" +#.*", "", block)
 
 
@@ -142,13 +142,22 @@ ELSEWHERE = {
     "lab up --kubernetes-version 1.34.3 --etcd 3.5.16 --runtime static-pod",
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
+    "snapshot restore ./backups/nightly.zip --like etcd-inspect.json",  # test_snapshots.py
+    *("plan -o plan.json", "recover --plan plan.json"),  # test_bump.py
+    "recover --work-dir /mnt/spare",  # test_data_directories.py
+    "diagnose --trial",  # test_trial.py
+    "undelete --from NODE:BACKUP",  # test_lost_writes.py
+    "undelete --prefix /app/ --at 8812",  # test_history.py
+    "undelete --object secret/shop/db",  # test_undelete.py
+    "history --object secret/shop/db",  # test_undelete_guards.py, and the next
+    "undelete --object secret/shop/db --replace --at 290",
     *DELETIONS,
     "recover --from ops@10.0.0.11",  # the recorded screens, and the next two
     "recover --dead node3",
     "snapshot restore before-upgrade --replace-living",
 }
 
-MENTIONED = {"clean", "init", "recover --dead", "support", "survey", "undelete", "undo"}
+MENTIONED = {"clean", "init", "recover --dead", "survey", "undelete", "undo"}
 """Commands that a sentence names without their arguments. The pages also have a complete line for each."""
 
 
@@ -174,6 +183,7 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
 
     for line in ("hosts", "diagnose", "diagnose -v", "verify", "manual", "completion bash", "run-config etcd1"):
         typed(line)
+    assert {"verdict", "findings"} <= set(typed("diagnose --json").document)
     trace = str(tmp_path / "trace.jsonl")
     typed("diagnose --trace trace.jsonl", "diagnose", "--trace", trace)
     typed("support --trace trace.jsonl", "support", "--trace", trace, "-o", str(tmp_path / "trace.tar.gz"))
@@ -231,6 +241,9 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     typed("plan --from now.json", "plan", "--from", now)
     typed("plan")
     typed("plan --accept-damage -v")
+    typed("recover --accept-damage", more=("--dry-run",))
+    typed("recover --bump-revision 1000000", more=("--dry-run",))
+    typed("recover --base ./backups/nightly.zip", "recover", "--base", str(backups / "before-upgrade.zip"), "--dry-run")
     typed("recover --survivor NAME", "recover", "--survivor", "etcd1", "--dry-run")
     typed("diagnose --survivor etcd2", "diagnose", "--survivor", "etcd1", codes=(11,))
     typed("recover --survivor etcd2", "recover", "--survivor", "etcd1", more=yes)
@@ -243,13 +256,16 @@ def test_every_documented_command_runs_on_a_real_cluster(fleet: Fleet, tmp_path:
     lab.wipe("etcd2")
     typed("recover", more=yes)
     typed("recover --yes prod", "recover", *yes)
+    typed("clean --finished --accept-loss 9,unknown", more=("--dry-run",))
     # 20 if the undone run's backup has more elections than the cluster: clean then asks for --accept-loss
     typed("clean --finished", more=yes, codes=(0, 20))
 
     typed("snapshot restore before-upgrade --dry-run")
+    typed("snapshot restore latest", more=("--dry-run",))
     lab.power_off("etcd3")
     typed("diagnose --dead etcd3", codes=(10,))
     typed("recover --dead etcd3", more=yes, codes=(10,))
+    left.remove("recover --dead etcd3 --yes prod")  # the line above, with its confirmation
     database = "etcd1:/var/lib/etcd/member/snap/db"
     typed("snapshot restore everything --replace-living", more=("--dead", "etcd3", *yes), codes=(10,))
     lab.wipe("etcd2")

@@ -3,7 +3,7 @@
 Where nobody has tampered with a disk, nothing may go wrong. Where somebody has, a write can be lost that no readable log
 can tell of: it is counted apart (`outside`), and only if an omniscient judge agrees that nothing was there to be seen:
 
-- no readable disk shows a reset from which the cluster has not grown back (docs/data-loss.md), or a member of which the
+- no readable disk shows a reset from which the cluster has not grown back (docs/design.md), or a member of which the
   chosen one has never heard; and
 - no readable disk, whosever it is, knows the write to be decided, or the chosen one has a snapshot that stands for all that
   such a disk knows, or would read just the same if it had that disk's entries behind its snapshot; and
