@@ -14,6 +14,7 @@ import pytest
 from fleetrecover import errors
 from fleetrecover.cli.manpage import ManualEntry, list_manual_entries
 from fleetrecover.cli.root import build_click_group
+from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab.system import wait_until
 from tests.e2e import runbook
 from tests.report.browser import browser
@@ -102,18 +103,18 @@ def test_the_readme_takes_its_figures_from_the_pages() -> None:
     assert set() < set(NUMBER.findall(figures)) <= set(NUMBER.findall(sources))
 
 
-def anchors(text: str) -> set[str]:
-    """What may stand behind a # in a link to a page."""
-    found = set()
+def anchors(text: str) -> list[str]:
+    """What may stand behind a # in a link to a page, in the order of its headings."""
+    found = []
     for heading in HEADING.findall(TEXT.sub("", text)):
         plain = re.sub(r"[^\w\s-]", "", re.sub(r"\[([^\]]*)\]\([^)]*\)", r"\1", heading).lower()).strip()
-        found.add(re.sub(r"[-\s]+", "-", plain))
+        found.append(re.sub(r"[-\s]+", "-", plain))
     return found
 
 
 def test_every_link_leads_to_a_page(pages: Path) -> None:
     wrong = []
-    for path in [ROOT / "README.md", ROOT / "README.zh.md", *sorted(pages.rglob("*.md"))]:
+    for path in [*sorted(ROOT.glob("*.md")), *sorted(pages.rglob("*.md"))]:
         for link in LINK.findall(TEXT.sub("", path.read_text(encoding="utf-8"))):
             name, _, anchor = link.partition("#")
             if "://" in link or link.startswith("mailto:"):
@@ -158,6 +159,37 @@ def test_a_chinese_page_has_the_commands_figures_and_sections_of_the_english(chi
     assert set(commands(zh)) == set(commands(en))
     assert set(NUMBER.findall(outputs.BLOCK.sub("", zh))) == set(NUMBER.findall(outputs.BLOCK.sub("", en)))
     assert len(HEADING.findall(TEXT.sub("", zh))) == len(HEADING.findall(TEXT.sub("", en)))
+
+
+def linked_sections(page: Path) -> list[tuple[str, int]]:
+    """The sections that a page links to, each as the name of its English page and the number of its heading."""
+    found = []
+    for name, anchor in re.findall(r"\]\(([\w./-]*)#([^)]+)\)", page.read_text(encoding="utf-8")):
+        target = page.parent / name if name else page
+        found.append((target.name.replace(".zh", ""), anchors(target.read_text(encoding="utf-8")).index(anchor)))
+    return sorted(found)
+
+
+@pytest.mark.parametrize("chinese", [page for page in WRITTEN if ".zh." in page.name], ids=lambda page: page.name)
+def test_a_chinese_page_links_to_the_same_sections_as_the_english(chinese: Path) -> None:
+    assert linked_sections(chinese) == linked_sections(chinese.with_name(chinese.name.replace(".zh", "")))
+
+
+def test_every_page_that_the_package_names_exists() -> None:
+    files = [path for path in (ROOT / "fleetrecover").rglob("*") if path.suffix in (".py", ".toml")]
+    named = {name for path in files for name in re.findall(r"docs/[\w-]+\.md", path.read_text(encoding="utf-8"))}
+    named |= {"docs/lab.md", "docs/runtimes.md"}  # in a message and in the example inventory of earlier releases
+    assert [name for name in named if not (ROOT / name).exists()] == []
+
+
+def test_every_toml_example_is_part_of_a_valid_inventory(tmp_path: Path) -> None:
+    text = "".join(page.read_text(encoding="utf-8") for page in WRITTEN)
+    examples = set(re.findall(r"```toml\n(.*?)```", text, re.DOTALL))
+    assert examples
+    for example in examples:
+        name = "" if example.startswith("cluster =") else 'cluster = "prod"\n'
+        (tmp_path / "hosts.toml").write_text(f'{name}{example}[[hosts]]\nname = "last"\naddress = "192.0.2.99"\n')
+        load_fleet(tmp_path / "hosts.toml")
 
 
 def test_a_chinese_page_links_to_chinese_where_there_is_one() -> None:
