@@ -395,7 +395,7 @@ class KeptData:
 
 @dataclass(frozen=True)
 class RunDir:
-    """One run's directory on a node, and which of its parts exist. See docs/reference.md."""
+    """One run's directory on a node, and which of its parts exist. See docs/design.md."""
 
     run: str
     path: str

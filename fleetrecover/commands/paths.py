@@ -1,4 +1,4 @@
-"""The paths of a run's files on a node. See docs/reference.md."""
+"""The paths of a run's files on a node. See docs/design.md."""
 
 from __future__ import annotations
 
