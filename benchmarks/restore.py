@@ -73,6 +73,15 @@ class Bench:
         self.measure(f"{title}, {program}", work)
 
 
+def share_image(lab: Lab) -> None:
+    """Give every host the first one's etcd image, as a registry would. The lab's imports each have an id of their own."""
+    first, *others = (host.name for host in lab.hosts)
+    reference = lab.shell(first, "docker inspect -f '{{.Config.Image}}' etcd").strip()
+    saved = lab.exec(first, ["docker", "save", reference]).stdout
+    for name in others:
+        lab.exec(name, ["docker", "load"], input=saved).check_returncode()
+
+
 def script(bench: Bench) -> None:
     def work(scene: Scene) -> None:
         config = str(scene.directory / "ssh_config")
@@ -162,6 +171,7 @@ def main() -> None:
     lab_host.DISK_BYTES = max(lab_host.DISK_BYTES, 10_000_000 * given.data)
     lab = Lab.up("bench" if given.store else f"bench{os.getpid()}", etcd=given.etcd)
     try:
+        share_image(lab)
         with tempfile.TemporaryDirectory(prefix="bench-", dir="/var/tmp") as store, etcd_flags(QUOTA):
             data = Dataset(given.data, given.store or Path(store), kill_all, snapshots=given.snapshots)
             bench = Bench(lab, data, given.rtt, given.mbit, programs)

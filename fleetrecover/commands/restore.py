@@ -53,15 +53,21 @@ def detect_restore_tool(cli: str, image: str) -> Probe[RestoreTool]:
 
     `etcdutl` exists from 3.5 on and is the only choice from 3.6. `--bump-revision` exists from 3.4.27 and 3.5.10.
     """
-    lines = [
-        f"if text=$({_format_tool_command(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
-        ' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
-        f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
-        for tool in ("etcdutl", "etcdctl")
-    ]
+
+    def try_tool(tool: str) -> str:
+        return (
+            f"if text=$({_format_tool_command(cli, image, tool, 'snapshot', 'restore', '--help')} 2>&1) &&"
+            ' case "$text" in *--data-dir*) true;; *) false;; esac; then\n'
+            f'  echo tool={tool}; case "$text" in *--bump-revision*) echo bumps=1;; esac; exit 0\nfi'
+        )
+
     print_version = _format_tool_command(cli, image, "etcd", "--version")
-    version = f"{print_version} 2>/dev/null | sed -n 's/^etcd Version: */version=/p' || true"
-    script = "\n".join([version, *lines, 'echo "$text" >&2; exit 1', ""])
+    script = (
+        f"version=$({print_version} 2>/dev/null | sed -n 's/^etcd Version: *//p') || true\n"
+        'echo "version=$version"\n'
+        f'case "$version" in 3.[0-4].*) ;; *)\n{try_tool("etcdutl")};;\nesac\n'
+        f'{try_tool("etcdctl")}\necho "$text" >&2; exit 1\n'
+    )
 
     def parse(result: Result) -> RestoreTool:
         found = dict(line.partition("=")[::2] for line in result.text.splitlines())

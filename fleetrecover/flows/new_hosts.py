@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Callable, Collection, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
 
@@ -55,6 +55,7 @@ from fleetrecover.runtime import (
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME
 from fleetrecover.snapshots import definitions
 from fleetrecover.snapshots.archive import Attachments
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.prerequisites import Bundle, find_certificate_donors, probe_instance_prerequisites
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.rke_state import try_stored_certificates
@@ -78,6 +79,7 @@ class DefinitionFinder:
     like: Path | None = None
     image: str = ""
     source: Source | None = None
+    cache: ReadCache = field(default_factory=ReadCache, kw_only=True)
 
     def build_definitions(
         self,
@@ -222,7 +224,7 @@ def find_survivor_definition(survey: Survey, diagnosis: Diagnosis, finder: Defin
     if node is None or choose_template_node(survey, node) is not None:
         return None
     host_definitions = finder.build_definitions(
-        survey, diagnosis.members, [node], partial(read_latest_definitions, survey, finder.transport)
+        survey, diagnosis.members, [node], partial(read_latest_definitions, survey, finder.transport, finder.cache)
     )
     supplied = {*read_like_certificates(finder.like), *map(posixpath.basename, node.supplied_files)}
     require_files_and_images(survey, finder.transport, host_definitions, supplied=supplied)
@@ -335,7 +337,9 @@ def find_removed_definitions(survey: Survey, finder: DefinitionFinder) -> dict[s
         return {}
     finder = replace(finder, image=finder.image or _ANY_IMAGE)
     try:
-        made = finder.build_definitions(survey, (), targets, partial(read_latest_definitions, survey, finder.transport))
+        made = finder.build_definitions(
+            survey, (), targets, partial(read_latest_definitions, survey, finder.transport, finder.cache)
+        )
     except (InputError, Refused):
         return {}  # a restore has no definition either, and says why
     return {

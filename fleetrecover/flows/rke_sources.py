@@ -33,6 +33,7 @@ from fleetrecover.snapshots.definitions import parse_member_definitions
 from fleetrecover.snapshots.listing import hosts_by_name, list_snapshots
 from fleetrecover.snapshots.store import fetch_first_readable_copy
 from fleetrecover.snapshots.transfer import Obtained, ignore_progress
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.rke_state import (
     OBJECT,
@@ -128,7 +129,7 @@ def _read_pki_bundle_beside(survey: Survey, transport: Transport, file: Snapshot
     return read_bytes(Path(path), bounds.JSON) if not file.is_in_bucket and Path(path).is_file() else b""
 
 
-def read_latest_definitions(survey: Survey, transport: Transport) -> Attachments:
+def read_latest_definitions(survey: Survey, transport: Transport, cache: ReadCache) -> Attachments:
     """Return the attachments that say how the latest snapshot's members were started.
 
     The snapshot is downloaded only if nothing but its database can tell, or if it is only in the bucket.
@@ -145,11 +146,13 @@ def read_latest_definitions(survey: Survey, transport: Transport) -> Attachments
         if has_members or any(source.settings for source in _rke_sources_in_snapshot(attached)):
             return attached
         break
-    return download_latest_attachments(survey, transport)
+    return download_latest_attachments(survey, transport, cache)
 
 
-def download_latest_attachments(survey: Survey, transport: Transport) -> Attachments:
-    """Download the latest snapshot, and return its attachments."""
+def download_latest_attachments(survey: Survey, transport: Transport, cache: ReadCache | None = None) -> Attachments:
+    """Download the latest snapshot, and return its attachments. With a `cache`, that happens once."""
+    if cache is not None:
+        return cache.download_once(Attachments, lambda __: download_latest_attachments(survey, transport))
     try:
         row = list_snapshots(without_unreachable_hosts(survey.fleet, survey), transport, newest=1).newest_intact
         if row is None:

@@ -9,11 +9,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
+from fleetrecover import bounds
 from fleetrecover.apply.events import Events
-from fleetrecover.errors import Refused
+from fleetrecover.commands.snapshots import hash_snapshot_file
+from fleetrecover.errors import FormatError, Refused
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
-from fleetrecover.model import Fleet, Transport
+from fleetrecover.model import Fleet, Host, Transport
+from fleetrecover.remote import probe_hosts
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import DOWNLOADS, BucketStore, fetch_snapshot_from_s3
 from fleetrecover.snapshots.catalogue import (
@@ -37,6 +40,7 @@ from fleetrecover.snapshots.listing import (
 )
 from fleetrecover.snapshots.store import fetch_first_readable_copy, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, Progress
+from fleetrecover.survey.reader import NodeReader
 
 
 @dataclass(frozen=True)
@@ -74,9 +78,12 @@ class SnapshotFinder:
                 inspects=bool(by_hash) or note is not None,  # an open restore names its snapshot by the hash too
             )
             name = listed = snapshot_name_from_path(found, name, fleet.etcd.snapshots)
-            found = self._open_candidates(found, name)
         if problem := bucket_listing_error(found):
             self.events.note(_("the bucket is not searched: {problem}", problem=problem))
+        if (best := self._fetch_best_if_intact(found, listed, directory)) is not None:
+            return name, best
+        while due := _next_name_to_open(found, listed):
+            found = self._open_files(found, due)
         noted = str(note["identity"]) if note is not None and note.get("snapshot") == name else None
         row = select_snapshot(
             found, noted if noted and any(row.first_copy.identity == noted for row in found.rows) else listed
@@ -89,25 +96,73 @@ class SnapshotFinder:
             row = latest
         return name, fetch_first_readable_copy(row, hosts_by_name(fleet.hosts), transport, directory, progress, bucket)
 
-    def _open_candidates(self, found: Catalogue, wanted: str) -> Catalogue:
-        """Inspect those of the nodes' files that can change which snapshot the name selects."""
-        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else None
-        while name := _next_name_to_open(found, wanted):
-            due = [file for file in _unopened_node_files(found) if file.name == name]
-            nodes = {file.node for file in due}
-            holders = replace(self.fleet, hosts=tuple(host for host in self.fleet.hosts if host.name in nodes), s3=None)
-            opened = list_snapshots(
-                holders, self.transport, progress=self.progress, survey=self.survey, only=name, losses=False
-            )
-            # Going on without that node could silently select an older snapshot.
-            for node, reason in opened.problems:
-                raise Refused(
-                    _("{path} could not be read: {reason}; nothing was changed", path=f"{name}@{node}", reason=reason),
-                    hint=_("run the same command again"),
+    def _fetch_best_if_intact(self, found: Catalogue, wanted: str, directory: Path) -> Obtained | None:
+        """Fetch the file that is selected if all of its name are intact. None if the nodes have to verify them first.
+
+        The download is verified anyway. If it is intact, damage in the other files cannot change the choice.
+        """
+        name = _next_name_to_open(found, wanted)
+        if not name or self.local is not None:  # only its hash shows that a file is a copy of an older, local one
+            return None
+        assumed = self._open_files(found, name, assumes_intact=True)
+        if assumed.newest_intact is None or _next_name_to_open(assumed, wanted):
+            return None
+        row, hosts = select_snapshot(assumed, wanted), hosts_by_name(self.fleet.hosts)
+        if row.first_copy.node is None or row.first_copy.identity:
+            return None
+        try:
+            fetched = fetch_first_readable_copy(row, hosts, self.transport, directory, self.progress)
+        except Refused:
+            return None
+        if (fetched.content.state, fetched.content.revision) != (SnapshotState.WHOLE, row.first_copy.revision):
+            return None
+        return replace(fetched, holders=self._find_holders(row.first_copy, assumed))
+
+    def _find_holders(self, fetched: SnapshotCopy, found: Catalogue) -> tuple[str, ...]:
+        """Return the node of a file, and then the others that have the same file, as all do after `snapshot save`."""
+        alike = [
+            file for row in found.rows for file in row.files if (file.path, file.size) == (fetched.path, fetched.size)
+        ]
+        if len(alike) == 1:
+            return (fetched.location,)
+
+        def hash_file(host: Host) -> str | FormatError:
+            try:
+                return (
+                    NodeReader(host, self.transport)
+                    .read(hash_snapshot_file(fetched.path, fetched.size, checksum=False))
+                    .body
                 )
-            files = [file for row in (*opened.rows, *found.rows) for file in row.files if file not in due]
-            found = replace(found, rows=make_catalogue(files, now=now).rows)
-        return found
+            except FormatError as error:
+                return error
+
+        hashes = probe_hosts([self.fleet.host(file.location) for file in alike], hash_file, timeout=bounds.SNAPSHOTS)
+        own = hashes.pop(fetched.location)
+        return (fetched.location, *(node for node, other in hashes.items() if other == own))
+
+    def _open_files(self, found: Catalogue, name: str, *, assumes_intact: bool = False) -> Catalogue:
+        """Inspect the nodes' files of that name, and return the catalogue with their contents."""
+        due = [file for file in _unopened_node_files(found) if file.name == name]
+        nodes = {file.node for file in due}
+        holders = replace(self.fleet, hosts=tuple(host for host in self.fleet.hosts if host.name in nodes), s3=None)
+        opened = list_snapshots(
+            holders,
+            self.transport,
+            progress=self.progress,
+            survey=self.survey,
+            only=name,
+            losses=False,
+            assumes_intact=assumes_intact,
+        )
+        # Going on without that node could silently select an older snapshot.
+        for node, reason in opened.problems:
+            raise Refused(
+                _("{path} could not be read: {reason}; nothing was changed", path=f"{name}@{node}", reason=reason),
+                hint=_("run the same command again"),
+            )
+        files = [file for row in (*opened.rows, *found.rows) for file in row.files if file not in due]
+        now = furthest_ahead_clock_time(self.survey) if self.survey is not None else None
+        return replace(found, rows=make_catalogue(files, now=now).rows)
 
 
 def _unopened_node_files(found: Catalogue) -> list[SnapshotCopy]:

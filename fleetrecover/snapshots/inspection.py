@@ -45,15 +45,15 @@ def inspect_bare_snapshot(reader: NodeReader, file: commands.SnapshotFile, kind:
     )
 
 
-def peek_at_revision(reader: NodeReader, file: commands.SnapshotFile) -> int | None:
-    """Return the revision that a snapshot has if it is intact, without verifying it. None if the node cannot tell."""
+def peek_at_database(reader: NodeReader, file: commands.SnapshotFile) -> bbolt.DbFacts | None:
+    """Return the facts that a snapshot has if it is intact, without verifying it. None if the node cannot tell."""
     try:
         located = _locate_on_node(reader, file)
         if located is None:
             return None
         packed, declared = located
         pages = reader.read(peek_into_database(packed, _max_size(declared)))
-        return bbolt.read_db_facts(pages.read, attempts=1).revision if pages is not None else None
+        return bbolt.read_db_facts(pages.read, attempts=1) if pages is not None else None
     except FormatError:
         return None
 

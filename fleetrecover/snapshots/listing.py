@@ -53,6 +53,7 @@ def list_snapshots(
     losses: bool = True,
     contents: ContentCache | None = None,
     above: int | None = None,
+    assumes_intact: bool = False,
 ) -> Catalogue:
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
@@ -60,7 +61,7 @@ def list_snapshots(
     `cache` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
     on the nodes is opened. A file that is in `contents` is not opened again, and a node's file with a revision up to
-    `above` is not checked.
+    `above` is not checked. With `assumes_intact`, a node's file may be listed as intact without a check.
     """
     reads, known = cache or ReadCache(), contents or ContentCache()
     cut: set[str] = set()
@@ -78,6 +79,7 @@ def list_snapshots(
                 inspects=inspects,
                 cut=cut,
                 above=above,
+                assumes_intact=assumes_intact,
             )
             return store.files(newest)
         except StoreError as error:

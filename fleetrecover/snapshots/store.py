@@ -17,6 +17,7 @@ from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.probes import read_file_head
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Host, Transport
 from fleetrecover.snapshots import archive
@@ -25,7 +26,7 @@ from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, Snapsh
 from fleetrecover.snapshots.inspection import (
     inspect_bare_snapshot,
     inspect_node_snapshot,
-    peek_at_revision,
+    peek_at_database,
 )
 from fleetrecover.snapshots.node_file import file_edge_probes
 from fleetrecover.snapshots.permissions import describe_read_denial
@@ -306,6 +307,7 @@ class HostStore:
     inspects: bool = True
     cut: set[str] = field(default_factory=set, kw_only=True)  # gets the host's name if its listing is cut
     above: int | None = field(default=None, kw_only=True)  # a file up to this revision is left unchecked
+    assumes_intact: bool = field(default=False, kw_only=True)  # the caller verifies the file that it chooses
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
@@ -360,6 +362,8 @@ class HostStore:
             return replace(row, reason=_("left over from an interrupted save"))
         if not self.inspects or self._is_known_to_be_behind(reader, file):
             return replace(row, state=SnapshotState.NOT_READ)
+        if self.assumes_intact and (db := self._peek(reader, file)) is not None:
+            return replace(row, state=SnapshotState.WHOLE, revision=db.revision, members=db.members)
         try:
             kind = archive.identify_archive_kind(file.head, file.size, file.name)
             row = replace(row, kind=kind)
@@ -373,11 +377,14 @@ class HostStore:
         """Return whether the file is either damaged or not ahead of `above`. A recovery need not wait to learn which."""
         if self.above is None:
             return False
+        db = self._peek(reader, file)
+        return db is not None and db.revision <= self.above
+
+    def _peek(self, reader: NodeReader, file: commands.SnapshotFile) -> DbFacts | None:
         key = (self.host.name, file)
         if key not in self.cache.peeked:
-            self.cache.peeked[key] = peek_at_revision(reader, file)
-        revision = self.cache.peeked[key]
-        return revision is not None and revision <= self.above
+            self.cache.peeked[key] = peek_at_database(reader, file)
+        return self.cache.peeked[key]
 
     def _read_content_cached(self, reader: NodeReader, file: commands.SnapshotFile) -> Content:
         """Return a file's contents, opening it unless an identical file was opened before. Raises FormatError."""

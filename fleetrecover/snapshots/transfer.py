@@ -26,6 +26,7 @@ from fleetrecover.snapshots.archive import ArchiveKind
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
 from fleetrecover.survey.download import download_file
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.background import start_in_background
 from fleetrecover.util.signals import scratch_directory
 
 Progress = Callable[[str, int, int], None]
@@ -111,17 +112,19 @@ def extract_and_hash_db(path: Path, name: str, db_path: Path, *, count_keys: boo
     room = shutil.disk_usage(db_path.parent).free - _SPARE
     with path.open("rb") as file, _open_private_file(db_path) as sink:
         unpacked = archive.extract_database(file, sink, name, limit=max(1, min(room, archive.MAX_SIZE)))
-    with db_path.open("rb") as database:
+    with db_path.open("rb") as database, db_path.open("rb") as hashed:
+        await_checksum = start_in_background(lambda: snapshot.verify_snapshot_checksum(hashed))
         size = database.seek(0, 2)
-        checksum = snapshot.verify_snapshot_checksum(database)
-        body = size - snapshot.TRAILER if checksum.present else size
+        body = size - snapshot.TRAILER if snapshot.has_checksum_trailer(size) else size
         try:
             db = bbolt.read_db_facts(snapshot.file_range_reader(database), source=name, size=body, attempts=1)
             keys = count_existing_keys(snapshot.file_range_reader(database), name) if count_keys else None
         except FormatError as error:
+            checksum = await_checksum()
             if checksum.present and not checksum.sound:
                 raise FormatError(_("its checksum is wrong, and {reason}", reason=error.reason), source=name) from error
             raise
+        checksum = await_checksum()
     return replace(build_content(unpacked, checksum, db), keys=keys), checksum.file_sha256
 
 

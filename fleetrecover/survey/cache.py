@@ -12,6 +12,7 @@ from typing import Any, TypeVar, cast
 
 from fleetrecover.commands import probes
 from fleetrecover.commands.base import Probe
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.salvage import Salvaged
 from fleetrecover.etcd.wal import Bookmark
 from fleetrecover.facts import Definition, NodeFacts, Sighting, Survey
@@ -58,9 +59,7 @@ class ReadCache:
 
     checked: dict[Hashable, str] = field(default_factory=dict)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict)  # database with WAL
-    peeked: dict[Hashable, int | None] = field(
-        default_factory=dict
-    )  # the revisions of snapshots that were not verified
+    peeked: dict[Hashable, DbFacts | None] = field(default_factory=dict)  # of snapshots that were not verified
     attached: Any = None  # the `Attachments` of the latest snapshot, once they are read
     silent: dict[str, Sighting] = field(default_factory=dict)  # the addresses that the nodes found silent
     outdated: Survey | None = None  # the next survey tries its silent addresses again

@@ -219,24 +219,24 @@ class TestChoice:
         path.write_bytes(rke_zip(path.stem, content))
         os.utime(path, (0, datetime(2020, 1, day, tzinfo=UTC).timestamp()))
 
-    def find(self, wanted):
-        """Return the day of the chosen snapshot, and how many files were opened."""
+    def find(self, wanted, downloads=1):
+        """Return the day of the chosen snapshot, and how many files the node has verified."""
         fleet, transport = survey(node(1)).fleet, LocalTransport()
         fleet = replace(fleet, etcd=replace(fleet.etcd, snapshots=str(self.directory)))
         _, file = SnapshotFinder(fleet, transport, Quiet(), ignore_progress).find_and_fetch(
             wanted, self.directory.parent
         )
-        assert transport.names.count("snapshot-fetch") == 1
+        assert transport.names.count("snapshot-fetch") == downloads
         return file.content.keys, transport.names.count("snapshot-facts")
 
-    def test_a_name_and_latest_open_one_file(self):
-        assert self.find("2020-01-02T00:00:00Z_etcd") == (2, 1)
-        assert self.find("2020-01-03T00:00:00Z_etcd.zip@etcd1") == (3, 1)
-        assert self.find("latest") == (6, 1)
+    def test_a_name_and_latest_verify_only_the_download(self):
+        assert self.find("2020-01-02T00:00:00Z_etcd") == (2, 0)
+        assert self.find("2020-01-03T00:00:00Z_etcd.zip@etcd1") == (3, 0)
+        assert self.find("latest") == (6, 0)
 
     def test_latest_passes_over_a_damaged_snapshot(self):
         self.save(6, snapshot(6)[:-32] + bytes(32))
-        assert self.find("latest") == (5, 2)
+        assert self.find("latest", downloads=2) == (5, 2)
 
     def test_an_old_snapshot_that_was_unzipped_today_is_not_the_latest(self):
         (self.directory / "unzipped").write_bytes(snapshot(2))
@@ -247,3 +247,37 @@ class TestChoice:
             self.find("2020-01-02T00:00:00Z")
         assert "2020-01-02T00:00:00Z_etcd" in refusal.value.hint
         assert self.find(snapshot(2)[-32:].hex()[:12]) == (2, 6)
+
+
+class SeparateDisks(LocalTransport):
+    """Each host sees the directory of its own name as `EACH_NODE`."""
+
+    def run(self, host, command, sent):
+        done = super().run(host, replace(command, script=command.script.replace("EACH_NODE", host.name)), sent)
+        return replace(done, stdout=done.stdout.replace(f"/{host.name}/".encode(), b"/EACH_NODE/"))
+
+
+def one_key(value):
+    return sealed(database_of((b"/k", value)))
+
+
+@pytest.mark.parametrize(
+    ("copies", "holders"),
+    [
+        ((snapshot(3), snapshot(5), snapshot(4)), ("etcd2",)),
+        ((snapshot(3), snapshot(5)[:-32] + bytes(32), snapshot(4)), ("etcd3",)),
+        ((snapshot(3), snapshot(5)[:-32], snapshot(4)), ("etcd3",)),
+        ((one_key(b"a"), one_key(b"b"), one_key(b"a")), ("etcd1", "etcd3")),
+    ],
+    ids=["intact", "the best is damaged", "the best has no checksum", "two are the same"],
+)
+def test_a_name_selects_the_intact_file_with_the_most_data(tmp_path, copies, holders):
+    fleet = survey(node(1), node(2), node(3)).fleet
+    fleet = replace(fleet, etcd=replace(fleet.etcd, snapshots=str(tmp_path / "EACH_NODE")))
+    name = "2020-01-01T00:00:00Z_etcd"
+    for host, content in zip(fleet.hosts, copies, strict=True):
+        (tmp_path / host.name).mkdir()
+        (tmp_path / host.name / name).write_bytes(content)
+    _, file = SnapshotFinder(fleet, SeparateDisks(), Quiet(), ignore_progress).find_and_fetch(name, tmp_path)
+    assert file.holders == holders
+    assert file.path.read_bytes() == (tmp_path / holders[0] / name).read_bytes()

@@ -124,12 +124,15 @@ def diagnose(
     from fleetrecover.records.documents import diagnosis_document
     from fleetrecover.report.diagnosis import print_diagnosis
     from fleetrecover.snapshots.advice import check_snapshots_for_diagnosis
+    from fleetrecover.survey.cache import ReadCache
 
     with open_fleet() as (fleet, transport):
+        cache = ReadCache()
         found, options = survey_for_recovery(
-            fleet, transport, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage)
+            fleet, transport, build_recover_options(dead, survivor, base=base, accept_damage=accept_damage), cache=cache
         )
-        diagnosis = check_and_conclude(found, _diagnose_and_ask_password(found, options), transport, options).diagnosis
+        diagnosis = _diagnose_and_ask_password(found, options)
+        diagnosis = check_and_conclude(found, diagnosis, transport, options, cache=cache).diagnosis
         diagnosis = collect_lost_keys_for_diagnosis(
             found, transport, check_snapshots_for_diagnosis(fleet, transport, found, diagnosis)
         )

@@ -130,7 +130,7 @@ def survey_and_plan(
 def _collect_inputs_and_plan(
     env: RecoverEnvironment, options: RecoverOptions, survey: Survey, diagnosis: Diagnosis, run: str | None
 ) -> tuple[Survey, Diagnosis, Plan | None]:
-    finder = _build_definition_finder(env.fleet, env.transport, options, env.events if run is None else None)
+    finder = _build_definition_finder(env.fleet, env.transport, options, env.cache, env.events if run is None else None)
     diagnosis = replace(diagnosis, definition=find_survivor_definition(survey, diagnosis, finder))
     attached = partial(_download_attachments_if_needed, survey, env.transport, env.cache)
     survey = collect_survivor_definition_needs(survey, diagnosis, finder, attached=attached)
@@ -188,7 +188,9 @@ def diagnose_after_stop(env: RecoverEnvironment, options: RecoverOptions) -> Fin
     """Survey and diagnose as the same command would, to find out whether it could resume a run that has stopped."""
     try:
         survey, options = survey_for_recovery(env.fleet, env.transport, options, env.sleep, env.cache)
-        diagnosis = check_and_conclude(survey, diagnose(survey, options), env.transport, options).diagnosis
+        diagnosis = check_and_conclude(
+            survey, diagnose(survey, options), env.transport, options, cache=env.cache
+        ).diagnosis
     except (Refused, InputError) as refusal:  # the options no longer fit, as when a dead host has come back
         return FinalState(survey=take_survey(env.fleet, env.transport, logs=False), refusal=refusal)
     last = FinalState(
@@ -238,7 +240,7 @@ def survey_for_recovery(
     """
     cache = cache or ReadCache()
     survey = survey_until_settled(fleet, transport, sleep, cache)
-    finder = _build_definition_finder(fleet, transport, options)
+    finder = _build_definition_finder(fleet, transport, options, cache)
     removed = {} if options.like else find_removed_definitions(survey, finder)
     places = data_dirs_from_like_file(survey, finder) or data_and_wal_dirs_by_host(survey, removed)
     if any(node.data is None or places[node.name][0] != node.data.path for node in map(survey.node, places)):
@@ -258,7 +260,7 @@ def survey_for_recovery(
 def _download_attachments_if_needed(survey: Survey, transport: Transport, cache: ReadCache) -> Attachments:
     """Return what is stored with the latest snapshot. Its download may delay a recovery only for a host that has data."""
     if cache.attached is None and any(node.has_member_data and _lacks_certificates(node) for node in survey.nodes):
-        cache.attached = download_latest_attachments(survey, transport)
+        cache.attached = download_latest_attachments(survey, transport, cache)
     return cache.attached or Attachments()
 
 
@@ -267,9 +269,10 @@ def _lacks_certificates(node: NodeFacts) -> bool:
 
 
 def _build_definition_finder(
-    fleet: Fleet, transport: Transport, options: RecoverOptions, events: Events | None = None
+    fleet: Fleet, transport: Transport, options: RecoverOptions, cache: ReadCache, events: Events | None = None
 ) -> DefinitionFinder:
-    return DefinitionFinder(fleet, transport, events, Path(options.like) if options.like else None, options.image)
+    like = Path(options.like) if options.like else None
+    return DefinitionFinder(fleet, transport, events, like, options.image, cache=cache)
 
 
 def reconcile_with_earlier_runs(survey: Survey, options: RecoverOptions) -> tuple[Survey, RecoverOptions]:
@@ -350,16 +353,21 @@ def refuse_blocked_diagnosis(diagnosis: Diagnosis, *, survey: Survey | None = No
 
 
 def check_and_conclude(
-    survey: Survey, diagnosis: Diagnosis, transport: Transport, options: RecoverOptions | None = None
+    survey: Survey,
+    diagnosis: Diagnosis,
+    transport: Transport,
+    options: RecoverOptions | None = None,
+    *,
+    cache: ReadCache | None = None,
 ) -> Conclusion:
     """Return the conclusion of a diagnosis. It has a check of the hashes if the cluster looks healthy or members differ.
 
-    With `options`, also check that `recover` would do what the diagnosis promises.
+    With `options`, also check that `recover` would do what the diagnosis promises. `cache` is the survey's.
     """
     if options is not None and diagnosis.forbidding_finding is None:
         try:
             definition = find_survivor_definition(
-                survey, diagnosis, _build_definition_finder(survey.fleet, transport, options)
+                survey, diagnosis, _build_definition_finder(survey.fleet, transport, options, cache or ReadCache())
             )
             diagnosis = replace(diagnosis, definition=definition)
         except Refused as error:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import posixpath
 import time
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
 from pathlib import Path
@@ -30,6 +31,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import (
+    FleetRecoverError,
     FormatError,
     InputError,
     Refused,
@@ -56,7 +58,7 @@ from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_h
 from fleetrecover.planning.restore.preflight import require_old_cluster_down
 from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import runtime_of, uses_systemd_unit
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name
 from fleetrecover.snapshots.finder import SnapshotFinder
@@ -70,6 +72,7 @@ from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch_directory
@@ -153,7 +156,13 @@ class RestorePlanner:
         )
         dead = resolve_dead_arguments(survey, RecoverOptions(declared)).dead
         note = next((state.note for state in states.values() if state.note), None)
-        chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
+        await_tools = start_in_background(partial(self._probe_tools_of_instances, survey))
+        try:
+            chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
+        except FleetRecoverError:
+            await_tools()  # a refusal leaves no temporary container behind
+            raise
+        await_tools()
         diagnosis = diagnose(survey, RecoverOptions(dead))
         inputs = RestoreInputs(
             chosen=chosen,
@@ -389,6 +398,17 @@ class RestorePlanner:
             raise next(iter(lacking.values()))
         without_tool = {name: refusal.problem for name, refusal in lacking.items()}
         return replace(inputs, tools=tools, givers=givers, without_tool=without_tool)
+
+    def _probe_tools_of_instances(self, survey: Survey) -> None:
+        """Fill `tools_by_image_id` for the images of the nodes' etcd containers, asking one node about each."""
+        owners: dict[str, tuple[str, str]] = {}
+        for node in (each for each in survey.nodes if each.is_accessible):
+            own = own_container_in_fleet(survey.fleet, node)
+            if own is not None and own.image_id and not uses_systemd_unit(survey.fleet, node.host):
+                owners.setdefault(own.image_id, (node.name, own.image_id))
+        image_ids = {name: {image: image} for name, image in owners.values()}
+        with suppress(Undetermined):  # `collect_restore_tools` asks again, and reports the node
+            self.probe_restore_tools_in_images(survey, owners, image_ids)
 
     def probe_restore_tools_in_images(
         self, survey: Survey, image_by_target: dict[str, tuple[str, str]], image_ids_by_host: dict[str, dict[str, str]]

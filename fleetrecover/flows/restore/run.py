@@ -341,6 +341,8 @@ class RestoreRun:
     ) -> bool:
         """Leave out the hosts that have failed in a stage, and return whether that was safe."""
         is_untested = plan.find_stage("prove") is not None and "prove" not in self._done
+        if stage.name == "prove":  # its other lanes only copy the snapshot
+            is_untested = plan.prover in failures
         # Until the snapshot is tested nothing is stopped, and the fault may be the snapshot's.
         if not failures or is_untested or stage.name == "open":
             return False
@@ -350,7 +352,7 @@ class RestoreRun:
         remaining = [name for name in plan.targets if name not in self._left_out.errors]
         own = regroup_errors_by_causing_host(failures)
         # The old cluster keeps serving if one of its members cannot stage the snapshot.
-        steps = stage.steps if stage.name == "prepare" else plan.steps
+        steps = stage.steps if stage.name in ("prove", "prepare") else plan.steps
         failed = {
             name: error
             for name, error in find_hosts_at_fault(survey, steps, latest_survey, own).items()

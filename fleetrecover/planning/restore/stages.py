@@ -127,6 +127,7 @@ def _build_restore_stages(
     ready = all(job.restore_state_of(n).is_installed or job.restore_state_of(n).is_staged for n in targets)
     hosts = [node.name for node in targets]
     tested_on = None if ready or has_restore_moved_data(job.inputs) else trial_node
+    early = [] if tested_on is None else _nodes_supplied_during_trial(job, targets, trial_node)
     switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
     switching += plan_left_out_backups(ctx).values()
     stages: list[Stage | None] = [
@@ -144,13 +145,21 @@ def _build_restore_stages(
         ),
         None
         if tested_on is None
-        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0),
+        else _trial_boot_stage(ctx, job, trial_node, specs[trial_node.name][0], bump if patched else 0, early),
         build_stage(
             "prepare",
             _("Restore the snapshot next to the old data"),
             [
                 _stage_restored_data_steps(
-                    ctx, job, node, specs[node.name][0], cluster, bump, patched=patched, tested_on=tested_on
+                    ctx,
+                    job,
+                    node,
+                    specs[node.name][0],
+                    cluster,
+                    bump,
+                    patched=patched,
+                    tested_on=tested_on,
+                    has_snapshot=node is tested_on or node in early,
                 )
                 for node in targets
             ],
@@ -252,7 +261,7 @@ def _choose_snapshot_source(
     # Nothing is stopped yet. A running etcd holds its own peer port, and would take the one connection that another accepts.
     if chosen.size < BULK or any(each.active_containers for each in ctx.survey.nodes):
         return None
-    if tested_on is not None and tested_on is not node:
+    if tested_on is not None:
         unpacked = PackedDatabase(path=ctx.run_paths(tested_on).path_of("snapshot.db"), length=chosen.size)
         files.setdefault(tested_on.name, unpacked)
     for name, packed in files.items():
@@ -261,8 +270,23 @@ def _choose_snapshot_source(
     return None
 
 
-def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int) -> Stage | None:
-    """Restore the snapshot on one node and boot it in isolation. `patch` is the bump to try on it, if it needs a patch."""
+def _nodes_supplied_during_trial(
+    job: RestoreJob, targets: Sequence[NodeFacts], tested_on: NodeFacts
+) -> list[NodeFacts]:
+    """Return the other nodes that get the snapshot while it is tested. A file from the workstation goes to one node first."""
+    chosen = job.inputs.chosen
+    if chosen.size < BULK or tested_on.name not in chosen.holders:
+        return []
+    return [node for node in targets if node is not tested_on and not job.restore_state_of(node).is_staged]
+
+
+def _trial_boot_stage(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: Definition, patch: int, others: Sequence[NodeFacts]
+) -> Stage | None:
+    """Restore the snapshot on one node and boot it in isolation, while the `others` get it too.
+
+    `patch` is the bump to try on it, if it needs a patch.
+    """
     chosen = job.inputs.chosen
     arch = ctx.runtime(node).config(spec).given.get("unsupported-arch")
     environment = (f"ETCD_UNSUPPORTED_ARCH={arch}",) if arch else ()
@@ -278,7 +302,9 @@ def _trial_boot_stage(ctx: PlanContext, job: RestoreJob, node: NodeFacts, spec: 
         patch,
     )
     title = _("Test the snapshot on {node}", node=node.name)
-    return build_stage("prove", title, [[_send_snapshot_step(ctx, job, node, None), trial]], [node.name])
+    lanes: list[list[Step]] = [[_send_snapshot_step(ctx, job, each, None)] for each in (node, *others)]
+    lanes[0].append(trial)
+    return build_stage("prove", title, lanes, [each.name for each in (node, *others)])
 
 
 def _stage_restored_data_steps(
@@ -291,6 +317,7 @@ def _stage_restored_data_steps(
     *,
     patched: bool,
     tested_on: NodeFacts | None,
+    has_snapshot: bool,
 ) -> list[Step]:
     """Restore the snapshot beside the node's data, unless that is done."""
     state = job.restore_state_of(node)
@@ -307,14 +334,16 @@ def _stage_restored_data_steps(
     image_source = job.inputs.givers.get(node.name)
     if image_source is not None:
         steps.append(EnsureImage(*ctx.step_location(node), spec.image, image_source[1], image_source[0]))
+    if not has_snapshot:
+        steps.append(_send_snapshot_step(ctx, job, node, tested_on))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
-    steps += [
-        _send_snapshot_step(ctx, job, node, tested_on),
-        (RestoreAndBump if patched else RestoreData)(
-            *ctx.step_location(node), spec.image, tool, identity, size, bump, owner
+    restore = RestoreAndBump if patched else RestoreData
+    return [
+        *steps,
+        restore(
+            *ctx.step_location(node), image=spec.image, tool=tool, identity=identity, size=size, bump=bump, owner=owner
         ),
     ]
-    return steps
 
 
 def _fence_lanes(ctx: PlanContext, job: RestoreJob, targets: Sequence[NodeFacts]) -> list[list[Step]]:

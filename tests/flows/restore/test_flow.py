@@ -7,11 +7,12 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.errors import StoppedPartWay
+from fleetrecover.errors import CommandFailed, StoppedPartWay
+from fleetrecover.flows.leave_out import LeftOut
 from fleetrecover.flows.restore.run import RestoreRun
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import HOLD
-from tests.planning.builders import RECREATING_UNIT, restore_fleet_with_units
+from tests.planning.builders import RECREATING_UNIT, plan_restore, restore_fleet_with_units, stopped_survey
 
 
 class Recorder:
@@ -99,3 +100,15 @@ def test_snapshots_are_marked_once_the_old_cluster_is_stopped(monkeypatch) -> No
     applier: Any = Recorder()
     working(then).run_stages(applier, then, held)
     assert applier.stages.index("fence") < applier.stages.index("mark") < applier.stages.index("switch")
+
+
+@pytest.mark.parametrize(("failed", "left_out"), [("n1", []), ("n2", ["n2"])])
+def test_during_the_trial_only_another_host_can_be_left_out(failed, left_out, monkeypatch) -> None:
+    survey, added = stopped_survey(), []
+    plan = plan_restore(survey)
+    assert plan.prover == "n1"
+    monkeypatch.setattr(LeftOut, "survey_all_hosts", lambda _: survey)
+    monkeypatch.setattr(LeftOut, "add_failed_hosts", lambda _, __, hosts, run: added.extend(hosts))
+    failures = {failed: CommandFailed(failed, "no space", exit_code=1)}
+    goes_on = working(plan)._try_leave_out_failed_hosts(survey, plan, plan.find_stage("prove"), failures)
+    assert (goes_on, added) == (bool(left_out), left_out)

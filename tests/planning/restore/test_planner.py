@@ -340,7 +340,7 @@ def test_stages_out_of_order_or_differing_checksums_break_an_invariant() -> None
         r.check_restore_invariants(survey.fleet, late)
     changed = [
         replace(step, sha256="c" * 64) if isinstance(step, s.SendSnapshot) and step.node == "n2" else step
-        for step in by_name["prepare"].steps
+        for step in (*by_name["prove"].steps, *by_name["prepare"].steps)
     ]
     other = s.Stage("prepare", "", (tuple(changed),))
     with pytest.raises(FleetRecoverError, match="invariant"):

@@ -78,7 +78,7 @@ def snapshot_sources(fleet, holders, megabytes=100):
     """Return the host that tests the snapshot, and the host from which each gets it; None for the workstation."""
     chosen = replace(SNAPSHOT, size=megabytes * MB, packed=PackedDatabase(path="/a.zip", length=MB), holders=holders)
     plan = plan_restore(fleet, chosen=chosen)
-    sent = [step for step in plan.find_stage("prepare").steps if isinstance(step, s.SendSnapshot)]
+    sent = sorted((step for step in plan.steps if isinstance(step, s.SendSnapshot)), key=lambda step: step.node)
     return plan.prover, [step.origin and step.origin.node for step in sent]
 
 
@@ -102,3 +102,11 @@ def test_a_snapshot_is_tested_where_it_is_and_passed_on_from_there():
 @pytest.mark.parametrize("state", ["running", "restarting"])
 def test_a_snapshot_stays_off_the_peer_ports_while_any_etcd_runs(state):
     assert snapshot_sources(with_etcd_states(state, "exited", "exited"), ("n2",)) == ("n2", [None, "n2", None])
+
+
+@pytest.mark.parametrize(("holders", "during_the_trial"), [(("n2",), ["n2", "n1", "n3"]), ((), ["n1"])])
+def test_only_a_snapshot_on_a_node_is_passed_on_while_it_is_tested(holders, during_the_trial):
+    chosen = replace(SNAPSHOT, size=100 * MB, packed=PackedDatabase(path="/a.zip", length=MB), holders=holders)
+    steps = plan_restore(with_etcd_states("exited", "exited", "exited"), chosen=chosen).find_stage("prove").steps
+    assert [step.node for step in steps if isinstance(step, s.SendSnapshot)] == during_the_trial
+    assert not any(isinstance(step, s.RestoreData | s.RestoreAndBump) for step in steps)
