@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import json
+import subprocess
 from dataclasses import replace
 
 import pytest
 
-from tests.e2e.faults import some_cells
+from tests.e2e.faults import killed, some_cells
 from tests.harness import fault_matrix as matrix
+from tests.harness.faulty import Fault, Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600)]
 
@@ -35,3 +38,26 @@ def stop_with_one_large_snapshot(lab):
 def test_a_restore_is_finished_after_a_fault_while_the_nodes_pass_the_snapshot_on(monkeypatch) -> None:
     monkeypatch.setitem(matrix.JOBS, "restore", replace(matrix.JOBS["restore"], scene=stop_with_one_large_snapshot))
     some_cells("3.4.23", job="restore", only="peer-receive,snapshot-unpack,call-election")
+
+
+@pytest.mark.parametrize(
+    ("step", "command"), [("SendSnapshot", "snapshot-receive"), ("AdoptRestored", "adopt-restored")]
+)
+def test_a_restore_that_0_8_0_began_is_resumed(fleet, tmp_path, monkeypatch, step, command) -> None:
+    archive = ["git", "-C", matrix.ROOT, "archive", "88a64d3d", "fleetrecover", "tests"]
+    released = subprocess.run(archive, capture_output=True, check=False)
+    if released.returncode:
+        pytest.skip("this checkout lacks the commit of 0.8.0")
+    subprocess.run(["tar", "-x", "-C", tmp_path], input=released.stdout, check=True)
+    lab, _ = fleet(3)
+    saved, words = stop_with_one_large_snapshot(lab), matrix.JOBS["restore"].words
+    with monkeypatch.context() as patch:
+        patch.setattr(matrix, "ROOT", tmp_path)
+        killed(lab, Point(step, matrix.SURVIVOR, command), *words)
+
+    code, said = matrix.run(lab, Fault(lab.name), *words, "--yes", lab.name)
+
+    assert code == 0, said
+    assert matrix.count_lost(lab, saved) == 0 and lab.client().count(matrix.LATER) == 0
+    manifests = lab.shell(matrix.SURVIVOR, "cat /var/lib/etcd.fleetrecover/*/run.json")
+    assert json.loads(manifests)["tool"] == "fleetrecover 0.8.0"

@@ -23,7 +23,7 @@ from fleetrecover.snapshots.archive import Attachments
 from tests.fakes.local import LocalTransport
 from tests.fakes.surveys import database, node, survey
 from tests.fakes.transport import FakeTransport
-from tests.snapshots.files import rke_state
+from tests.snapshots.files import rke_state, snapshot, zip_of
 
 MEMBERS = (Path(__file__).parents[1] / "snapshots" / "members-1.json").read_bytes()
 FLAGS = ["--name=old", "--data-dir=/data", "--initial-advertise-peer-urls=http://10.9.9.9:2380"]
@@ -227,3 +227,11 @@ def test_a_recovery_surveys_the_directory_that_the_snapshot_names(tmp_path, monk
     monkeypatch.setattr(observe, "take_survey", take_survey)
     observe.survey_for_recovery(seen.fleet, _NoDownloads(), RecoverOptions())
     assert read == [{}, PREFIXED]
+
+
+def test_a_snapshot_without_definitions_is_downloaded_once_for_all_surveys(tmp_path):
+    seen, transport = hosts_with_snapshot(tmp_path), LocalTransport()
+    (tmp_path / "s.zip").write_bytes(zip_of(("/backup/s", snapshot(3))))
+    finder = DefinitionFinder(seen.fleet, transport, None)
+    assert [find_removed_definitions(seen, finder) for _ in range(2)] == [{}, {}]
+    assert transport.names.count("snapshot-fetch") == 1

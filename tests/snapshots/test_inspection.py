@@ -254,7 +254,7 @@ class SeparateDisks(LocalTransport):
 
     def run(self, host, command, sent):
         done = super().run(host, replace(command, script=command.script.replace("EACH_NODE", host.name)), sent)
-        return replace(done, stdout=done.stdout.replace(f"/{host.name}/".encode(), b"/EACH_NODE/"))
+        return replace(done, stdout=done.stdout.replace(f"/{host.name}".encode(), b"/EACH_NODE"))
 
 
 def one_key(value):
