@@ -158,7 +158,10 @@ class Container:
 
     @property
     def is_running(self) -> bool:
-        """Whether its process can write to the data directory, now or at any moment without being started."""
+        """Whether its process can write to the data directory, now or at any moment without being started.
+
+        That includes paused and restarting containers, like `NodeFacts.active_containers` and unlike `running_containers`.
+        """
         return self.state in ("running", "restarting", "paused", "starting")
 
     @property
@@ -779,9 +782,8 @@ class NodeFacts:
     missing_paths: tuple[str, ...] = field(default=(), kw_only=True)  # named by its etcd, or by the one it would get
     supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
     donor: str = field(default="", kw_only=True)  # the host that has the `supplied_files`; empty if `--like` has them
-    stored_state: str = field(
-        default="", kw_only=True
-    )  # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`
+    # HOST:KEY of RKE's state in etcd, if that has the `supplied_files`.
+    stored_state: str = field(default="", kw_only=True)
     stored_state_problem: str = field(default="", kw_only=True)  # why that state, which was looked for, supplies none
     lacks_image: bool = field(default=False, kw_only=True)  # read only for a static pod, and for a future service
     missing_user: str = field(default="", kw_only=True)  # its service runs as this user, whom the host does not know
@@ -845,12 +847,12 @@ class NodeFacts:
 
     @property
     def running_containers(self) -> tuple[Container, ...]:
-        """The containers in state "running" that have a network."""
+        """The containers in state "running" that have a network. For those of `Container.is_running`, see `active_containers`."""
         return tuple(c for c in self.containers if c.state == "running" and not c.is_isolated)
 
     @property
     def active_containers(self) -> tuple[Container, ...]:
-        """The containers that have a network and are running, restarting or paused."""
+        """The containers that have a network and are running, restarting or paused, as `Container.is_running` counts them."""
         return tuple(c for c in self.containers if c.is_running and not c.is_isolated)
 
     @property

@@ -137,9 +137,8 @@ def diagnose(_: Any, inventory: Text = None, dead: Text = None, survivor: Text =
 def plan(_: Any, inventory: Text = None, dead: Text = None, survivor: Text = None) -> None:
     """3. Show every step of the recovery with its exact commands (read only)."""
     settings.fab_options = format_repeated_options(dead, survivor)
-    run_fleetrecover(
-        inventory, "plan", "--method", "reset", *dead_and_survivor_arguments(dead, survivor)
-    )  # a reseed cannot be run step by step
+    # A reseed cannot be run step by step.
+    run_fleetrecover(inventory, "plan", "--method", "reset", *dead_and_survivor_arguments(dead, survivor))
 
 
 @runbook_task

@@ -11,6 +11,7 @@ from pathlib import Path, PurePath
 
 import pytest
 
+from fleetrecover import steps
 from fleetrecover._legacy.moved import MOVED
 
 pytestmark = pytest.mark.long
@@ -468,3 +469,15 @@ def test_only_the_runtime_reads_the_container_cli_setting():
 def test_the_mock_kubelet_does_not_import_fleetrecover():
     """It is copied to a lab host and runs there alone."""
     assert not [node for node in nodes_of("fleetrecover.lab.kubelet", ast.ImportFrom) if "fleetrecover" in node.module]
+
+
+def test_steps_get_their_own_fields_by_keyword():
+    """Many have several integers or booleans in a row, which mypy would let a caller swap."""
+    names = {name for name, each in vars(steps).items() if isinstance(each, type) and issubclass(each, steps.Step)}
+    positional = []
+    for module in modules_of("planning", "flows", "apply"):
+        for call in nodes_of(module, ast.Call):
+            location = next((n + 1 for n, each in enumerate(call.args) if isinstance(each, ast.Starred)), 3)
+            if len(call.args) > location and ast.unparse(call.func).removeprefix("s.") in names:
+                positional.append(f"{module}:{call.lineno}")
+    assert not positional

@@ -129,9 +129,8 @@ class _Pause:
         if abs(time.time() - self.confirmed_at) < limits.PAUSE_RENEW:
             return
         self.renew_on_all_hosts()
-        if (
-            time.time() - self.confirmed_at > limits.PAUSE_RENEW
-        ):  # one host took long, and another's timer ran meanwhile
+        # One host took long, and another's timer ran meanwhile.
+        if time.time() - self.confirmed_at > limits.PAUSE_RENEW:
             self.renew_on_all_hosts()
 
     def renew_on_all_hosts(self) -> None:

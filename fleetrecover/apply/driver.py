@@ -90,9 +90,8 @@ class Driver:
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
     dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to probe before the first start
-    _dead_host_probe: tuple[float, Callable[[], None]] | None = field(
-        default=None, init=False
-    )  # its start, and its result
+    # When the probe started, and the function that waits for its result.
+    _dead_host_probe: tuple[float, Callable[[], None]] | None = field(default=None, init=False)
 
     # --- stages and steps ---
 

@@ -446,10 +446,10 @@ def remove_failed_learner(driver: Driver, stage: s.Stage) -> None:
         join.leader,
         driver.run_paths_on(join, join.leader),
         join.data,
-        join.leader,
-        joining_member.id,
-        join.member_name,
-        _("did not join"),
+        leader=join.leader,
+        member_id=joining_member.id,
+        member_name=join.member_name,
+        why=_("did not join"),
     )
     driver.run_step(remove)
 

@@ -272,5 +272,5 @@ def unblock_held_units(driver: Driver, hold_stage: s.Stage) -> None:
     """Unblock the units of a stage that ended before anything was stopped. Failures are reported, not raised."""
     for step in hold_stage.steps:
         if isinstance(step, s.HoldUnit):
-            where = (step.node, step.paths, step.data, step.unit)
-            driver.run_step(s.ReleaseUnit(*where, "", starts=False, remakes=False, waits=False))
+            where = (step.node, step.paths, step.data)
+            driver.run_step(s.ReleaseUnit(*where, unit=step.unit, name="", starts=False, remakes=False, waits=False))

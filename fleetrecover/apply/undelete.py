@@ -197,9 +197,8 @@ def await_claims_and_list_unbound(
             ):
                 lost.append(key)
                 del pending[key]
-            elif (
-                objects.status_phase_of(claim) == objects.status_phase_of(volume) == "Bound"
-            ):  # the claim's own status is only our copy
+            # The claim's own status is only our copy.
+            elif objects.status_phase_of(claim) == objects.status_phase_of(volume) == "Bound":
                 del pending[key]
         return not pending
 

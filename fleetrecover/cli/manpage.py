@@ -35,13 +35,13 @@ def walk_command_entries(command: Any, ctx: Any) -> Iterator[ManualEntry]:
     inner = {name: command.get_command(ctx, name) for name in names}
     shown = {name: each for name, each in inner.items() if not each.hidden}
     yield ManualEntry(
-        ctx.command_path.partition(" ")[2],
-        " ".join(command.collect_usage_pieces(ctx)),
-        command.help or "",
-        tuple(record for _, record in records if record),
-        tuple(opt for param, record in records if record for opt in param.opts if opt.startswith("-")),
-        tuple(shown),
-        tuple(opt for param, _ in records if not getattr(param, "is_flag", True) for opt in param.opts),
+        path=ctx.command_path.partition(" ")[2],
+        usage=" ".join(command.collect_usage_pieces(ctx)),
+        help=command.help or "",
+        options=tuple(record for _, record in records if record),
+        flags=tuple(opt for param, record in records if record for opt in param.opts if opt.startswith("-")),
+        parts=tuple(shown),
+        with_value=tuple(opt for param, _ in records if not getattr(param, "is_flag", True) for opt in param.opts),
     )
     for name, each in shown.items():
         yield from walk_command_entries(each, type(ctx)(each, info_name=name, parent=ctx))

@@ -70,9 +70,8 @@ def _resolve_dead_argument(
     under_way = dict(_recorded_dead_resolutions(survey, finished=False))
     if argument in under_way:
         return under_way[argument]
-    by_name = (
-        _find_member_by_name(survey, argument) if argument else None
-    )  # a member that never started has an empty name
+    # A member that never started has an empty name.
+    by_name = _find_member_by_name(survey, argument) if argument else None
     member = by_name or next((member for member in known if member.id == _parse_hex_id_or_none(argument)), None)
     if member is not None and by_name is None and _has_foreign_data_on_host(survey, member, survivor):
         return hex_id(member.id)

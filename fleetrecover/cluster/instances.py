@@ -163,18 +163,18 @@ def build_planned_instance(survey: Survey, node: NodeFacts, spec: Definition, im
     config = runtime.runtime_of(survey.fleet, node.host).config(spec)
     data = node.data.path if node.data is not None else None
     return Container(
-        "",
-        own_instance_name(survey, node),
-        "created",
-        spec.image,
-        image_id,
-        "no",
-        "host",
-        {},
-        0,
-        "",
-        config,
-        data,
+        id="",
+        name=own_instance_name(survey, node),
+        state="created",
+        image=spec.image,
+        image_id=image_id,
+        restart_policy="no",
+        network="host",
+        labels={},
+        exit_code=0,
+        created="",
+        config=config,
+        data_path=data,
         spec=spec,
     )
 

@@ -428,9 +428,19 @@ def list_fork_points(survey: Survey, cluster: int | None) -> tuple[ForkPoint, ..
 
 
 def _fork_point_from_proof(run: str, proof: Proof, *, stands: bool, began: float | None) -> ForkPoint:
-    where = (proof.revision, proof.last or proof.index, proof.ended, proof.term)
     return ForkPoint(
-        run, proof.cluster_id, *where, stands, began, proof.member_id, proof.bump, last=proof.last, seeded=proof.index
+        run=run,
+        cluster=proof.cluster_id,
+        revision=proof.revision,
+        index=proof.last or proof.index,
+        ended=proof.ended,
+        term=proof.term,
+        stands=stands,
+        began=began,
+        survivor=proof.member_id,
+        bump=proof.bump,
+        last=proof.last,
+        seeded=proof.index,
     )
 
 

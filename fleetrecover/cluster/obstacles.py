@@ -42,9 +42,8 @@ def is_blocked_by_full_disk(node: NodeFacts) -> bool:
     """
     data = node.data
     is_empty = data is not None and not data.has_member and not data.forbidden and data.absent is None
-    is_staging = any(
-        run_dir.has_moved_data for run_dir in node.open_run_dirs()
-    )  # the run reuses the space of its own copies
+    # The run reuses the space of its own copies.
+    is_staging = any(run_dir.has_moved_data for run_dir in node.open_run_dirs())
     return ((is_empty and not is_staging) or bool(node.last_error)) and _lacks_space(node)
 
 

@@ -265,9 +265,8 @@ def find_port_blocking_join(survey: Survey, node: NodeFacts, contact: NodeFacts)
     """Return a closed port that a join needs: the joiner's, for its data, or that of the only member, for the member list."""
     directions = [(contact, node)] if len(survey.healthy_nodes) > 1 else [(contact, node), (node, contact)]
     for source, target in directions:
-        may_hang = (
-            bool(target.active_containers) and target.status is None
-        )  # then its port falls silent without any firewall
+        # Then its port falls silent without any firewall.
+        may_hang = bool(target.active_containers) and target.status is None
         if not may_hang and (port := find_closed_peer_port(survey, source, target)) is not None:
             return port
     return None

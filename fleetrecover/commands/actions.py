@@ -41,6 +41,7 @@ from fleetrecover.commands.space import check_free_kib, kib_with_margin
 from fleetrecover.etcd.log import Append
 from fleetrecover.language import _
 
+# Re-exported from `codes`.
 __all__ = [
     "DIFFERS",
     "ELSEWHERE",
@@ -53,7 +54,7 @@ __all__ = [
     "OCCUPIED",
     "REFUSALS",
     "STILL_RUNNING",
-]  # re-exported from `codes`
+]
 
 
 Quiet = Callable[[str, str], list[str]]

@@ -67,13 +67,13 @@ def read_machine_identity() -> Probe[Machine]:
         values = _parse_key_value_lines(result.text)
         clock = values.get("clock", "0").removesuffix(".N").replace("%N", "0")
         return Machine(
-            values.get("hostname", ""),
-            values.get("machine", ""),
-            clamp_timestamp(_parse_number(clock)),
-            int(_parse_number(values.get("uid", "0"))),
-            values.get("boot", ""),
-            values.get("through", ""),
-            "api-server" in values,
+            hostname=values.get("hostname", ""),
+            machine_id=values.get("machine", ""),
+            clock=clamp_timestamp(_parse_number(clock)),
+            uid=int(_parse_number(values.get("uid", "0"))),
+            boot=values.get("boot", ""),
+            through=values.get("through", ""),
+            api_server="api-server" in values,
             utc_offset=_parse_utc_offset(values.get("zone", "")),
         )
 
@@ -459,7 +459,16 @@ def _parse_lock_holder(single: Mapping[str, str]) -> Lease | None:
             ),
         )
     except FormatError:
-        return Lease("", "?", "somebody whose record cannot be read", "?", 0, "", "?", single.get("beat", ""))
+        return Lease(
+            token="",
+            run="?",
+            who="somebody whose record cannot be read",
+            host="?",
+            pid=0,
+            born="",
+            since="?",
+            beat=single.get("beat", ""),
+        )
 
 
 def _parse_size_and_path(value: str) -> WalFile:

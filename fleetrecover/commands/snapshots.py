@@ -96,15 +96,15 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
     if not real.startswith("/"):
         raise FormatError(_("the node gave {path!r} for the snapshot directory", path=real), source="snapshot listing")
     return SnapshotDirectory(
-        real,
-        "exists" in single,
-        parse_bounded_int(single.get("free") or "0") * 1024,
-        "symlink" in single,
-        tuple(files),
-        single.get("who", ""),
-        single.get("forbidden", ""),
-        single.get("unwritable", ""),
-        single.get("no-engine", ""),
+        real=real,
+        exists="exists" in single,
+        free=parse_bounded_int(single.get("free") or "0") * 1024,
+        symlink="symlink" in single,
+        files=tuple(files),
+        who=single.get("who", ""),
+        forbidden=single.get("forbidden", ""),
+        unwritable=single.get("unwritable", ""),
+        no_engine=single.get("no-engine", ""),
         is_cut="more" in single,
         clock=parse_bounded_int(single.get("clock") or "0"),
     )

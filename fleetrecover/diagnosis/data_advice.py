@@ -201,9 +201,8 @@ def choose_side_advice(
         )
     best = best_history(sides) if len(offered_sides) > 1 and not level else None
     if best is None and not level and all(side.has_v2_keys and side.wal_created_at for side in offered_sides):
-        offered_sides = sorted(
-            offered_sides, key=lambda side: side.wal_created_at or 0
-        )  # members that were wiped have the younger WAL
+        # Members that were wiped have the younger WAL.
+        offered_sides = sorted(offered_sides, key=lambda side: side.wal_created_at or 0)
     ways = [
         render_advice(
             N_("to recover from {names} (ahead): {steps}") if side is best else N_("to recover from {names}: {steps}"),

@@ -139,7 +139,15 @@ def diagnose_without_quorum(
     if run is not None:
         can_resume = run.survivor not in options.dead and any(node.log is not None for node in survey.nodes)
         found.append(open_run_finding(run, can_finish=can_resume))
-    outage = _Outage(survey, options, members, candidates, bootstrapped, found, run)
+    outage = _Outage(
+        survey=survey,
+        options=options,
+        members=members,
+        candidates=candidates,
+        bootstrapped=bootstrapped,
+        findings=found,
+        run=run,
+    )
     return (
         _block_if_leader_is_reported(outage)
         or _block_if_certificates_expired(outage)
@@ -267,7 +275,9 @@ def _diagnose_without_candidate(outage: _Outage, choice: NoChoice) -> Diagnosis:
         default = choose_survivor_and_assess_loss(
             survey, replace(options, survivor=None), outage.candidates, members, outage.bootstrapped
         )
-    return _diagnose_without_survivor(survey, options, members, choice, default, outage.findings, outage.run)
+    return _diagnose_without_survivor(
+        survey, options, known=members, choice=choice, other=default, found=outage.findings, run=outage.run
+    )
 
 
 def _stalled_disk_finding(nodes: Sequence[NodeFacts]) -> Finding | None:
@@ -378,7 +388,7 @@ def _diagnose_with_survivor(
     ahead = ahead_of_survivor_finding(survey, options, choice)
     if ahead is not None:
         return replace(build_blocked_diagnosis(ahead, known, choice, found, run), verdict=Verdict.QUORUM_LOST)
-    stuck = block_if_start_is_obstructed(survey, options, known, aside, choice, found, run)
+    stuck = block_if_start_is_obstructed(survey, options, known, aside=aside, choice=choice, found=found, run=run)
     if stuck is not None:
         return stuck
     voters = voting_members(known)

@@ -307,9 +307,8 @@ TABLE: tuple[Option, ...] = (
     _host_config_option("device_read_iops", "device-read-iops", THROTTLES, "BlkioDeviceReadIOps"),
     _host_config_option("device_write_iops", "device-write-iops", THROTTLES, "BlkioDeviceWriteIOps"),
     _host_config_option("ulimits", "ulimit", ULIMITS, "Ulimits"),
-    _host_config_option(
-        "umask", "umask", _UMASK, "Umask", "1.52"
-    ),  # the first API of Docker 29; the option came in 29.8
+    # The first API of Docker 29; the option came in 29.8.
+    _host_config_option("umask", "umask", _UMASK, "Umask", "1.52"),
     _host_config_option("sysctls", "sysctl", PAIRS, "Sysctls"),
     _host_config_option("annotations", "annotation", PAIRS, "Annotations", "1.43"),
     _config_option("labels", "label", PAIRS, "Labels"),

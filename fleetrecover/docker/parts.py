@@ -396,7 +396,14 @@ class Endpoint:
                 raise Unsupported(f"--network: {key}={value}")
         if not target:
             raise UsageError(_("--network: no name in {text!r}", text=text))
-        return target, cls(tuple(aliases), ipv4, ipv6, tuple(link_local), (), tuple(driver), priority)
+        return target, cls(
+            aliases=tuple(aliases),
+            ipv4=ipv4,
+            ipv6=ipv6,
+            link_local=tuple(link_local),
+            driver_opts=tuple(driver),
+            gw_priority=priority,
+        )
 
 
 @dataclass(frozen=True)

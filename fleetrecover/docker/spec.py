@@ -570,13 +570,13 @@ def _parse_network_endpoint(name: str, document: Mapping[str, Any], short_id: st
         if key not in ("IPv4Address", "IPv6Address", "LinkLocalIPs") and value:
             raise Unsupported(f"NetworkSettings.Networks.{name}.IPAMConfig.{key}: {value!r}")
     return Endpoint(
-        tuple(alias for alias in document.get("Aliases") or () if alias != short_id),
-        str(ipam.get("IPv4Address") or ""),
-        str(ipam.get("IPv6Address") or ""),
-        tuple(ipam.get("LinkLocalIPs") or ()),
-        tuple(document.get("Links") or ()),
-        tuple(sorted((document.get("DriverOpts") or {}).items())),
-        int(document.get("GwPriority") or 0),
+        aliases=tuple(alias for alias in document.get("Aliases") or () if alias != short_id),
+        ipv4=str(ipam.get("IPv4Address") or ""),
+        ipv6=str(ipam.get("IPv6Address") or ""),
+        link_local=tuple(ipam.get("LinkLocalIPs") or ()),
+        links=tuple(document.get("Links") or ()),
+        driver_opts=tuple(sorted((document.get("DriverOpts") or {}).items())),
+        gw_priority=int(document.get("GwPriority") or 0),
     )
 
 

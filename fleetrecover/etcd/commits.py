@@ -236,9 +236,8 @@ class _Side:
         _require_valid_page(len(pages) == len(links))
         self.height -= 1
         for page, link in zip(pages, links, strict=True):
-            _require_valid_page(
-                (page.flags == bbolt.LEAF) == (self.height == 0)
-            )  # all leaves of a B+ tree are at one depth
+            # All leaves of a B+ tree are at one depth.
+            _require_valid_page((page.flags == bbolt.LEAF) == (self.height == 0))
             self.collect_page(page, link)
 
     def collect_page(self, page: Page, link: _Link) -> None:

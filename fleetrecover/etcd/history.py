@@ -137,7 +137,7 @@ class KeyHistory:
 
     def delete(self, key: bytes) -> None:
         """Delete an existing key in the next revision."""
-        self._append_write(key, self.last + 1, self._sub, 0, 0, 0, encode_bytes_field(1, key))
+        self._append_write(key, self.last + 1, self._sub, created=0, version=0, lease=0, row=encode_bytes_field(1, key))
         self._sub += 1
 
     def commit(self) -> None:

@@ -171,4 +171,13 @@ def _parse_record_run(content: bytes, offset: int, limit: int) -> RecordRun:
     crcs = struct.unpack(f"<{len(kinds) - kinds.count(_STATE)}I", _read_sized_field(stream))
     if sum(compress(numbers, kinds)) > room:
         raise ValueError(room)
-    return RecordRun(end, start, first, entry_head, state_head, kinds, numbers, crcs)
+    return RecordRun(
+        end=end,
+        start=start,
+        first=first,
+        entry_head=entry_head,
+        state_head=state_head,
+        kinds=kinds,
+        numbers=numbers,
+        crcs=crcs,
+    )

@@ -495,7 +495,6 @@ def _parse_request_op(request: Request, kind: int, data: bytes, depth: int) -> l
     if kind == 3:
         return [_Operation(None, None, span=(key, second)) if second else _Operation(key, None)]
     request.reads.append((key, second))
-    request.predictable &= not protobuf.number_in_field(
-        found, 4
-    )  # a read at a compacted revision fails the transaction
+    # A read at a compacted revision fails the transaction.
+    request.predictable &= not protobuf.number_in_field(found, 4)
     return []

@@ -52,7 +52,24 @@ WINDOW = 2000
 """How many entries up to a database's consistent index are compared with it."""
 _NEARBY = 64
 """How many entries before the last write an ordinary check adds, if it cannot tell which entry that is."""
-EMPTY_DATABASE = DbFacts(4096, 0, 0, 0, None, 1, -1, -1, None, (), frozenset(), "", "", (), False, ())
+EMPTY_DATABASE = DbFacts(
+    page_size=4096,
+    txid=0,
+    size=0,
+    consistent_index=0,
+    term=None,
+    revision=1,
+    compact_revision=-1,
+    scheduled_compact_revision=-1,
+    conf_state=None,
+    members=(),
+    removed=frozenset(),
+    cluster_version="",
+    storage_version="",
+    alarms=(),
+    auth_enabled=False,
+    buckets=(),
+)
 
 
 @dataclass(frozen=True)

@@ -13,7 +13,7 @@ from fleetrecover import limits
 from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
 from fleetrecover.checks.image import list_etcd_images
 from fleetrecover.checks.table import CheckReport, run_all_checks
-from fleetrecover.checks.without import assess_host_takedown as judge_without
+from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.commands.schedule import read_when_runs_stopped
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -56,7 +56,7 @@ def check_cluster(fleet: Fleet, transport: Transport, without: str | None = None
     survey, options = survey_for_recovery(fleet, transport, RecoverOptions())
     conclusion = check_and_conclude(survey, diagnose(survey, options), transport, options)
     observed = collect_check_inputs(fleet, transport, survey, conclusion)
-    return run_all_checks(observed, judge_without(survey, conclusion, without) if without is not None else None)
+    return run_all_checks(observed, assess_host_takedown(survey, conclusion, without) if without is not None else None)
 
 
 def collect_check_inputs(fleet: Fleet, transport: Transport, survey: Survey, conclusion: Conclusion) -> Observed:

@@ -363,9 +363,8 @@ class HistoryReader:
                 row, hosts_by_name(fleet.hosts), self.transport, directory, self.progress, bucket
             )
             try:
-                require_wal_covers_index(
-                    copy.wal, fetched.content.index, copy.last_committed_index
-                )  # before the long work of loading it
+                # This is checked first, because loading the snapshot takes long.
+                require_wal_covers_index(copy.wal, fetched.content.index, copy.last_committed_index)
             except FormatError as error:
                 raise _OutOfReach(error.reason) from error
             history = self.open_snapshot_only(fetched).keys
@@ -454,7 +453,15 @@ def open_history_reader(
         index = opened.enter_context(closing(sqlite3.connect(directory / "index")))
         rows = opened.enter_context((directory / "rows").open("w+b"))
         try:
-            yield HistoryReader(survey, transport, events, progress, directory, index, rows)
+            yield HistoryReader(
+                survey=survey,
+                transport=transport,
+                events=events,
+                progress=progress,
+                directory=directory,
+                index=index,
+                rows=rows,
+            )
         except (OSError, sqlite3.OperationalError) as error:
             if getattr(error, "errno", 0) != errno.ENOSPC and getattr(error, "sqlite_errorname", "") != "SQLITE_FULL":
                 raise

@@ -33,7 +33,7 @@ from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import Conclusion, conclude_from_diagnosis
 from fleetrecover.planning.plan import Plan, RevisionAction
-from fleetrecover.records.redact import Redactor, map_strings, redact_survey as redact
+from fleetrecover.records.redact import Redactor, map_strings, redact_survey
 from fleetrecover.runtime import Runtime, runtime_of
 from fleetrecover.snapshots.advice import add_snapshot_finding, list_latest_snapshots
 from fleetrecover.snapshots.catalogue import Catalogue
@@ -115,9 +115,8 @@ def require_snapshot_catalogue(saved: SavedSurvey) -> Catalogue:
 
 def serialize_saved_survey(saved: SavedSurvey, *, redacted: bool = False) -> str:
     """Return the file's text, with possible secrets in container definitions masked."""
-    body = redact_secrets(
-        encode_json_value(replace(mask_survey_secrets(saved), version=SCHEMA))
-    )  # a default is left out
+    # A default is left out.
+    body = redact_secrets(encode_json_value(replace(mask_survey_secrets(saved), version=SCHEMA)))
     head = {"schema": saved.version, "kind": KIND, "tool": f"fleetrecover {__version__}", "redacted": redacted}
     return dump_safe_json({**head, "digest": checksum_of_body(body), "saved": body}) + "\n"
 
@@ -233,7 +232,7 @@ def redact_saved_survey(saved: SavedSurvey) -> tuple[SavedSurvey, Mapping[str, s
     """
     redactor = Redactor.from_survey(saved.survey, (saved.snapshots, saved.no_snapshots))
     beside = map_strings(replace(saved, survey=replace(saved.survey, nodes=())), redactor)
-    made: SavedSurvey = replace(beside, survey=redact(saved.survey, redactor))
+    made: SavedSurvey = replace(beside, survey=redact_survey(saved.survey, redactor))
     if outline_diagnosis_and_plan(made) != map_strings(outline_diagnosis_and_plan(saved), redactor):
         raise Refused(
             _("redacting this survey would change its diagnosis; nothing was written"),

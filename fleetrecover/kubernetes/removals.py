@@ -204,9 +204,8 @@ def _was_replaced_by_controller(history: KeyHistory, removal: Removal) -> bool:
     if not later:
         return False
     successor = history.read_value(later[-1])
-    if (
-        objects.parse_metadata_or_empty(successor).uid == meta.uid
-    ):  # `undelete` wrote it, and may have to resume this row
+    # `undelete` wrote it, and may have to resume this row.
+    if objects.parse_metadata_or_empty(successor).uid == meta.uid:
         return False
     return not key.startswith(SECRETS) or objects.content_digest(key, successor) == objects.content_digest(key, then)
 

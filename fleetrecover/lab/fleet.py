@@ -95,7 +95,18 @@ class Lab(Breakable):
             subnet = layout.choose_subnet(tag, _list_used_networks(base))
             hosts = layout.build_host_specs(subnet, nodes, chosen)
             mocks = kubernetes and not kubernetes_version
-            state = LabState(name, str(path), subnet, etcd, mocks, internal, False, election, hosts, kubernetes_version)
+            state = LabState(
+                name=name,
+                directory=str(path),
+                subnet=subnet,
+                etcd=etcd,
+                kubernetes=mocks,
+                internal=internal,
+                complete=False,
+                election=election,
+                hosts=hosts,
+                kubernetes_version=kubernetes_version,
+            )
             lab = cls(state, progress)
             try:
                 lab._build_hosts_and_cluster()
@@ -224,7 +235,17 @@ class Lab(Breakable):
         etcd = _("power is off") if now.pid is None else _("{runtime} is not responding", runtime=spec.runtime)
         etcd = kind.state(self, spec.name) if answers else etcd
         healthy = etcd == "running" and client.healthy(spec.name)
-        return HostStatus(spec.name, spec.hostname, spec.address, now.pid, cable, spec.runtime, answers, etcd, healthy)
+        return HostStatus(
+            name=spec.name,
+            hostname=spec.hostname,
+            address=spec.address,
+            pid=now.pid,
+            cable=cable,
+            runtime=spec.runtime,
+            answers=answers,
+            etcd=etcd,
+            healthy=healthy,
+        )
 
     # --- starting over ---
 

@@ -320,7 +320,9 @@ def run_practice_drill(
     Lab.clear(name)
     lab = Lab.up(name, nodes=nodes, etcd=version)
     try:
-        return _run_and_score_scenario(lab, say, list_problems, choose_random_scenario(seed), seed, keys, run_shell)
+        return _run_and_score_scenario(
+            lab, say, list_problems, scene=choose_random_scenario(seed), seed=seed, keys=keys, run_shell=run_shell
+        )
     finally:
         if leave_running:
             say(_("The lab is still running. Remove it with `fleetrecover lab down --name {name}`", name=name))

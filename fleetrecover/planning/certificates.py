@@ -32,7 +32,11 @@ def with_certificates_stage(
             source = node.donor or node.stored_state or ctx.options.like or ""
             steps.append(
                 s.InstallCertificates(
-                    *ctx.step_location(node), source, node.supplied_files, owner, from_host=bool(node.donor)
+                    *ctx.step_location(node),
+                    source=source,
+                    files=node.supplied_files,
+                    owner=owner,
+                    from_host=bool(node.donor),
                 )
             )
     for source in dict.fromkeys(step.source for step in steps):

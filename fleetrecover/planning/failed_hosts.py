@@ -116,7 +116,7 @@ def await_leader_stage(survey: Survey, hosts: Sequence[str], run: str) -> Stage:
 def _await_quorum_step(survey: Survey, hosts: Sequence[str], run: str) -> AwaitQuorum:
     node = survey.node(hosts[0])
     data = node.data.real if node.data is not None else ""
-    return AwaitQuorum(node.name, run_paths(node, run), data, tuple(hosts), else_reset=False)
+    return AwaitQuorum(node.name, run_paths(node, run), data, nodes=tuple(hosts), else_reset=False)
 
 
 # --- the guards ---
@@ -308,11 +308,18 @@ def stop_left_out_stages(ctx: PlanContext, *, backs_up: bool) -> list[Stage]:
         if node.name not in ctx.left_out:
             continue
         ours = temporary_instance_name(ctx, node)
-        lane: list[Step] = [RemoveLeftover(*ctx.step_location(node), ours, ctx.run)] if ours is not None else []
+        lane: list[Step] = (
+            [RemoveLeftover(*ctx.step_location(node), name=ours, made_by=ctx.run)] if ours is not None else []
+        )
         lane += [*plan_fence(ctx, node), *backups.get(node.name, ())]
         if (lane or backs_up) and ctx.run_dir(node) is None:
             manifest = build_base_manifest(ctx, Remedy.REPAIR.value, "")
-            lane.insert(0, OpenRun(*ctx.step_location(node), manifest, tuple(each.id for each in node.own_containers)))
+            lane.insert(
+                0,
+                OpenRun(
+                    *ctx.step_location(node), pin=manifest, containers=tuple(each.id for each in node.own_containers)
+                ),
+            )
         lanes.append(lane)
     hosts = ", ".join(lane[0].node for lane in lanes if lane)
     title = (

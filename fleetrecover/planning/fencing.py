@@ -24,14 +24,14 @@ def plan_stop_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]
     states = dict(node.helpers)
     if states.get(ROLLING) not in ("running", "restarting"):
         return []
-    return [StopNeighbours(*ctx.step_location(node), (ROLLING,))]
+    return [StopNeighbours(*ctx.step_location(node), names=(ROLLING,))]
 
 
 def plan_resume_rolling_snapshots(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Start RKE's rolling snapshots again if this run stopped them."""
     if ROLLING not in dict(node.helpers):
         return []
-    return [StartNeighbours(*ctx.step_location(node), (ROLLING,))]
+    return [StartNeighbours(*ctx.step_location(node), names=(ROLLING,))]
 
 
 def nodes_in_fencing_order(ctx: PlanContext) -> list[NodeFacts]:
@@ -59,21 +59,28 @@ def plan_fence(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     lasting = [container for container in stopping if not container.is_removed_on_stop]
     paths, data = ctx.run_paths(node), ctx.data_dir(node)
     steps: list[Step] = [
-        Preserve(node.name, paths, data, container.spec, container.name, paths.backup_container_name(container.name))
+        Preserve(
+            node.name,
+            paths,
+            data,
+            spec=container.spec,
+            name=container.name,
+            keep_as=paths.backup_container_name(container.name),
+        )
         for container in stopping
         if container.spec is not None
         and container.is_removed_on_stop
         and is_recreated_by_blockable_unit(node, container)
     ]
     targets = build_fence_targets(paths, node, lasting, stays_available=ctx.stays_available)
-    return [*steps, *([Fence(node.name, paths, data, targets)] if targets else [])]
+    return [*steps, *([Fence(node.name, paths, data, targets=targets)] if targets else [])]
 
 
 def plan_leftover_removal(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     """Remove the containers of earlier runs that are in the way."""
     paths, data = ctx.run_paths(node), ctx.data_dir(node)
     return [
-        RemoveLeftover(node.name, paths, data, found.name, found.created_by_run or "")
+        RemoveLeftover(node.name, paths, data, name=found.name, made_by=found.created_by_run or "")
         for found in find_leftover_containers(node, ctx.run, resets=ctx.rebuilds_cluster)
     ]
 

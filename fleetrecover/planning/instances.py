@@ -116,8 +116,10 @@ def with_create_instance_steps(ctx: PlanContext, stages: list[Stage | None]) -> 
         return stages
     node, where = ctx.survivor_node, ctx.step_location(ctx.survivor_node)
     model = choose_template_node(ctx.survey, node)
-    create: list[Step] = [EnsureImage(*where, own.image, own.image_id, model.name)] if model is not None else []
-    create.append(Preserve(*where, own.spec, own.original_name, own.name, new=True))
+    create: list[Step] = (
+        [EnsureImage(*where, image=own.image, image_id=own.image_id, source=model.name)] if model is not None else []
+    )
+    create.append(Preserve(*where, spec=own.spec, name=own.original_name, keep_as=own.name, new=True))
 
     def drop_empty_container_ids(step: Step) -> Step:
         return replace(step, containers=tuple(filter(None, step.containers))) if isinstance(step, OpenRun) else step
@@ -220,9 +222,11 @@ def plan_start_own_instance(
         reason = _(
             "{instance} has --force-new-cluster, so its next start would remove every other member", instance=own.name
         )
-        start = StartRebuilt(node.name, paths, data, plain, ctx.instance_name(node), policy, reason)
+        start = StartRebuilt(
+            node.name, paths, data, spec=plain, name=ctx.instance_name(node), restart_policy=policy, reason=reason
+        )
         made = current is not None and current.role is Role.MEMBER and current.restart_policy != policy
-        wrong_policy = [RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy)]
+        wrong_policy = [RestorePolicy(node.name, paths, data, name=ctx.instance_name(node), restart_policy=policy)]
         return [*left, start, *(wrong_policy if made else [])]  # an existing rebuilt instance keeps its old policy
     # A crash-looping instance may wait a minute for its next attempt, so it is restarted. A paused one is resumed.
     steady = own.state == "running"
@@ -232,5 +236,15 @@ def plan_start_own_instance(
     replaces = temporary_instance_name(ctx, node)
     return [
         *left,
-        StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces, waits_for, candidate),
+        StartOriginal(
+            node.name,
+            paths,
+            data,
+            container_id=own.id,
+            name=ctx.instance_name(node),
+            restart_policy=policy,
+            replaces=replaces,
+            waits_for=waits_for,
+            candidate=candidate,
+        ),
     ]

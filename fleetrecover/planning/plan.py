@@ -78,9 +78,8 @@ class Plan:
     leased: LeasedKeys | None = field(default=None, kw_only=True)  # set for the prompt only
     given_up: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts of the sides that `--survivor` gives up
     exact: bool = field(default=False, kw_only=True)  # set for the prompt only: the run never deviates from it
-    runs_undelete: bool = field(
-        default=False, kw_only=True
-    )  # set for the prompt only: the command goes on to `undelete`
+    # Set for the prompt only: the command goes on to `undelete`.
+    runs_undelete: bool = field(default=False, kw_only=True)
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum
 
     @property

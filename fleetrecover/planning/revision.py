@@ -87,7 +87,10 @@ def plan_client_restarts(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     names = clients_to_restart(ctx.survey.fleet, node)
     if ctx.revision is None or ctx.revision.action is not RevisionAction.RESTART or not names:
         return []
-    return [StopNeighbours(*ctx.step_location(node), names), StartNeighbours(*ctx.step_location(node), names)]
+    return [
+        StopNeighbours(*ctx.step_location(node), names=names),
+        StartNeighbours(*ctx.step_location(node), names=names),
+    ]
 
 
 def _run_dir_with_moved_data(ctx: PlanContext) -> RunDir | None:

@@ -100,7 +100,7 @@ def plan_open_run(ctx: PlanContext, node: NodeFacts, survivor: str | None) -> li
         same = same and manifest.unverified <= run_dir.manifest.unverified
         if not grown and (same or ctx.remedy is not Remedy.RESET):
             return []
-    return [OpenRun(*ctx.step_location(node), manifest, theirs)]
+    return [OpenRun(*ctx.step_location(node), pin=manifest, containers=theirs)]
 
 
 def plan_close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
@@ -119,9 +119,15 @@ def plan_close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     steps: list[Step] = []
     if stale and current is not None and wrong_policy:
         steps.append(
-            RestorePolicy(node.name, paths, data, ctx.instance_name(node), original_restart_policy(node, current))
+            RestorePolicy(
+                node.name,
+                paths,
+                data,
+                name=ctx.instance_name(node),
+                restart_policy=original_restart_policy(node, current),
+            )
         )
-    return [*steps, *(CloseEarlier(node.name, paths, data, earlier) for earlier in stale)]
+    return [*steps, *(CloseEarlier(node.name, paths, data, earlier=earlier) for earlier in stale)]
 
 
 def unused_discard_dir_name(ctx: PlanContext, node: NodeFacts) -> str:

@@ -132,7 +132,9 @@ def work_dir_backup_step(
     if run_dir is not None and run_dir.elsewhere is not None:
         # The run keeps the directory that it began with: the backup there may be complete already.
         work = posixpath.dirname(posixpath.dirname(run_dir.elsewhere))
-        return KeepElsewhere(node.name, paths, data, work, size, isolated_container_names(ctx, node))
+        return KeepElsewhere(
+            node.name, paths, data, work=work, need=size, quarantine=isolated_container_names(ctx, node)
+        )
     assert ctx.work_dir is not None
     where = _("--work-dir {path} on {node}", path=ctx.work_dir.path, node=node.name)
     if ctx.work_dir.problem:
@@ -177,7 +179,9 @@ def work_dir_backup_step(
                 on_host=format_ssh_line(ctx.survey.fleet, node.host, "df -h"),
             ),
         )
-    return KeepElsewhere(node.name, paths, data, ctx.work_dir.real, size, isolated_container_names(ctx, node))
+    return KeepElsewhere(
+        node.name, paths, data, work=ctx.work_dir.real, need=size, quarantine=isolated_container_names(ctx, node)
+    )
 
 
 def why_no_space_to_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:

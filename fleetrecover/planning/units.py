@@ -88,7 +88,7 @@ class Units:
         """Hold the node's units that can be held and that this run does not hold yet."""
         paths, data = self.where(node)
         return [
-            s.HoldUnit(node.name, paths, data, name)
+            s.HoldUnit(node.name, paths, data, unit=name)
             for name, (unit, _) in units_starting_etcd(self.survey, node).items()
             if unit.held_by != self.run and not describe_why_unit_unblockable(node, unit)
         ]
@@ -103,11 +103,11 @@ class Units:
                 node.name,
                 paths,
                 data,
-                name,
-                about,
-                unit.was_active_before_run,
-                recreates_container(unit, about),
-                waits and unit.was_active_before_run,
+                unit=name,
+                name=about,
+                starts=unit.was_active_before_run,
+                remakes=recreates_container(unit, about),
+                waits=waits and unit.was_active_before_run,
             )
             for name, (unit, about) in units_starting_etcd(self.survey, node).items()
             if unit.held_by or (node.name in held and not describe_why_unit_unblockable(node, unit))
@@ -126,7 +126,7 @@ class Units:
             own = tuple(target for target in (*targets, *leaving) if names.get(target.id) == about)
             ends = unit.active or any(target in leaving for target in own)
             if ends and (unit.held_by or not describe_why_unit_unblockable(node, unit)):
-                yield s.StopUnit(node.name, paths, data, name, about, own)
+                yield s.StopUnit(node.name, paths, data, unit=name, name=about, targets=own)
 
     def _insert_stops_in_stage(self, part: s.Stage, stopped: set[str]) -> tuple[tuple[s.Step, ...], ...]:
         return tuple(tuple(self._insert_stops_in_lane(lane, stopped)) for lane in part.lanes)

@@ -86,9 +86,8 @@ def _open_ssh_transport(
     from fleetrecover.remote.handover import start_early_connections  # noqa: PLC0415 - the same
 
     hosts, settings = tuple(asked), TargetResolver(fleet)
-    with start_early_connections(
-        hosts, settings.resolve_target
-    ):  # the wait for a silent host runs while Paramiko is imported
+    # The wait for a silent host runs while Paramiko is imported.
+    with start_early_connections(hosts, settings.resolve_target):
         from fleetrecover.remote.connection import SshTransport  # noqa: PLC0415 - the same
 
         transport = SshTransport(fleet, settings=settings, report=report, credentials=credentials)

@@ -239,9 +239,8 @@ class SshTransport(Carrier):
         gateway = self._find_or_create_link(target.gateway) if target.gateway else None
         with self._lock:
             if target not in self._links:
-                self._host_keys.find_host_keys(
-                    target
-                )  # an unreadable known_hosts is reported before anything is connected to
+                # An unreadable known_hosts is reported before anything is connected to.
+                self._host_keys.find_host_keys(target)
                 self._links[target] = self._handover.take_links(target) or [
                     _Link(
                         target,

@@ -19,7 +19,7 @@ from typing import IO, Any
 from rich.cells import cell_len, set_cell_size
 
 from fleetrecover import limits
-from fleetrecover.language import _, format_text, pluralize, translate as heard
+from fleetrecover.language import _, format_text, pluralize, translate
 from fleetrecover.report.progress import find_stage_position
 from fleetrecover.report.waits import ANSWERED, Picture, Wait, Waits, estimate_seconds_left
 from fleetrecover.steps import Stage
@@ -74,7 +74,7 @@ def render_frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[i
         for name in dict.fromkeys([*hosts, *(w.node for w in found.open)])
     ]
     head = (
-        [_truncate_to_width(heard(_format_stage_progress(found, found.stage)), width)]
+        [_truncate_to_width(translate(_format_stage_progress(found, found.stage)), width)]
         if found.stage is not None and stepping
         else []
     )
@@ -86,7 +86,7 @@ def render_frame(hosts: Sequence[str], found: Picture, now: float, size: tuple[i
         return [
             *head,
             *_lay_out_node_lines([line for line in lines if line.node in shown], width),
-            _truncate_to_width(heard(rest), width),
+            _truncate_to_width(translate(rest), width),
         ]
     return [*head, *_lay_out_node_lines(lines, width)]
 
@@ -182,11 +182,11 @@ def _lay_out_node_lines(lines: Sequence[Line], width: int) -> list[str]:
         return []
     names = max(cell_len(line.node) for line in lines)
     for form in range(max(len(line.told) for line in lines)):
-        beside = [heard(line.told[min(form, len(line.told) - 1)]) for line in lines]
+        beside = [translate(line.told[min(form, len(line.told) - 1)]) for line in lines]
         room = width - 4 - names - max(map(cell_len, beside)) - (len(GAP) if any(beside) else 0)
         if room >= LEAST_WORDS:
             break
-    words = [_truncate_to_width(escape_control_chars(heard(line.does)), max(room, 0)) for line in lines]
+    words = [_truncate_to_width(escape_control_chars(translate(line.does)), max(room, 0)) for line in lines]
     column = max(map(cell_len, words))
     rows = zip(lines, words, beside, strict=True)
     return [

@@ -14,7 +14,7 @@ from typing import Any, Protocol, TypeVar
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.restore import Dependent, RestoredIdentity as RestoredAs, RestoreTool
+from fleetrecover.commands.restore import Dependent, RestoredIdentity, RestoreTool
 from fleetrecover.commands.schedule import Schedule, SchedulePaths
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import Container, Definition, Role
@@ -313,7 +313,7 @@ class Restoring(Protocol):
         tool: RestoreTool,
         paths: RunPaths,
         part: str,
-        identity: RestoredAs,
+        identity: RestoredIdentity,
         *,
         size: int,
         bump: int,

@@ -137,9 +137,8 @@ class Containers(ContainerDefinitions):
     cli: str = "docker"
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
-    grace: int = field(
-        default=STOP_GRACE, kw_only=True
-    )  # seconds until an instance that is fenced or removed is killed
+    # Seconds until an instance that is fenced or removed is killed.
+    grace: int = field(default=STOP_GRACE, kw_only=True)
 
     @property
     def name(self) -> str:
@@ -368,7 +367,9 @@ class Containers(ContainerDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return build_schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(
+            cli=self.cli, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
+        )
 
 
 def _parse_instance_state(found: Mapping[str, Any] | None) -> InstanceState | None:

@@ -163,9 +163,8 @@ class StaticPods(ContainerDefinitions):
     name: str = "static-pod"
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
-    grace: int = field(
-        default=STOP_GRACE, kw_only=True
-    )  # seconds until an instance that is fenced or removed is killed
+    # Seconds until an instance that is fenced or removed is killed.
+    grace: int = field(default=STOP_GRACE, kw_only=True)
 
     @property
     def hand(self) -> PodManualCommands:
@@ -295,7 +294,9 @@ class StaticPods(ContainerDefinitions):
             _podman_run_arguments(spec),
             _docker_run_arguments(spec, name),
         )
-        return pods.run_temporary_container(name, text, spec.image, ctr, podman, spec.env, shown, docker=docker)
+        return pods.run_temporary_container(
+            name, manifest_text=text, image=spec.image, ctr=ctr, podman=podman, env=spec.env, shown=shown, docker=docker
+        )
 
     def start_own(self, identity: str, name: str, policy: str, data: str = "") -> Action:
         """Move the node's own manifest back, unchanged."""
@@ -485,7 +486,9 @@ class StaticPods(ContainerDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return build_schedule_script(self.cli, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(
+            cli=self.cli, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
+        )
 
 
 def _instance_from_manifest_row(row: Mapping[str, Any], listed: Listed) -> Container:

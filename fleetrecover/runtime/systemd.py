@@ -135,9 +135,8 @@ class Systemd(ServiceDefinitions):
 
     has_login: bool = False
     stretch: float = field(default=1.0, kw_only=True)  # for etcdctl's timeouts
-    grace: int = field(
-        default=STOP_GRACE, kw_only=True
-    )  # seconds until an instance that is fenced or removed is killed
+    # Seconds until an instance that is fenced or removed is killed.
+    grace: int = field(default=STOP_GRACE, kw_only=True)
 
     @property
     def name(self) -> str:
@@ -401,4 +400,6 @@ class Systemd(ServiceDefinitions):
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
     ) -> str:
         """Return the script that takes a scheduled snapshot."""
-        return build_schedule_script(ON_HOST, ctl, name, inside, on_host, paths, wanted)
+        return build_schedule_script(
+            cli=ON_HOST, ctl=ctl, container=name, inside=inside, on_host=on_host, paths=paths, schedule=wanted
+        )

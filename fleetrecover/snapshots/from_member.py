@@ -105,10 +105,17 @@ class MemberFetcher:
         digest = (
             NodeReader(node.host, self.transport).read(commands.hash_snapshot_file(path, size, checksum=False)).body
         )
-        download_from_node(node.host, self.transport, path, size, digest, packed, self.progress)
-        if not sealed and has_checksum_trailer(
-            size
-        ):  # a snapshot that was copied into place, and that etcd may have changed
+        download_from_node(
+            host=node.host,
+            transport=self.transport,
+            path=path,
+            size=size,
+            sha256=digest,
+            target=packed,
+            progress=self.progress,
+        )
+        # A snapshot that was copied into place, and that etcd may have changed.
+        if not sealed and has_checksum_trailer(size):
             os.truncate(packed, size - TRAILER)
         content = extract_and_inspect_db(packed, name, plain)
         packed.unlink()

@@ -27,7 +27,15 @@ def inspect_node_snapshot(
     if (content := _read_on_node(reader, file)) is not None:
         return content
     with scratch_directory() as directory:
-        download_from_node(reader.host, reader.transport, file.path, file.size, sha256, directory / "file", progress)
+        download_from_node(
+            host=reader.host,
+            transport=reader.transport,
+            path=file.path,
+            size=file.size,
+            sha256=sha256,
+            target=directory / "file",
+            progress=progress,
+        )
         try:
             return extract_and_inspect_db(directory / "file", file.name, directory / "db")
         except FormatError as error:

@@ -220,7 +220,16 @@ def plan_pruning(
     if fleet.s3 is None:
         return nodes
     bucket, cluster_id = BucketStore(fleet.s3, progress, transport), survey.healthy_statuses[0].cluster_id
-    more = select_expired_uploads(bucket, fleet.cluster, count, retain_seconds, now, revision, cluster_id, marks=marks)
+    more = select_expired_uploads(
+        bucket,
+        cluster=fleet.cluster,
+        retain_count=count,
+        retain_seconds=retain_seconds,
+        now=now,
+        revision=revision,
+        cluster_id=cluster_id,
+        marks=marks,
+    )
     return replace(
         nodes,
         rows=nodes.rows + more.rows,

@@ -181,14 +181,26 @@ def save_snapshot(
             verify_snapshot_zip(zip_path, content, plain)
         size, digest = zip_path.stat().st_size, sha256_of(zip_path)
         fetched = Path(LocalStore(fetch_to).put(zip_path, digest)) if fetch_to is not None else None
-        uploaded, upload_error = upload_to_bucket(fleet, transport, zip_path, digest, content, progress, node.status)
+        uploaded, upload_error = upload_to_bucket(
+            fleet, transport, zip_path, sha256=digest, content=content, progress=progress, status=node.status
+        )
         if uploaded:
             events.note(_("uploaded to {url}", url=uploaded))  # reported now, because the next step can fail
         placed = upload_to_nodes(fleet, transport, survey, zip_path, digest, progress)
         path = posixpath.join(fleet.etcd.snapshots, zip_path.name)
     warn_of_unsaved_v2_keys(survey, transport, events, node)  # last, so that it delays no snapshot
     return SavedSnapshot(
-        bare, source, node.is_healthy, content, size, digest, placed, fetched, path, uploaded, upload_error
+        name=bare,
+        source=source,
+        quorum=node.is_healthy,
+        content=content,
+        size=size,
+        sha256=digest,
+        placed=placed,
+        fetched=fetched,
+        path=path,
+        uploaded=uploaded,
+        upload_error=upload_error,
     )
 
 
@@ -208,7 +220,15 @@ def _fetch_partly_saved_snapshot(survey: Survey, transport: Transport, zip_path:
     if len(having) == len(hosts) and (bucket is None or uploaded is not None):
         raise _name_taken_error(zip_path.name)
     if having:
-        download_from_node(having[0][0], transport, path, having[0][1], "", zip_path, progress)
+        download_from_node(
+            host=having[0][0],
+            transport=transport,
+            path=path,
+            size=having[0][1],
+            sha256="",
+            target=zip_path,
+            progress=progress,
+        )
         return having[0][0].name
     if bucket is not None and uploaded is not None:
         bucket.fetch(uploaded, zip_path)
@@ -320,7 +340,9 @@ def take_and_download_snapshot(
         digest = reader.read(commands.hash_snapshot_file(work, found))
         if not digest.has_valid_checksum:
             raise CommandFailed(node.name, _("snapshot save: the file's checksum is wrong on the node"), exit_code=0)
-        download_from_node(node.host, transport, work, found, "", target, progress)
+        download_from_node(
+            host=node.host, transport=transport, path=work, size=found, sha256="", target=target, progress=progress
+        )
     finally:
         transport.batch(node.host, [commands.remove_file(work).command])
 

@@ -99,9 +99,8 @@ def install_schedules(
     def install_on_host(host: Host) -> str:
         old = installed.get(host.name)
         if old is not None and old.directory and SchedulePaths(old.directory).home != paths.home:
-            run_action_or_raise(
-                transport, host, remove_schedule(SchedulePaths(old.directory))
-            )  # it may have a password
+            # The old schedule's files may contain a password.
+            run_action_or_raise(transport, host, remove_schedule(SchedulePaths(old.directory)))
         scheduler = install_node_schedule(fleet, transport, nodes[host.name], paths, wanted[host.name], members)
         # The bare command is advised for many reasons, so only a limit that was typed lets marked snapshots go.
         if settings.has_limit and old is not None and old.held and not old.ignores_marks:

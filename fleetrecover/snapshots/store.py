@@ -327,7 +327,15 @@ class HostStore:
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
-        download_from_node(self.host, self.transport, file.path, file.size, "", target, self.progress)
+        download_from_node(
+            host=self.host,
+            transport=self.transport,
+            path=file.path,
+            size=file.size,
+            sha256="",
+            target=target,
+            progress=self.progress,
+        )
         return target
 
     def sidecar(self, file: SnapshotCopy) -> bytes:

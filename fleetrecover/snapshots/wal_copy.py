@@ -113,7 +113,15 @@ class WalCopier:
             reason = _("it is larger than {compared_database} GiB", compared_database=bounds.COMPARED_DATABASE >> 30)
             raise FormatError(reason, source=f"{node.name}:{database.path}")
         copy = self.directory / "db"
-        download_from_node(node.host, self.transport, database.path, database.size + _GROWTH, "", copy, self.progress)
+        download_from_node(
+            host=node.host,
+            transport=self.transport,
+            path=database.path,
+            size=database.size + _GROWTH,
+            sha256="",
+            target=copy,
+            progress=self.progress,
+        )
         return copy, read_unbroken_log(self._download_segments(node, _find_wal_segments(files), self.directory))
 
     def _rank_members(self, failures: list[str]) -> list[tuple[int, NodeFacts]]:
@@ -159,7 +167,15 @@ class WalCopier:
             copy = folder / posixpath.basename(file.path)
             most = min(file.size + _GROWTH, bounds.SEGMENT)
             try:
-                download_from_node(node.host, self.transport, file.path, most, "", copy, self.progress)
+                download_from_node(
+                    host=node.host,
+                    transport=self.transport,
+                    path=file.path,
+                    size=most,
+                    sha256="",
+                    target=copy,
+                    progress=self.progress,
+                )
                 sizes[copy.name] = copy.stat().st_size
             except FormatError:
                 if file in query_member_files(node, self.transport):
@@ -186,15 +202,22 @@ class WalCopier:
         member = RunningMember(self.survey, self.transport, node)
         revision, keys = member.list_key_revisions()
         listing = _write_key_listing(folder, keys)
-        status = member.reader.read(
-            member.ctl.query_status()
-        )  # afterwards, so that its commit index covers that revision
+        # The status is read afterwards, so that its commit index covers that revision.
+        status = member.reader.read(member.ctl.query_status())
         return MemberKeys(revision, status.raft_index, status.version, listing)
 
     def _read_keys_from_database(self, node: NodeFacts, folder: Path) -> MemberKeys:
         file = self._locate_database_file(node)
         copy = folder / "db"
-        download_from_node(node.host, self.transport, file.path, file.size + _GROWTH, "", copy, self.progress)
+        download_from_node(
+            host=node.host,
+            transport=self.transport,
+            path=file.path,
+            size=file.size + _GROWTH,
+            sha256="",
+            target=copy,
+            progress=self.progress,
+        )
         with copy.open("rb") as opened:
             read = snapshot.file_range_reader(opened)
             db = bbolt.read_db_facts(read, attempts=1)

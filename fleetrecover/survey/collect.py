@@ -121,9 +121,8 @@ def _take_fresh_survey(
         del cache.silent[each.probe_key]
     meanwhile = cache.hooks.while_waiting if lookout.has_late_hosts else None
     finish = start_in_background(partial(meanwhile, survey)) if meanwhile is not None else list
-    sightings = probe_unseen_members(
-        survey, transport, cache, only_doubtful=not logs
-    )  # while the late hosts are waited for
+    # This runs while the late hosts are waited for.
+    sightings = probe_unseen_members(survey, transport, cache, only_doubtful=not logs)
     late = {
         name: _facts_from_probe_result(fleet.host(name), found, None)
         for name, found in lookout.await_late_hosts().items()

@@ -87,9 +87,8 @@ def prerequisite_probes(fleet: Fleet, host: Host, instance: Container | None) ->
         wanted["paths"] = probes.find_missing_files(named)
     if (user := find_missing_user(instance)) is not None:
         wanted["user"] = user
-    if (
-        instance.id and runtime_name_of(fleet, host) == "static-pod"
-    ):  # unlike a container, a manifest does not keep its image
+    # Unlike a container, a manifest does not keep its image.
+    if instance.id and runtime_name_of(fleet, host) == "static-pod":
         wanted["image"] = rt.has_image(instance.image)
     if not instance.id and uses_systemd_unit(fleet, host):
         wanted["image"] = rt.has_image(instance.image)

@@ -164,7 +164,16 @@ def choose_survivor(
     # A membership that is possible by the chosen log counts, even if a longer log has moved past it.
     possible = tuple(dict.fromkeys((*possible, *possible_voter_sets(chosen.log))))
     choice = _build_choice(
-        _ProofInputs(chosen, best, evidence, ranked_candidates, possible, known, tuple(disqualified)), names
+        _ProofInputs(
+            chosen=chosen,
+            best=best,
+            evidence=evidence,
+            everybody=ranked_candidates,
+            possible=possible,
+            known=known,
+            aside=tuple(disqualified),
+        ),
+        names,
     )
     # Naming the best eligible member is an override too, if an ineligible disk has more data.
     return replace(choice, overridden=choice.overridden or (override is not None and bool(choice.beyond)))

@@ -49,13 +49,13 @@ def check(without: WithoutHost = None, every: AllIn = None, prometheus: Textfile
 
 
 def _check_one_cluster(without: str | None, prometheus: Path | None) -> int:
-    from fleetrecover.flows.check import check_cluster as work
+    from fleetrecover.flows.check import check_cluster
     from fleetrecover.report.checks import check_document, print_check_report
     from fleetrecover.report.metrics import Metrics
 
     metrics = Metrics()
     with open_fleet() as (fleet, transport):
-        report = work(fleet, transport, without)
+        report = check_cluster(fleet, transport, without)
     metrics.add_report(report)
     _write_metrics_file(metrics.render(), prometheus)
     if settings.json:

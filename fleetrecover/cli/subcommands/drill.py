@@ -41,7 +41,7 @@ def drill(
     kubernetes_version: KubernetesVersion = "",
 ) -> None:
     """Build a real cluster on this machine, break it, recover it and verify the result."""
-    from fleetrecover.flows.recovery.flow import recover as run
+    from fleetrecover.flows.recovery.flow import recover
     from fleetrecover.lab import drill as rehearsal
     from fleetrecover.lab.packages import choose_etcd_version
     from fleetrecover.records.results import RecoveryReport
@@ -61,7 +61,7 @@ def drill(
     def recover_lab_cluster(inventory: Path, cluster: str) -> RecoveryReport:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
-            return run(
+            return recover(
                 build_recover_environment(fleet, transport, cluster, "drill"),
                 build_recover_options(None, None, None, method),
             )
@@ -118,20 +118,20 @@ def _print_drill_result(proof: DrillResult) -> None:
 
 def run_drill_and_print_score(seed: int | None, *, nodes: int, version: str, name: str, retain_lab: bool) -> None:
     """Run the drill in which the operator does the recovery, and print the score."""
-    from fleetrecover.lab.practice import run_practice_drill as run
+    from fleetrecover.lab.practice import run_practice_drill
     from fleetrecover.report.console import print_name_value_pairs
-    from fleetrecover.survey.verify import verify_cluster as judged
+    from fleetrecover.survey.verify import verify_cluster
 
     def list_failed_checks(inventory: Path) -> list[str]:
         settings.inventory = inventory
         with open_fleet() as (fleet, transport):
             return [
                 format_text("{}: {}", code_to_message(check.name), check.detail)
-                for check in judged(fleet, transport)[1].checks
+                for check in verify_cluster(fleet, transport)[1].checks
                 if not check.ok
             ]
 
-    score = run(
+    score = run_practice_drill(
         print_message, list_failed_checks, seed=seed, nodes=nodes, version=version, name=name, leave_running=retain_lab
     )
     if settings.json:

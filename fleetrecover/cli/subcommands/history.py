@@ -283,9 +283,8 @@ def _parse_undelete_selectors(
     selectors = bool(namespaces or object_options) + (prefix is not None)
     if (has_deletion or is_from_backup) and not selectors:
         return [Wanted()]
-    if (
-        has_deletion and prefix is not None and namespaces and all(namespaces) and not object_options
-    ):  # as `history` takes both
+    # `history` accepts a prefix together with namespaces too.
+    if has_deletion and prefix is not None and namespaces and all(namespaces) and not object_options:
         return [Wanted(namespace, prefix=os.fsencode(prefix)) for namespace in namespaces]
     if selectors != 1 or "" in namespaces:
         raise UsageError(_("give one of --namespace, --object and --prefix"), hint=hint)

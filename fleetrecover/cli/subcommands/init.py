@@ -75,7 +75,15 @@ def init(
             _("{output} already exists; it was not changed", output=output),
             hint=_("name another file with -o, or - for stdout"),
         )
-    source = ClusterSource(origin, cluster, sudo, gateway, group, resolve_key_file(key), instance)
+    source = ClusterSource(
+        origin=origin,
+        cluster=cluster,
+        sudo=sudo,
+        gateway=gateway,
+        group=group,
+        key=resolve_key_file(key),
+        instance=instance,
+    )
     if instance is not None and source.is_file:
         raise UsageError(_("--instance needs a host, but `init` only reads the file"), hint=_("give --from HOST"))
     with share_connections():

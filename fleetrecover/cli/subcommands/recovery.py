@@ -82,9 +82,9 @@ def survey(
         if save is None:
             found = take_survey(fleet, transport)
         else:
-            from fleetrecover.cli.offline import take_and_save_survey as save_to
+            from fleetrecover.cli.offline import take_and_save_survey
 
-            found = save_to(fleet, transport, save, redact=redact)
+            found = take_and_save_survey(fleet, transport, save, redact=redact)
     if settings.json:
         print_json(survey_document(found))
     else:
@@ -159,10 +159,10 @@ def diagnose(
 
 def _diagnose_and_ask_password(surveyed: Survey, options: RecoverOptions) -> Diagnosis:
     """Diagnose a survey. If etcd needs a user, ask for the password first."""
-    from fleetrecover.diagnosis.diagnose import diagnose as judge
+    from fleetrecover.diagnosis.diagnose import diagnose as diagnose_survey
     from fleetrecover.diagnosis.rules.members import needs_etcd_user
 
-    diagnosis = judge(surveyed, options)
+    diagnosis = diagnose_survey(surveyed, options)
     if needs_etcd_user(diagnosis.findings):
         ask_etcd_password()
     return diagnosis
@@ -361,7 +361,9 @@ def recover(
     """Recover the cluster. Run it again to resume."""
     if dry_run and plan_file is not None:
         raise UsageError(_("--dry-run prints the current plan, so it takes no --plan"), hint=_("leave one of them out"))
-    source = ClusterSource(origin or "", cluster, sudo, gateway, group, key, instance)
+    source = ClusterSource(
+        origin=origin or "", cluster=cluster, sudo=sudo, gateway=gateway, group=group, key=key, instance=instance
+    )
     if origin is None and source.option_arguments:
         raise UsageError(
             _("{option} goes with --from", option=source.option_arguments[0]),
@@ -415,13 +417,13 @@ def _recover_and_print_report(
             start_background_survey(fleet, transport, cache)
         # These imports run while the nodes respond.
         from fleetrecover.cli.next_command import recover_interactively
-        from fleetrecover.flows.recovery.flow import recover as run
+        from fleetrecover.flows.recovery import flow
         from fleetrecover.records.documents import report_document
         from fleetrecover.report.console import print_recovery_report
 
         env = build_recover_environment(fleet, transport, yes, cache=cache)
         is_attended = yes is None and saved_plan is None and not settings.json and sys.stdin.isatty()
-        report = recover_interactively(env, options) if is_attended else run(env, options, agreed=saved_plan)
+        report = recover_interactively(env, options) if is_attended else flow.recover(env, options, agreed=saved_plan)
     if settings.json:
         print_json(report_document(report))
     else:

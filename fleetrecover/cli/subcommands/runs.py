@@ -54,14 +54,14 @@ def undo(
     dry_run: _DryRun = False,
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
-    from fleetrecover.flows.undo.flow import undo_run as work
+    from fleetrecover.flows.undo.flow import undo_run
     from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.run_names import LAST
 
     wanted = _require_run_or_option(run, LAST if last else None, "--last")
     accepted = _parse_accept_loss(accept_loss)
     with open_fleet() as (fleet, transport):
-        done = work(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
+        done = undo_run(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
     if settings.json:
         print_json(_undo_report_document(done))
     elif done.outcome == "nothing":
@@ -100,7 +100,7 @@ def clean(
     dry_run: _DryRun = False,
 ) -> None:
     """Delete a run's backups once the cluster is healthy."""
-    from fleetrecover.flows.undo.cleanup import delete_run_backups as work
+    from fleetrecover.flows.undo.cleanup import delete_run_backups
     from fleetrecover.records.journal import state_directory
     from fleetrecover.report.tables import print_wrapped
 
@@ -114,7 +114,7 @@ def clean(
         done: list[Any] = []
         for each in runs:
             with _prefix_error_with_cleaned_runs(done, each):
-                done.append(work(env, each, accepted, confirmed=bool(done)))
+                done.append(delete_run_backups(env, each, accepted, confirmed=bool(done)))
     if settings.json:
         print_json(
             _undo_report_document(done[0])
@@ -191,15 +191,16 @@ def report(
 ) -> None:
     """Show what a run did, from this workstation's journal. Connects to no node."""
     from fleetrecover.records.journal import find_journal_path, read_events
-    from fleetrecover.report import markdown as ticket, timeline
+    from fleetrecover.report import timeline
     from fleetrecover.report.console import print_run_timeline
     from fleetrecover.report.html import render_html
+    from fleetrecover.report.markdown import render_markdown
     from fleetrecover.util.files import write_private
     from fleetrecover.util.run_names import LAST
 
     journal = find_journal_path(_require_run_or_option(run, LAST if last else None, "--last"))
     story = timeline.build_timeline(journal.stem, journal.parent.name, read_events(journal, translatable=True))
-    for path, text in ((html, render_html), (markdown, ticket.render_markdown)):
+    for path, text in ((html, render_html), (markdown, render_markdown)):
         if path is not None:
             write_private(path, text(story))
             print_message(_("written to {path}", path=path))

@@ -101,11 +101,13 @@ def save(
     """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
     from fleetrecover.errors import StoppedPartWay
     from fleetrecover.report.snapshots import print_save_result, save_result_document
-    from fleetrecover.snapshots.save import save_snapshot as take
+    from fleetrecover.snapshots.save import save_snapshot
 
     with open_fleet() as (fleet, transport):
         events = settings.build_progress_reporter(fleet)
-        saved = take(fleet, transport, events, name, fetch_to=fetch, progress=report_transfer_progress, member=member)
+        saved = save_snapshot(
+            fleet, transport, events, name, fetch_to=fetch, progress=report_transfer_progress, member=member
+        )
     if settings.json:
         print_json(save_result_document(fleet.cluster, saved))
     else:
@@ -188,7 +190,7 @@ def restore(
         RestoreEnvironment,
         RestoreOptions,
         preview_restore,
-        restore_snapshot as run,
+        restore_snapshot,
     )
     from fleetrecover.planning.data_loss import assess_restore_loss
     from fleetrecover.report.snapshots import (
@@ -200,13 +202,13 @@ def restore(
 
     names = build_recover_options(dead, None).dead
     wanted = RestoreOptions(
-        snapshot,
-        names,
-        local,
-        replace_living,
-        like,
-        other_cluster,
-        image,
+        snapshot=snapshot,
+        dead=names,
+        local=local,
+        replace_living=replace_living,
+        like=like,
+        other_cluster=other_cluster,
+        image=image,
         at=parse_moment_option(at, "--at"),
         accept_missing_keys=accept_missing_keys,
         bump=bump_revision or 0,
@@ -230,7 +232,7 @@ def restore(
                 print_restore_plan(settings.out, survey, plan, commands=settings.verbose)
             print_message(_("Dry run: nothing was changed."))
             return
-        report = run(env, wanted)
+        report = restore_snapshot(env, wanted)
     if settings.json:
         print_json(restore_result_document(fleet.cluster, report))
     else:

@@ -74,9 +74,9 @@ def inspect(
 ) -> None:
     """Inspect a local data directory, WAL file, database or snapshot (read only)."""
     from fleetrecover.etcd import describe
-    from fleetrecover.flows.inspect import inspect_local_path as look_inside
+    from fleetrecover.flows.inspect import inspect_local_path
 
-    found = look_inside(path, full=full)
+    found = inspect_local_path(path, full=full)
     if settings.json:
         print_json({"schema": 1} | describe.inspection_to_json(found))
     else:

@@ -144,9 +144,8 @@ def _reachable_node_findings(survey: Survey, node: NodeFacts) -> list[Finding]:
     name = own_instance_name(survey, node)
     if node.cli_version is None:
         found.append(runtime_down_finding(survey, node))
-    elif (
-        own_container(survey, node) is None and not node.running_containers and not node.unidentified
-    ):  # a running container may be an open run's
+    # A running container may be an open run's.
+    elif own_container(survey, node) is None and not node.running_containers and not node.unidentified:
         advice = missing_instance_advice(survey, node, needed=node.log is not None)
         found.append(NO_INSTANCE.build_finding(node.name, noun=instance_noun_for(survey, node), advice=advice))
     if node.log_problem is not None and node.log_problem.kind == "corrupt" and not node.damage:
@@ -730,10 +729,11 @@ def crash_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
     """Report an etcd that is crash-looping, or that has exited with a fatal error."""
     if node.launcher is not None and node.launcher.is_broken:
         return  # etcd's log is from before the kubelet failed
+    # The damage's finding quotes it.
     own, error = (
         own_container_in_fleet(survey.fleet, node),
         "" if node.damage else unresolved_exit_error(node),
-    )  # the damage's finding quotes it
+    )
     if own is not None and (own.state == "restarting" or error):
         code = _(" (exit code {exit_code})", exit_code=own.exit_code) if own.exit_code else ""
         logs = OnHost(survey.fleet, node.host, manual_commands_of(survey.fleet, node).logs(own.name))

@@ -299,7 +299,17 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
         error.diagnosed = Diagnosed(survey, conclusion.diagnosis, "" if obstacles else conclusion.next)
         raise error
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
-    return RecoveryReport("", "healthy", diagnosis.remedy, None, revision, revision, None, None, None)
+    return RecoveryReport(
+        run="",
+        outcome="healthy",
+        remedy=diagnosis.remedy,
+        survivor=None,
+        revision_before=revision,
+        revision_after=revision,
+        judgement=None,
+        seconds_to_writable=None,
+        seconds_to_whole=None,
+    )
 
 
 def _obstacles_advice(survey: Survey, conclusion: Conclusion) -> str:

@@ -267,14 +267,14 @@ class RecoveryRun:
 
     def _build_driver(self, survey: Survey) -> Driver:
         driver = Driver(
-            survey,
-            self.env.transport,
-            self.handle.token,
-            self.handle.journal,
-            self.env.events,
-            self.env.sleep,
-            self.env.clock,
-            self.outcomes,
+            survey=survey,
+            transport=self.env.transport,
+            token=self.handle.token,
+            journal=self.handle.journal,
+            events=self.env.events,
+            sleep=self.env.sleep,
+            clock=self.env.clock,
+            outcomes=self.outcomes,
             handlers={**RECOVER, AssemblePair: assemble_database_and_wal},
             cache=self.env.cache,
         )

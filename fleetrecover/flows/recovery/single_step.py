@@ -158,13 +158,13 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
         chosen = tuple(step for step in chosen if isinstance(step, s.HoldUnit)) or chosen
         env = self.env
         driver = Driver(
-            seen.survey,
-            env.transport,
-            handle.token,
-            handle.journal,
-            env.events,
-            env.sleep,
-            env.clock,
+            survey=seen.survey,
+            transport=env.transport,
+            token=handle.token,
+            journal=handle.journal,
+            events=env.events,
+            sleep=env.sleep,
+            clock=env.clock,
             handlers=RECOVER,
             cache=env.cache,
         )
@@ -199,9 +199,8 @@ def _has_task_nothing_to_do(survey: Survey, plan: Plan, task: str, host: str | N
         return False
     if isinstance(left[0], s.Promote):  # a host whose container was removed keeps the one that it joined in
         return task == "start" and host in (None, left[0].node)
-    return (
-        isinstance(left[0], s.AddMember) and len(survey.healthy_nodes) > 1
-    )  # on some versions a member joins as a voter
+    # On some versions a member joins as a voter.
+    return isinstance(left[0], s.AddMember) and len(survey.healthy_nodes) > 1
 
 
 def _format_fab_options(dead: Sequence[str], survivor: str | None) -> str:

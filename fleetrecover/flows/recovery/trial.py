@@ -144,7 +144,9 @@ def _boot_copy_and_query(driver: Driver, node: NodeFacts, step: s.Step) -> tuple
     rt.check_quarantine(spec)
     launch_isolated(driver, step, name, spec)
     revision = node.db.revision if node.db is not None else 0
-    isolated = s.Quarantine(step.node, step.paths, step.data, spec, name, log.node_id, revision)
+    isolated = s.Quarantine(
+        step.node, step.paths, step.data, spec=spec, container=name, member_id=log.node_id, min_revision=revision
+    )
     proof = await_revision_and_hash(driver, isolated)
     keys = driver.run_probe(node.name, etcdctl_for_isolated(driver, node.name, name).count_keys())
     return proof.revision, keys, proof.hash, proof.compact_revision

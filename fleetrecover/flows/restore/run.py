@@ -189,14 +189,14 @@ class RestoreRun:
         auth = self.planner.file is not None and self.planner.file.content.auth
         send = partial(send_snapshot, file=file, progress=self.env.progress)
         return Driver(
-            survey,
-            self.env.transport,
-            self.handle.token,
-            self.handle.journal,
-            self.env.events,
-            self.env.sleep,
-            self.env.clock,
-            self.outcomes,
+            survey=survey,
+            transport=self.env.transport,
+            token=self.handle.token,
+            journal=self.handle.journal,
+            events=self.env.events,
+            sleep=self.env.sleep,
+            clock=self.env.clock,
+            outcomes=self.outcomes,
             handlers={**RESTORE, s.SendSnapshot: send, s.TrialBoot: partial(_trial_boot_with_hint, auth=auth)},
             refusals={**REFUSALS, **commands.REFUSALS},
         )

@@ -128,9 +128,8 @@ class UndeleteEnvironment:
 def undelete_keys(env: UndeleteEnvironment, options: UndeleteOptions) -> UndeleteReport:
     """Bring keys back. Raises InputError, Refused, Held before anything was changed; StoppedPartWay, CheckFailed after."""
     survey = _survey_writable_cluster(env)
-    if any(
-        lacks_etcd_binaries(survey, node) for node in survey.healthy_nodes
-    ):  # curl cannot stand in for `etcdctl txn`
+    # curl cannot stand in for `etcdctl txn`.
+    if any(lacks_etcd_binaries(survey, node) for node in survey.healthy_nodes):
         upload_missing_binaries(survey, env.transport, env.events, survey.healthy_nodes)
         survey = _survey_writable_cluster(env)
     member = RunningMember(survey, env.transport, survey.healthy_nodes[0])
@@ -178,9 +177,8 @@ def _open_history(reader: HistoryReader, options: UndeleteOptions) -> OpenHistor
     prefix, registry = options.wanted.prefix, REGISTRY.encode()
     if prefix is not None and not prefix.startswith(registry) and not registry.startswith(prefix):
         return reader.open_longest_history(options.at)
-    return reader.open_longest_or_live_history(
-        options.at
-    )  # an object's dependency can have been deleted before the last compaction
+    # An object's dependency can have been deleted before the last compaction.
+    return reader.open_longest_or_live_history(options.at)
 
 
 @dataclass(frozen=True)

@@ -346,11 +346,28 @@ def _verify_undo_and_report(
         for (node, name), why in plan.held_back.items()
     )
     not_started += plan.lost_container_warnings
-    return UndoReport(plan.run, "undone", plan.nodes, 0, plan.written_since, tuple(driver.outcomes), not_started)
+    return UndoReport(
+        run=plan.run,
+        outcome="undone",
+        nodes=plan.nodes,
+        bytes=0,
+        written_since=plan.written_since,
+        outcomes=tuple(driver.outcomes),
+        notes=not_started,
+    )
 
 
 def build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:
     """Return a driver for the steps of an undo or a clean, which cannot themselves be undone."""
-    driver = Driver(survey, env.transport, token, journal, env.events, env.sleep, env.clock, handlers=UNDO)
+    driver = Driver(
+        survey=survey,
+        transport=env.transport,
+        token=token,
+        journal=journal,
+        events=env.events,
+        sleep=env.sleep,
+        clock=env.clock,
+        handlers=UNDO,
+    )
     driver.undoable = False
     return driver

@@ -41,7 +41,10 @@ def with_free_space_stage(ctx: PlanContext, stages: list[Stage | None], joins: S
     lane: list[Step] = [
         step for node in nodes if node.name not in opened for step in plan_open_run(ctx, node, ctx.survivor)
     ]
-    lane += [FreeSpace(*ctx.step_location(node), _member_quota_bytes(ctx, node), node is nodes[-1]) for node in nodes]
+    lane += [
+        FreeSpace(*ctx.step_location(node), quota=_member_quota_bytes(ctx, node), last=node is nodes[-1])
+        for node in nodes
+    ]
     return [*stages, build_stage(SPACE, _("Compact, defragment and disarm NOSPACE"), [lane])]
 
 

@@ -85,7 +85,17 @@ def build_sole_voter_candidate(survey: Survey, node: NodeFacts) -> ElectionCandi
     if endpoint is None or log is None:
         return None
     (url, files), size = endpoint, node.db.size if node.db is not None else 0
-    return ElectionCandidate(url, log.node_id, log.node_id, log.cluster_id, ANY_TERM, 0, (_tls_port(url),), files, size)
+    return ElectionCandidate(
+        url=url,
+        member_id=log.node_id,
+        sender=log.node_id,
+        cluster_id=log.cluster_id,
+        term=ANY_TERM,
+        votes=0,
+        ports=(_tls_port(url),),
+        files=files,
+        size=size,
+    )
 
 
 def peer_url_and_tls_files(survey: Survey, node: NodeFacts) -> tuple[str, CertificateFiles] | None:

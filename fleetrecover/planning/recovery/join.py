@@ -65,7 +65,16 @@ def update_peer_urls_step(
 ) -> UpdateMember:
     """Return the step that changes a member's peer URLs through `contact`, a member with quorum."""
     paths, data = ctx.run_paths(contact), ctx.data_dir(contact)
-    return UpdateMember(contact.name, paths, data, contact.name, member.id, member.label, urls, detour)
+    return UpdateMember(
+        contact.name,
+        paths,
+        data,
+        leader=contact.name,
+        member_id=member.id,
+        member_name=member.label,
+        peer_urls=urls,
+        detour=detour,
+    )
 
 
 def why_cannot_join(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> str | None:
@@ -168,12 +177,12 @@ def ensure_image_and_files_steps(
     """Bring the image that a definition needs to the node, and check its files. `hint` is shown if one is missing."""
     paths, data = ctx.run_paths(node), ctx.data_dir(node)
     image_id = image_id_of(ctx.survey, contact) if spec.image == require_instance(ctx, contact).image else ""
-    steps: list[Step] = [EnsureImage(node.name, paths, data, spec.image, image_id, contact.name)]
+    steps: list[Step] = [EnsureImage(node.name, paths, data, image=spec.image, image_id=image_id, source=contact.name)]
     files = exclude_supplied_paths(
         sorted(set(ctx.runtime(node).files(spec)) - paths_created_on_start(ctx, node)), node.supplied_files
     )
     if files:
-        steps.append(CheckFiles(node.name, paths, data, files, hint))
+        steps.append(CheckFiles(node.name, paths, data, files=files, hint=hint))
     return steps
 
 
@@ -243,7 +252,9 @@ def join_stage(
         mode = node.data.mode
     steps: list[Step] = []
     if member is None:
-        steps.append(AddMember(node.name, paths, data, contact.name, name, urls, learner))
+        steps.append(
+            AddMember(node.name, paths, data, leader=contact.name, member_name=name, peer_urls=urls, learner=learner)
+        )
     current = container_with_proper_name(ctx.survey, node)
     joined = member is not None and bool(member.name) and current is not None and current.state == "running"
     if not joined:
@@ -253,15 +264,15 @@ def join_stage(
                 node.name,
                 paths,
                 data,
-                contact.name,
-                shaped,
-                ctx.instance_name(node),
-                name,
-                urls,
-                owner,
-                mode,
-                replaced,
-                label,
+                leader=contact.name,
+                spec=shaped,
+                name=ctx.instance_name(node),
+                member_name=name,
+                peer_urls=urls,
+                owner=owner,
+                mode=mode,
+                replacements=replaced,
+                label=label,
                 received=uninstalled_snapshot_index(node) if resumes else 0,
             )
         )
@@ -270,7 +281,7 @@ def join_stage(
         steps += [own] if own is not None else []
         ours = current is not None and current.role is Role.JOINING
         waits = ctx.instance_name(node) if own is not None or (joined and not ours) else ""
-        steps.append(Promote(node.name, paths, data, contact.name, urls, waits))
+        steps.append(Promote(node.name, paths, data, leader=contact.name, peer_urls=urls, waits=waits))
     # A voter counts towards quorum as soon as it is added, so its failure stops the run. A learner's does not.
     essential = [] if learner else [node.name]
     return build_stage(
@@ -294,11 +305,20 @@ def plan_learner_container_switch(ctx: PlanContext, node: NodeFacts, *, joins: b
         return None
     ctx.switched_over.add(node.name)
     if own is None or own.forced:
-        return RestorePolicy(*ctx.step_location(node), ctx.instance_name(node), fleet_restart_policy(ctx))
+        return RestorePolicy(
+            *ctx.step_location(node), name=ctx.instance_name(node), restart_policy=fleet_restart_policy(ctx)
+        )
     replaces = ctx.instance_name(node) if joins else temporary_instance_name(ctx, node)
     policy = original_restart_policy(node, own)
     where = ctx.step_location(node)
-    return StartOriginal(*where, own.id, ctx.instance_name(node), policy, replaces=replaces, waits_for="nothing")
+    return StartOriginal(
+        *where,
+        container_id=own.id,
+        name=ctx.instance_name(node),
+        restart_policy=policy,
+        replaces=replaces,
+        waits_for="nothing",
+    )
 
 
 def member_name_and_peer_urls(ctx: PlanContext, node: NodeFacts, spec: Definition) -> tuple[str, tuple[str, ...]]:
@@ -330,15 +350,23 @@ def switch_to_own_instances_stage(
             policy = original_restart_policy(node, own)
             replaces = ctx.instance_name(node) if joins else temporary_instance_name(ctx, node)
             steps.append(
-                StartOriginal(node.name, paths, data, own.id, ctx.instance_name(node), policy, replaces=replaces)
+                StartOriginal(
+                    node.name,
+                    paths,
+                    data,
+                    container_id=own.id,
+                    name=ctx.instance_name(node),
+                    restart_policy=policy,
+                    replaces=replaces,
+                )
             )
         else:
             policy = fleet_restart_policy(ctx)
             if joins or (current is not None and current.restart_policy != policy):
                 spec = current.spec if ours and current is not None else None
                 spec = spec or joiner_definition(ctx, node, contact)[0]
-                steps.append(Reopen(node.name, paths, data, spec, ctx.instance_name(node)))
-                steps.append(RestorePolicy(node.name, paths, data, ctx.instance_name(node), policy))
+                steps.append(Reopen(node.name, paths, data, spec=spec, name=ctx.instance_name(node)))
+                steps.append(RestorePolicy(node.name, paths, data, name=ctx.instance_name(node), restart_policy=policy))
     has_originals = any(isinstance(step, StartOriginal) for step in steps)
     title = _("Switch back to the original containers") if has_originals else _("Make the new members permanent")
     return build_stage("settle", title, [steps])

@@ -118,7 +118,7 @@ def _blocked_plan_error(survey: Survey, diagnosis: Diagnosis, blocker: Finding) 
         if node.damage:
             fault = _("{node}'s {damage}", node=node.name, damage=node.damage)
         elif diagnosis.remedy is Remedy.START and not node.active_containers and not node.last_error:
-            fault = _("etcd is stopped on {serving}", serving=node.name)
+            fault = _("etcd is stopped on {node}", node=node.name)
         problem = format_text("{}. {}", fault, problem)
     return Refused.with_nothing_changed(problem, hint=blocker.advice or None)
 

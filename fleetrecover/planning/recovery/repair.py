@@ -181,7 +181,9 @@ def _restore_instance_name_steps(ctx: PlanContext, node: NodeFacts) -> list[Step
     current = find_renamed_instance(ctx.survey, node)
     if current is None or current.forced:
         return []
-    return [GiveNameBack(*ctx.step_location(node), current.id, current.name, ctx.instance_name(node))]
+    return [
+        GiveNameBack(*ctx.step_location(node), container_id=current.id, was=current.name, name=ctx.instance_name(node))
+    ]
 
 
 def _choose_contact_member(ctx: PlanContext) -> NodeFacts:
@@ -235,7 +237,9 @@ def _remove_member_step(ctx: PlanContext, member: ClusterMember, contact: NodeFa
                 "; ", [wait, *(host_may_hold_member_advice(ctx.survey, node, [member.id_label]) for node in hidden)]
             ),
         )
-    return RemoveMember(*ctx.step_location(contact), contact.name, member.id, member.label, why)
+    return RemoveMember(
+        *ctx.step_location(contact), leader=contact.name, member_id=member.id, member_name=member.label, why=why
+    )
 
 
 def _order_removal_stages(
@@ -431,13 +435,17 @@ def _restart_stage(
     lane = [*plan_fence(ctx, node)] if own.forced or node.runs_with_old_ca else []
     title = _("Start etcd on {node}", node=node.name)
     if not lane and _may_restart_hung(ctx, node, member, own):
-        lane.append(RestartHung(*ctx.step_location(node), ctx.instance_name(node)))
+        lane.append(RestartHung(*ctx.step_location(node), name=ctx.instance_name(node)))
         title = _("Restart etcd on {node}, which runs but does not answer", node=node.name)
     elif not lane and not member.learner and own.state == "running":
         title = _("Wait for etcd on {node}, which already runs", node=node.name)
     if member.learner:  # it fails the health check until it is promoted
         lane += plan_start_own_instance(ctx, node, waits_for="nothing", restart=True)
-        lane.append(Promote(*ctx.step_location(node), contact.name, member.peer_urls, ctx.instance_name(node)))
+        lane.append(
+            Promote(
+                *ctx.step_location(node), leader=contact.name, peer_urls=member.peer_urls, waits=ctx.instance_name(node)
+            )
+        )
     else:
         lane += plan_start_own_instance(ctx, node, waits_for="health", restart=False)
     return build_stage(f"start-{node.name}", title, [lane])
@@ -464,15 +472,14 @@ def _may_restart_hung(ctx: PlanContext, node: NodeFacts, member: ClusterMember, 
 def _back_up_k3s_server_steps(ctx: PlanContext, node: NodeFacts, contact: NodeFacts) -> list[Step]:
     """Back up a k3s or RKE2 server's data, and the certificates of any cluster that it has founded."""
     run_dir, steps = ctx.run_dir(node), list[Step]()
-    if (
-        node.has_member_data or node.active_containers
-    ):  # one that runs on an empty disk may write data until it is stopped
+    # One that runs on an empty disk may write data until it is stopped.
+    if node.has_member_data or node.active_containers:
         first = node.has_member_data and not (run_dir is not None and run_dir.original)
         steps.append(
             KeepData(*ctx.step_location(node), part="original" if first else unused_discard_dir_name(ctx, node))
         )
     if foreign := server_directory_with_foreign_ca(ctx.survey, node, contact):
-        steps.append(KeepServerFiles(*ctx.step_location(node), foreign))
+        steps.append(KeepServerFiles(*ctx.step_location(node), server=foreign))
     return steps
 
 
@@ -547,8 +554,17 @@ def promotion_stage(ctx: PlanContext, node: NodeFacts, member: ClusterMember, co
         and own is find_current_instance(ctx.survey, node)
         and own.restart_policy != original_restart_policy(node, own)
     ):
-        lane.append(RestorePolicy(*where, ctx.instance_name(node), original_restart_policy(node, own)))
-    lane.append(Promote(*where, contact.name, member.peer_urls, ctx.instance_name(node) if first is not None else ""))
+        lane.append(
+            RestorePolicy(*where, name=ctx.instance_name(node), restart_policy=original_restart_policy(node, own))
+        )
+    lane.append(
+        Promote(
+            *where,
+            leader=contact.name,
+            peer_urls=member.peer_urls,
+            waits=ctx.instance_name(node) if first is not None else "",
+        )
+    )
     return build_stage(f"promote-{node.name}", _("Promote {node} to voter", node=node.name), [lane])
 
 
@@ -568,7 +584,7 @@ def _plan_healthy_host(
     if own is not None and current is not None and (current is own or current.role is Role.MEMBER):
         policy = replacement_restart_policy(node, own)
         if current.restart_policy != policy:
-            given = RestorePolicy(*ctx.step_location(node), ctx.instance_name(node), policy)
+            given = RestorePolicy(*ctx.step_location(node), name=ctx.instance_name(node), restart_policy=policy)
             return [
                 build_stage(f"policy-{node.name}", _("Restore the restart policy on {node}", node=node.name), [[given]])
             ]
@@ -593,7 +609,7 @@ def _plan_replacement(
         ctx.leave_out(node, LeftOutReason.NEEDED_FOR_QUORUM, why)
         return False
     ours = temporary_instance_name(ctx, node)  # a joiner of this run whose data is unusable
-    failed = [RemoveLeftover(*ctx.step_location(node), ours, ctx.run)] if ours is not None else []
+    failed = [RemoveLeftover(*ctx.step_location(node), name=ours, made_by=ctx.run)] if ours is not None else []
     prepare = (
         plan_joiner_preparation if k3s_or_rke2_server_of(ctx.survey, contact) is None else _back_up_k3s_server_steps
     )

@@ -54,7 +54,7 @@ def start_intact_members_stages(
         ctx.survey, ctx.members, [name for name in names if ctx.survey.node(name).running_containers]
     )
     wait = AwaitQuorum(
-        *ctx.step_location(first), names, else_reset=not ran and ctx.options.survivor is None, candidate=votes
+        *ctx.step_location(first), nodes=names, else_reset=not ran and ctx.options.survivor is None, candidate=votes
     )
     others = [n for n in ctx.survey.nodes if n.name not in names and n.is_accessible and not ctx.is_dead(n)]
     # A running member that has lost acknowledged entries could elect a leader that lacks them, so it is stopped first.
@@ -122,7 +122,7 @@ def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) 
             continue
         where = ctx.step_location(node)
         lane = [] if node.name in opened else plan_open_run(ctx, node, ctx.survivor)
-        lane += [StopNeighbours(*where, names), StartNeighbours(*where, names), AwaitApiServer(*where)]
+        lane += [StopNeighbours(*where, names=names), StartNeighbours(*where, names=names), AwaitApiServer(*where)]
         title = _("Restart the control plane on {node}", node=node.name)
         restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
     return [*stages, *restarts]

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
-from fleetrecover.cluster.runs import ActiveRun as RunUnderWay
+from fleetrecover.cluster.runs import ActiveRun
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState, RestoreTool
@@ -71,7 +71,7 @@ class RestoreInputs:
     tools: Mapping[str, RestoreTool]
     neighbours: Mapping[str, tuple[str, ...]]
     seats: tuple[ClusterMember, ...] = ()
-    open_run: RunUnderWay | None = None
+    open_run: ActiveRun | None = None
     replace_living: bool = False
     like: Definition | None = None
     like_hostname: str = ""

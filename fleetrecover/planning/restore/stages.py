@@ -74,7 +74,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
     specs = {node.name: member_definition(ctx, job, node) for node in targets}
     bump = choose_restore_bump(ctx, job)
     trial_node = min(targets, key=lambda node: _what_trial_lacks(ctx, job, node))
-    stages = _build_restore_stages(ctx, job, targets, specs, cluster, bump, trial_node)
+    stages = _build_restore_stages(ctx, job, targets, specs=specs, cluster=cluster, bump=bump, trial_node=trial_node)
     closing = build_stage(
         "finish",
         _("Mark the run as finished"),
@@ -176,7 +176,7 @@ def _build_restore_stages(
     if any(part is not None for part in stages[2:]) or not any(node.is_healthy for node in targets):
         peer_urls = [urls for __, urls in cluster]
         candidate = build_restored_candidate(ctx.survey, trial_node, peer_urls, job.token, job.inputs.chosen.size)
-        wait = AwaitQuorum(*ctx.step_location(trial_node), tuple(hosts), else_reset=False, candidate=candidate)
+        wait = AwaitQuorum(*ctx.step_location(trial_node), nodes=tuple(hosts), else_reset=False, candidate=candidate)
         stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
     again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]
@@ -216,7 +216,7 @@ def _open_run_on_target_steps(
         and job.restore_state_of(node).note is not None
     ):
         return []
-    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note)]
+    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note=note)]
 
 
 def _open_run_on_non_target_steps(
@@ -237,7 +237,7 @@ def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Map
         build_base_manifest(ctx, KIND, str(note["hosts"][0])), restored=build_restored_cluster_record(ctx, job, note)
     )
     theirs = tuple(c.id for c in node.own_containers)
-    return OpenRun(*ctx.step_location(node), manifest, theirs)
+    return OpenRun(*ctx.step_location(node), pin=manifest, containers=theirs)
 
 
 def _send_snapshot_step(
@@ -293,13 +293,13 @@ def _trial_boot_stage(
     container = ctx.run_paths(node).isolated_container_name(ctx.instance_name(node))
     trial = TrialBoot(
         *ctx.step_location(node),
-        spec.image,
-        job.inputs.tools[node.name],
-        container,
-        chosen.size,
-        chosen.revision,
-        environment,
-        patch,
+        image=spec.image,
+        tool=job.inputs.tools[node.name],
+        container=container,
+        size=chosen.size,
+        revision=chosen.revision,
+        environment=environment,
+        bump=patch,
     )
     title = _("Test the snapshot on {node}", node=node.name)
     lanes: list[list[Step]] = [[_send_snapshot_step(ctx, job, each, None)] for each in (node, *others)]
@@ -329,11 +329,13 @@ def _stage_restored_data_steps(
     if own_container(ctx.survey, node) is None:
         named = sorted(set(ctx.runtime(node).files(spec)) - {ctx.data_dir(node), ctx.run_paths(node).wal})
         if files := exclude_supplied_paths(named, node.supplied_files):
-            steps.append(CheckFiles(*ctx.step_location(node), files))
+            steps.append(CheckFiles(*ctx.step_location(node), files=files))
     owner = choose_data_owner(spec, node, ctx.survey.nodes)
     image_source = job.inputs.givers.get(node.name)
     if image_source is not None:
-        steps.append(EnsureImage(*ctx.step_location(node), spec.image, image_source[1], image_source[0]))
+        steps.append(
+            EnsureImage(*ctx.step_location(node), image=spec.image, image_id=image_source[1], source=image_source[0])
+        )
     if not has_snapshot:
         steps.append(_send_snapshot_step(ctx, job, node, tested_on))
     tool, size = job.inputs.tools[node.name], job.inputs.chosen.size
@@ -362,7 +364,7 @@ def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts,
     steps: list[Step] = []
     names = job.inputs.neighbours.get(node.name, ())
     if names:
-        steps.append(StopNeighbours(*ctx.step_location(node), names))
+        steps.append(StopNeighbours(*ctx.step_location(node), names=names))
     stopping = [
         container
         for container in node.containers
@@ -373,7 +375,7 @@ def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts,
         steps.append(
             Fence(
                 *ctx.step_location(node),
-                build_fence_targets(ctx.run_paths(node), node, stopping, stays_available=False),
+                targets=build_fence_targets(ctx.run_paths(node), node, stopping, stays_available=False),
             )
         )
     return steps
@@ -395,7 +397,7 @@ def _swap_in_restored_data_steps(ctx: PlanContext, job: RestoreJob, node: NodeFa
             while f"discarded-{number}" in taken:
                 number += 1
             part = f"discarded-{number}"
-        steps.append(KeepData(*ctx.step_location(node), part))
+        steps.append(KeepData(*ctx.step_location(node), part=part))
     label = next((each.data.label for each in ctx.survey.nodes if each.has_member_data and each.data is not None), "")
     return [*steps, AdoptRestored(*ctx.step_location(node), label=label)]
 
@@ -412,7 +414,16 @@ def _start_restored_etcd_steps(
         if adopted and own.name == ctx.instance_name(node) and own.is_running and own.restart_policy == policy:
             return []
         replaces = ctx.instance_name(node) if current is not None and current.role is Role.MEMBER else None
-        return [StartOriginal(*ctx.step_location(node), own.id, ctx.instance_name(node), policy, replaces, "nothing")]
+        return [
+            StartOriginal(
+                *ctx.step_location(node),
+                container_id=own.id,
+                name=ctx.instance_name(node),
+                restart_policy=policy,
+                replaces=replaces,
+                waits_for="nothing",
+            )
+        ]
     if adopted and current is not None and current.role is Role.MEMBER and current.is_running:
         return []
     plain = ctx.runtime(node).plain(spec, name=ctx.instance_name(node), run=ctx.run, role=Role.MEMBER)
@@ -422,7 +433,14 @@ def _start_restored_etcd_steps(
         else _("the node has no etcd {noun} of its own", noun=instance_noun_for(ctx.survey, node))
     )
     return [
-        StartNew(*ctx.step_location(node), plain, ctx.instance_name(node), fleet_restart_policy(ctx), reason, replaced)
+        StartNew(
+            *ctx.step_location(node),
+            spec=plain,
+            name=ctx.instance_name(node),
+            restart_policy=fleet_restart_policy(ctx),
+            reason=reason,
+            replacements=replaced,
+        )
     ]
 
 
@@ -431,4 +449,4 @@ def _start_dependents_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) 
     if node.name in ctx.options.dead:
         return []
     names = job.inputs.neighbours.get(node.name, ())
-    return [StartNeighbours(*ctx.step_location(node), names)] if names else []
+    return [StartNeighbours(*ctx.step_location(node), names=names)] if names else []

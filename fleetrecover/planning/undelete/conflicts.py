@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.terminating import (
     volumes_erased_by_deletion,
 )
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.kubernetes import content, content as _content, helm, objects
+from fleetrecover.kubernetes import content, helm, objects
 from fleetrecover.kubernetes.custom_resources import changed_transition_rule_fields, has_transition_rules
 from fleetrecover.kubernetes.dependencies import last_volume_version_if_retained
 from fleetrecover.kubernetes.encoding import MALFORMED, parse_metadata_document
@@ -56,7 +56,7 @@ class Conflict:
     @property
     def is_encrypted(self) -> bool:
         """Whether either version of this object cannot be read, so that the earlier one can only be written whole."""
-        return self.parts == (_content.OPAQUE,) and object_name_of(self.earlier.key) is not None
+        return self.parts == (content.OPAQUE,) and object_name_of(self.earlier.key) is not None
 
 
 @dataclass(frozen=True)
@@ -101,8 +101,8 @@ class ClusterAfter:
 def fingerprint_object(key: bytes, value: bytes) -> bytes:
     """Identify an object and its content. An update of its status is no change."""
     meta = objects.parse_metadata_or_empty(value)
-    content = sorted(_content.split_content_parts(objects.object_kind_of(key), value).items())
-    return f"{meta.uid} {meta.terminating} ".encode() + hashlib.sha256(repr(content).encode()).digest()
+    parts = sorted(content.split_content_parts(objects.object_kind_of(key), value).items())
+    return f"{meta.uid} {meta.terminating} ".encode() + hashlib.sha256(repr(parts).encode()).digest()
 
 
 def find_conflict(history: KeyHistory, write: KeyWrite, earlier_value: bytes, live_value: bytes) -> Conflict | None:

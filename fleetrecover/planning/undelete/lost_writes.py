@@ -281,9 +281,8 @@ def lost_writes_warnings(lost: LostWrites, unchanged: Sequence[bytes]) -> tuple[
     if unchanged:
         last = max(unchanged)  # as a prefix, it matches none of the others
         selector = ("--prefix", last.decode("utf-8", "backslashreplace"))
-        if objects.object_name_of(last) and not last.startswith(
-            objects.NAMESPACES
-        ):  # --object would mean all that is in it
+        # --object would mean all that is in it.
+        if objects.object_name_of(last) and not last.startswith(objects.NAMESPACES):
             selector = ("--object", format_key_name(last))
         found.append(
             _(

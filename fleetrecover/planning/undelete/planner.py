@@ -245,7 +245,15 @@ def plan_undelete(
     """
     parts = ((wanted, revision), *more)
     protections = Protections(history, cluster, snapshot)
-    request = _Request(history, missing_key, protections, parts, include, replace, without_dependencies)
+    request = _Request(
+        history=history,
+        missing_key=missing_key,
+        protections=protections,
+        parts=parts,
+        include=include,
+        replaces=replace,
+        without_dependencies=without_dependencies,
+    )
     planner, lacking, missing = request.decide_keys(cluster)
     planner.refuse_volume_erasure()
     if not without_dependencies and (lacking or missing):
@@ -397,9 +405,8 @@ class _Planner:
             if key.startswith(NAMESPACES):
                 needed.add(key)
             for container in objects.namespace_and_crd_keys(key):
-                if container not in needed and self.history.get(
-                    container, revision
-                ):  # a built-in kind has no definition
+                # A built-in kind has no definition.
+                if container not in needed and self.history.get(container, revision):
                     needed.add(container)
         refuse_terminating(self.cluster, needed | self.named)
         self.absent_containers = needed - self.cluster.existing(needed)

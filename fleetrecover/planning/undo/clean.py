@@ -206,9 +206,9 @@ def plan_backup_removal(survey: Survey, run: str) -> CleanPlan:
         aside = tuple(
             (c.id, c.name) for c in node.own_containers if c.name_before_backup and c.run == run and c is not own
         )
-        lane: list[Step] = [RemoveKept(node.name, paths, data, aside)] if aside else []
+        lane: list[Step] = [RemoveKept(node.name, paths, data, containers=aside)] if aside else []
         size = run_dir.bytes + run_dir.elsewhere_bytes
-        lane.append(RemoveRun(node.name, paths, data, size))
+        lane.append(RemoveRun(node.name, paths, data, frees=size))
         lanes.append(lane)
         frees[node.name] = size
     stages = [

@@ -487,7 +487,7 @@ def _stop_clients_steps(
     if not (kind == RESTORE or _was_bumped(survey, run)) or not any(has_data_for_undo_to_move(*each) for each in kept):
         return []
     names = dependent_names_of(survey.fleet, node)
-    return [StopNeighbours(node.name, *run_paths_and_data_dir(node, run), names)] if names else []
+    return [StopNeighbours(node.name, *run_paths_and_data_dir(node, run), names=names)] if names else []
 
 
 def _stop_instances_steps(survey: Survey, node: NodeFacts, run: str, start_order: StartOrder) -> list[Step]:
@@ -499,7 +499,7 @@ def _stop_instances_steps(survey: Survey, node: NodeFacts, run: str, start_order
     ours = _containers_created_by_run(node, run)
     if ours:
         grace = max(choose_stop_grace_seconds(node, c, stays_available=False) for c in ours)
-        steps.append(RemoveOurs(node.name, paths, data, tuple(c.name for c in ours), grace=grace))
+        steps.append(RemoveOurs(node.name, paths, data, names=tuple(c.name for c in ours), grace=grace))
     if _must_stop_units(node, run, start_order):
         units = _build_unit_planner(survey, run)
         steps += units.plan_stop(node, units.fence_targets_on(node))
@@ -515,7 +515,7 @@ def _stop_instances_steps(survey: Survey, node: NodeFacts, run: str, start_order
     ]
     targets += build_fence_targets(paths, node, _conflicting_new_containers(node, run_dir), stays_available=False)
     if targets:
-        steps.append(Fence(node.name, paths, data, tuple(targets)))
+        steps.append(Fence(node.name, paths, data, targets=tuple(targets)))
     return steps
 
 
@@ -575,7 +575,7 @@ def _restore_original_data_steps(survey: Survey, node: NodeFacts, run: str) -> l
     run_dir = node.run_dir(run)
     assert run_dir is not None
     return (
-        [PutDataBack(node.name, *run_paths_and_data_dir(node, run), server_directory(survey, node))]
+        [PutDataBack(node.name, *run_paths_and_data_dir(node, run), server=server_directory(survey, node))]
         if has_data_for_undo_to_move(node, run_dir)
         else []
     )
@@ -617,13 +617,21 @@ def _restore_containers_steps(
         policy = "no" if name in held else run_dir.policies.get(c.id, "no")
         if moved or not _is_container_restored(node, c, policy, runs=c.is_running if name in by_unit else ran):
             wait = ran and node.name == start_order.first
-            steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
+            steps.append(
+                PutContainerBack(
+                    node.name, paths, data, container_id=c.id, name=name, restart_policy=policy, start=ran, wait=wait
+                )
+            )
     for old, c in _find_replacement_containers(node, run_dir).items():
         name = run_dir.names[old]
         ran = old in run_dir.ran and name not in held
         policy = "no" if name in held else run_dir.policies.get(old, "no")
         wait = ran and node.name == start_order.first
-        steps.append(PutContainerBack(node.name, paths, data, c.id, name, policy, ran, wait))
+        steps.append(
+            PutContainerBack(
+                node.name, paths, data, container_id=c.id, name=name, restart_policy=policy, start=ran, wait=wait
+            )
+        )
     return steps
 
 
@@ -641,7 +649,9 @@ def _why_containers_stay_stopped(node: NodeFacts, run: str, start_order: StartOr
 
 
 def _start_stopped_dependents_steps(survey: Survey, node: NodeFacts, run: str) -> list[Step]:
-    return [StartStopped(node.name, *run_paths_and_data_dir(node, run), (*survey.fleet.kubernetes.restart, ROLLING))]
+    return [
+        StartStopped(node.name, *run_paths_and_data_dir(node, run), names=(*survey.fleet.kubernetes.restart, ROLLING))
+    ]
 
 
 def describe_undo_leftovers(survey: Survey, run: str, held_back: Collection[tuple[str, str]] = ()) -> list[str]:

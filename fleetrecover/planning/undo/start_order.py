@@ -185,4 +185,12 @@ def _data_after_undo(node: NodeFacts, run: str) -> KeptData | None:
         return KeptData(node.data.path, node.db.revision if node.db else None)
     voters = log.configuration_at_end.voters
     revision = node.db.revision if node.db else None
-    return KeptData(node.data.path, revision, log.last.index, log.commit, log.cluster_id, log.node_id, voters)
+    return KeptData(
+        part=node.data.path,
+        revision=revision,
+        index=log.last.index,
+        commit=log.commit,
+        cluster_id=log.cluster_id,
+        member_id=log.node_id,
+        voters=voters,
+    )

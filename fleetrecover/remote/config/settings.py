@@ -214,9 +214,8 @@ class TargetResolver:
         if command:
             from fleetrecover.runtime import find_script_passwords  # noqa: PLC0415 - rarely needed
 
-            register_secrets(
-                *find_script_passwords(tokens.expand_proxy_command(command))
-            )  # its shell may quote it in an error
+            # Its shell may quote it in an error.
+            register_secrets(*find_script_passwords(tokens.expand_proxy_command(command)))
         timeout = self.fleet.ssh.connect_timeout
         if timeout == limits.CONNECT:
             timeout = max(

@@ -287,7 +287,9 @@ def _prepare_images_stage(ctx: PlanContext, hosts: Sequence[str]) -> Stage | Non
     for node in map(ctx.survey.node, hosts):
         own = own_container(ctx.survey, node)
         if own is not None and node.lacks_image and own.image == require_instance(ctx, ctx.survivor_node).image:
-            lanes.append([EnsureImage(*ctx.step_location(node), own.image, "", ctx.survivor_node.name)])
+            lanes.append(
+                [EnsureImage(*ctx.step_location(node), image=own.image, image_id="", source=ctx.survivor_node.name)]
+            )
     names = [lane[0].node for lane in lanes]
     return build_stage("prepare", _("Prepare {names}", names=", ".join(names)), lanes, names)
 
@@ -352,14 +354,14 @@ def _seed_and_verify_steps(ctx: PlanContext, target: SeedTarget, reseed: ReseedS
         revision = max(revision, pair.revision)
     ask = ProveSeed(
         *where,
-        boot.container,
-        reseed.log.node_id,
-        revision,
-        reseed.term,
-        reseed.last_index,
-        itself,
-        last_term,
-        ctx.revision_bump,
+        container=boot.container,
+        member_id=reseed.log.node_id,
+        min_revision=revision,
+        term=reseed.term,
+        index=reseed.last_index,
+        itself=itself,
+        ended=last_term,
+        bump=ctx.revision_bump,
         last=reseed.log.last.index,
     )
     if not itself:
@@ -367,7 +369,11 @@ def _seed_and_verify_steps(ctx: PlanContext, target: SeedTarget, reseed: ReseedS
     return [
         made,
         boot,
-        *([BumpBooted(*where, boot.spec, boot.container, ctx.revision_bump)] if ctx.revision_bump else []),
+        *(
+            [BumpBooted(*where, spec=boot.spec, container=boot.container, bump=ctx.revision_bump)]
+            if ctx.revision_bump
+            else []
+        ),
         ask,
     ]
 
@@ -489,7 +495,15 @@ def _start_new_instance_step(ctx: PlanContext, node: NodeFacts, waits_for: str =
     spec, replaced = _derived_definition(ctx, node)
     marked = ctx.runtime(node).plain(spec, name=name, run=ctx.run, role=Role.MEMBER)
     reason = _("the node has no etcd {noun} of its own", noun=instance_noun_for(ctx.survey, node))
-    return StartNew(*ctx.step_location(node), marked, name, fleet_restart_policy(ctx), reason, replaced, waits_for)
+    return StartNew(
+        *ctx.step_location(node),
+        spec=marked,
+        name=name,
+        restart_policy=fleet_restart_policy(ctx),
+        reason=reason,
+        replacements=replaced,
+        waits_for=waits_for,
+    )
 
 
 def _start_member_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "nothing") -> Step:
@@ -507,7 +521,14 @@ def _start_member_step(ctx: PlanContext, node: NodeFacts, waits_for: str = "noth
                 network=own.network,
             )
         )
-    return StartOriginal(*ctx.step_location(node), own.id, ctx.instance_name(node), policy, replaces, waits_for)
+    return StartOriginal(
+        *ctx.step_location(node),
+        container_id=own.id,
+        name=ctx.instance_name(node),
+        restart_policy=policy,
+        replaces=replaces,
+        waits_for=waits_for,
+    )
 
 
 def _select_later_joiners(ctx: PlanContext, hosts: Sequence[str]) -> list[str]:

@@ -242,17 +242,32 @@ def reset_steps(ctx: PlanContext, node: NodeFacts, run_dir: RunDir | None, paths
                 need, reflink = size_working_copy(ctx, node)
                 first = "" if paths.wal else node.log.segments[0]  # a separate WAL directory is copied whole
                 steps.append(
-                    CopyData(node.name, paths, data, need, reflink, isolated_container_names(ctx, node), first)
+                    CopyData(
+                        node.name,
+                        paths,
+                        data,
+                        need=need,
+                        reflink=reflink,
+                        quarantine=isolated_container_names(ctx, node),
+                        first_segment=first,
+                    )
                 )
             last, term = node.log.last, isolated.term
             steps.append(
-                RaiseCommit(node.name, paths, data, build_commit_advance_record(node.log, term), last.term, last.index)
+                RaiseCommit(
+                    node.name,
+                    paths,
+                    data,
+                    append=build_commit_advance_record(node.log, term),
+                    term=last.term,
+                    last=last.index,
+                )
             )
         else:  # the term that an earlier attempt gave the copy is not known
             isolated = replace(isolated, term=0)
         steps.append(isolated)
     # An interruption right after the verification leaves the isolated container behind.
-    steps.append(Adopt(node.name, paths, data, isolated_container_names(ctx, node)))
+    steps.append(Adopt(node.name, paths, data, quarantine=isolated_container_names(ctx, node)))
     return steps
 
 
@@ -287,15 +302,15 @@ def _isolated_reset_step(
         node.name,
         paths,
         data,
-        shaped,
-        name,
-        log.node_id,
-        revision,
-        log.last.term,
-        ctx.revision_bump,
-        NOSPACE in raised_alarm_kinds([node]),
-        bool(ctx.revision_bump) and large and comparable,
-        lists_keys,
+        spec=shaped,
+        container=name,
+        member_id=log.node_id,
+        min_revision=revision,
+        ended=log.last.term,
+        bump=ctx.revision_bump,
+        shrinks=NOSPACE in raised_alarm_kinds([node]),
+        boots_once=bool(ctx.revision_bump) and large and comparable,
+        lists_keys=lists_keys,
         last=log.last.index,
         term=_choose_reset_term(ctx),
     )

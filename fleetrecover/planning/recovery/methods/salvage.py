@@ -70,7 +70,10 @@ def rebuild_damaged_data_stage(ctx: PlanContext) -> Stage | None:
     base = survivor.pair.base
     holder = ctx.survey.node(base.host) if base.kind is BaseKind.MEMBER else survivor
     step = AssemblePair(
-        *ctx.step_location(survivor), survivor.pair, ctx.run_paths(holder).path_of("original"), max_seed_bytes(survivor)
+        *ctx.step_location(survivor),
+        pair=survivor.pair,
+        source=ctx.run_paths(holder).path_of("original"),
+        need=max_seed_bytes(survivor),
     )
     title = _("Rebuild {survivor}'s damaged data", survivor=survivor.name)
     return build_stage("salvage", title, [[step]], [survivor.name])
