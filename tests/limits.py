@@ -32,7 +32,7 @@ SHOWN = {
         ),
         "AGENT": (
             "Your SSH agent must answer each request within this time, which lets you touch a hardware key or confirm "
-            "the use of a key."
+            "the use of a key. The limit for the login also applies, so raise `connect_timeout` if you need longer."
         ),
         "NO_SIGN": "If a host answers no SSH keepalive for this long, fleetrecover treats the connection as lost.",
         "RECONNECT": (

@@ -284,7 +284,8 @@ def receive_snapshot(path: str, size: int, sha256: str, *, is_compressed: bool =
 def unpack_snapshot(path: str, size: int, sha256: str, unpack: str) -> Action:
     """Like `receive_snapshot`, for the output of the pipeline `unpack`. If that fails, the exit code is DIFFERS."""
     # The limit keeps a file that was replaced since it was checked from filling the disk.
-    action = _build_write_action(path, size, sha256, content=f"{unpack} | head -c {size}", skip=":")
+    limited = f"(trap '' XFSZ; ulimit -f {size // 512 + 1} && {unpack} || true)"
+    action = _build_write_action(path, size, sha256, content=limited, skip=":")
     command = replace(action.command, name="snapshot-unpack", shown=f"{unpack} > {quote(path)}  # sha256 {sha256}")
     return replace(action, command=command).with_progress_path(path + ".part", size)
 

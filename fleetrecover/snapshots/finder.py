@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -40,6 +40,7 @@ from fleetrecover.snapshots.listing import (
 )
 from fleetrecover.snapshots.store import fetch_first_readable_copy, unpack_local_snapshot
 from fleetrecover.snapshots.transfer import Obtained, Progress
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -53,6 +54,7 @@ class SnapshotFinder:
     progress: Progress
     local: Path | None = None
     survey: Survey | None = None
+    cache: ReadCache | None = field(default=None, kw_only=True)  # that survey's, which may have listed the nodes
 
     def find_and_fetch(
         self, wanted: str, directory: Path, note: Mapping[str, Any] | None = None
@@ -74,6 +76,7 @@ class SnapshotFinder:
                 progress=progress,
                 downloads=DOWNLOADS if by_hash else 0,
                 survey=self.survey,
+                cache=self.cache,
                 losses=False,
                 inspects=bool(by_hash) or note is not None,  # an open restore names its snapshot by the hash too
             )

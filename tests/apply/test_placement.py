@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import io
+import re
 from dataclasses import replace
 from pathlib import Path
 
@@ -68,4 +69,13 @@ def test_a_node_without_gzip_gets_the_plain_file(step):
 def test_bytes_with_another_hash_are_not_kept(step):
     with pytest.raises(CommandFailed):
         send(replace(step, sha256="0" * 64), LocalTransport())
+    assert not list(Path(step.paths.root).iterdir())
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+def test_a_file_that_has_grown_cannot_fill_the_disk(step, shell):
+    action = replace(step.placement, size=1000).unpack_action(step.origin.packed)
+    [result] = LocalTransport(shell).batch(node(1).host, [action.command])
+    # Outside its POSIX mode, bash counts the limit in blocks of 1,024 bytes.
+    assert re.search("received (1024|2048) of 1000 bytes", result.error_text)
     assert not list(Path(step.paths.root).iterdir())

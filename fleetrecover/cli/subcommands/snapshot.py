@@ -186,34 +186,40 @@ def restore(
     bump_revision: BumpRevision = None,
 ) -> None:
     """Test a snapshot in isolation, then restore it on all nodes. Run it again to resume."""
-    from fleetrecover.flows.restore.flow import (
-        RestoreEnvironment,
-        RestoreOptions,
-        preview_restore,
-        restore_snapshot,
-    )
-    from fleetrecover.planning.data_loss import assess_restore_loss
-    from fleetrecover.report.snapshots import (
-        print_restore_plan,
-        print_restore_result,
-        restore_dry_run_document,
-        restore_result_document,
-    )
-
-    names = build_recover_options(dead, None).dead
-    wanted = RestoreOptions(
-        snapshot=snapshot,
-        dead=names,
-        local=local,
-        replace_living=replace_living,
-        like=like,
-        other_cluster=other_cluster,
-        image=image,
-        at=parse_moment_option(at, "--at"),
-        accept_missing_keys=accept_missing_keys,
-        bump=bump_revision or 0,
-    )
+    names, moment = build_recover_options(dead, None).dead, parse_moment_option(at, "--at")
     with open_fleet() as (fleet, transport):
+        from fleetrecover.survey.cache import ReadCache
+        from fleetrecover.survey.collect import start_background_survey
+
+        cache = ReadCache()
+        start_background_survey(fleet, transport, cache)
+        # These imports run while the nodes respond.
+        from fleetrecover.flows.restore.flow import (
+            RestoreEnvironment,
+            RestoreOptions,
+            preview_restore,
+            restore_snapshot,
+        )
+        from fleetrecover.planning.data_loss import assess_restore_loss
+        from fleetrecover.report.snapshots import (
+            print_restore_plan,
+            print_restore_result,
+            restore_dry_run_document,
+            restore_result_document,
+        )
+
+        wanted = RestoreOptions(
+            snapshot=snapshot,
+            dead=names,
+            local=local,
+            replace_living=replace_living,
+            like=like,
+            other_cluster=other_cluster,
+            image=image,
+            at=moment,
+            accept_missing_keys=accept_missing_keys,
+            bump=bump_revision or 0,
+        )
 
         def confirm(survey: Any, plan: Any) -> None:
             print_restore_plan(settings.err, survey, plan, commands=settings.verbose)
@@ -222,7 +228,12 @@ def restore(
             require_confirmation(fleet.cluster, yes)
 
         env = RestoreEnvironment(
-            fleet, transport, settings.build_progress_reporter(fleet), confirm, report_transfer_progress
+            fleet,
+            transport,
+            settings.build_progress_reporter(fleet),
+            confirm,
+            report_transfer_progress,
+            prefetcher=cache.prefetcher,
         )
         if dry_run:
             survey, plan = preview_restore(env, wanted)

@@ -71,6 +71,7 @@ from fleetrecover.snapshots.transfer import Obtained, Progress, ignore_progress
 from fleetrecover.survey.cache import HostHints, ReadCache
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
+from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
@@ -89,6 +90,7 @@ class RestoreEnvironment:
     progress: Progress = ignore_progress
     sleep: Callable[[float], None] = time.sleep
     clock: Callable[[], float] = time.monotonic
+    prefetcher: Prefetcher = field(default_factory=Prefetcher, kw_only=True)  # may hold a survey that has begun
 
 
 @dataclass(frozen=True)
@@ -127,9 +129,9 @@ class RestorePlanner:
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
-        survey = take_survey(
-            self.env.fleet, self.env.transport, cache=ReadCache(hints=HostHints(data_dirs=self.places))
-        )
+        self.env.prefetcher.reuse_program_results()
+        cache = ReadCache(prefetcher=self.env.prefetcher, hints=HostHints(data_dirs=self.places))
+        survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
         survey = check_unresponsive_for_damage(survey, self.env.transport)
         transport, like, attached = self.env.transport, self.options.like, partial(self.read_attachments_once, survey)
@@ -156,6 +158,7 @@ class RestorePlanner:
         )
         dead = resolve_dead_arguments(survey, RecoverOptions(declared)).dead
         note = next((state.note for state in states.values() if state.note), None)
+        await_dependents = start_in_background(partial(self.query_dependent_containers, survey))
         await_tools = start_in_background(partial(self._probe_tools_of_instances, survey))
         try:
             chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
@@ -169,7 +172,7 @@ class RestorePlanner:
             dead=dead,
             states=states,
             tools={},
-            neighbours=self.query_dependent_containers(survey),
+            neighbours=await_dependents(),
             seats=diagnosis.members,
             open_run=under_way,
             replace_living=self.options.replace_living,
@@ -318,7 +321,8 @@ class RestorePlanner:
     ) -> tuple[str, Obtained]:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
         env, wanted = self.env, self.options
-        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey)
+        cache = ReadCache(prefetcher=env.prefetcher)
+        finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey, cache=cache)
         return finder.find_and_fetch(wanted.snapshot, directory, note)
 
     def rebuild_snapshot_at_moment(self, survey: Survey, file: Obtained, note: Mapping[str, Any] | None) -> Obtained:
