@@ -35,7 +35,7 @@ from fleetrecover.errors import (
     StoppedPartWay,
     Undetermined,
 )
-from fleetrecover.facts import Lease, NodeFacts
+from fleetrecover.facts import Lease as HoldFacts, NodeFacts
 from fleetrecover.language import _
 from fleetrecover.model import Command, Host, Result, Transport
 from fleetrecover.remote import READ_POLICY, fan_out, probe_hosts
@@ -88,7 +88,7 @@ def read_local_host_and_boot_id() -> str:
     return f"{socket.gethostname()} {boot}"
 
 
-def has_local_holder_exited(hold: Lease) -> bool:
+def has_local_holder_exited(hold: HoldFacts) -> bool:
     """Return whether the lock holder was a process on this machine that has exited."""
     # Compare start times, because the pid may have been reused by another process.
     return (
@@ -332,16 +332,16 @@ class NodeLease:
             self._refuse_if_heartbeat_changes(node, hold)
         self._send_with_retries(node.host, actions.break_lock(self.paths[node.name], hold.token).command)
 
-    def _read_lock(self, node: NodeFacts) -> Lease | None:
+    def _read_lock(self, node: NodeFacts) -> HoldFacts | None:
         probe = probes.list_data_dir(self.data[node.name])
         return READ_POLICY.run(lambda: NodeReader(node.host, self.transport).read(probe)).hold
 
     def _read_heartbeats(self, token: str) -> Mapping[str, str]:
         by_name = {node.name: node for node in self.nodes}
         found = probe_hosts([node.host for node in self.nodes], lambda host: self._read_lock(by_name[host.name]))
-        return {name: hold.beat for name, hold in found.items() if isinstance(hold, Lease) and hold.token == token}
+        return {name: hold.beat for name, hold in found.items() if isinstance(hold, HoldFacts) and hold.token == token}
 
-    def _refuse_if_heartbeat_changes(self, node: NodeFacts, hold: Lease) -> None:
+    def _refuse_if_heartbeat_changes(self, node: NodeFacts, hold: HoldFacts) -> None:
         """Watch the lock's heartbeat for `limits.WATCH` seconds, and raise Held if it changes."""
         self._note(
             _(

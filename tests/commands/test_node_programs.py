@@ -41,6 +41,7 @@ SHELL_WORDS = [
     "shift",
     "trap",
     "true",
+    "ulimit",
     "umask",
     "unset",
     "wait",
