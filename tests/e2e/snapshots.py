@@ -41,11 +41,11 @@ def destroy(lab: Lab, *names: str) -> None:
         lab.shell(name, "docker kill etcd >/dev/null; rm -rf /var/lib/etcd/member")
 
 
-def empty_hosts(lab: Lab) -> None:
+def empty_hosts(lab: Lab, *names: str) -> None:
     """Leave the hosts as new ones would be: with the image and certificates, but no etcd, data or snapshots."""
-    for host in lab.hosts:
+    for name in names or tuple(host.name for host in lab.hosts):
         lab.shell(
-            host.name,
+            name,
             f"docker rm -f etcd {ROLLING} >/dev/null 2>&1; rm -rf /var/lib/etcd /var/lib/etcd.fleetrecover /opt/rke/*",
         )
 

@@ -5,12 +5,13 @@ from __future__ import annotations
 import json
 import shutil
 import zipfile
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 from fleetrecover.lab import rke
-from tests.e2e.snapshots import DIRECTORY, content, empty_hosts, restored, wait
+from tests.e2e.snapshots import DIRECTORY, content, empty_hosts, restored, saved, wait
 from tests.e2e.tool import original_containers
 from tests.snapshots.files import rke_state, zip_of
 
@@ -81,3 +82,40 @@ def test_a_snapshot_of_an_earlier_release_lists_and_restores(fleet, tmp_path, re
     assert (len(done["members"]), len(content(lab, "etcd3"))) == (3, row["keys"])
     members = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
     assert sorted(member["name"] for member in members) == ["etcd-etcd1", "etcd-etcd2", "etcd-etcd3"]
+
+
+def test_a_retired_machine_tests_a_snapshot_while_the_cluster_serves(fleet, tmp_path):
+    """The manual's steps in "Retire a machine", and then those in "Test a snapshot"."""
+    lab, tool = fleet(3, "3.5.16")
+    lab.client().fill("/k/", 30, 30)
+    keys = content(lab, "etcd1")
+    settings, *staying, retired = lab.inventory.read_text().split("[[hosts]]")
+    production, spare = replace(tool, inventory=tmp_path / "hosts.toml"), tmp_path / "spare.toml"
+    production.inventory.write_text("[[hosts]]".join([settings, *staying]))
+    spare.write_text(settings.replace(f'"{lab.name}"', '"spare"') + "[[hosts]]" + retired)
+
+    lab.power_off("etcd3")
+    assert tool.recover(lab.name, "--dead", "etcd3").code == 10
+    verified = production.run("verify")
+    assert verified.code == 0, verified.out + verified.err
+    cleaned = production.run("clean", "--finished", "--yes", lab.name)
+    assert cleaned.code == 0, cleaned.out + cleaned.err
+
+    saved(production, "nightly")
+    file = shutil.copy(lab.host("etcd1").path(f"{DIRECTORY}/nightly.zip"), tmp_path)
+    lab.power_on("etcd3")
+    empty_hosts(lab, "etcd3")
+    with lab.client().writer(threads=1, hosts=("etcd1", "etcd2")) as writer:
+        writer.wait_for(1)
+        restores = [
+            production.run("snapshot", "restore", file, "--inventory", str(spare), *options)
+            for options in (["--dry-run"], ["--yes", "spare"])
+        ]
+
+    assert [ran.code for ran in restores] == [0, 0], restores
+    assert content(lab, "etcd3") == keys
+    old, new = (json.loads(lab.etcdctl(host, "member", "list", "-w", "json").stdout) for host in ("etcd1", "etcd3"))
+    assert (len(old["members"]), len(new["members"])) == (2, 1)
+    assert old["header"]["cluster_id"] != new["header"]["cluster_id"]
+    assert lab.client().verify(writer.acknowledged, "etcd1").is_intact
+    assert production.run("verify").code == 0
