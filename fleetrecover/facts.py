@@ -134,6 +134,7 @@ class Container:
     server: Server | None = None
     lacks_etcdctl: bool = field(default=False, kw_only=True)  # a service's is neither beside etcd nor on the PATH
     settings_file: str = field(default="", kw_only=True)  # where a service has its URLs, or would get them, if known
+    alias: str = field(default="", kw_only=True)  # the inventory's name, if systemd resolves it to this service
     writable_mounts: tuple[str, ...] = field(default=(), kw_only=True, compare=False)  # only if its settings are hidden
 
     @property

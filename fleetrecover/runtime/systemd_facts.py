@@ -142,6 +142,7 @@ def read_service_instance(row: ServiceRow, read: Read) -> Container:
         parse_or_raise_format_error("services", lambda: _build_service_facts(row, spec, problem)),
         server=server,
         settings_file="" if server is not None else path or _find_environment_file(row),
+        alias=row.get("alias"),
     )
 
 

@@ -26,7 +26,7 @@ def read_cluster_identities(
 ) -> dict[str, ClusterIdentity]:
     """Return the cluster's identity by host. The hosts are queried only if their instances leave it open."""
     found = {node.name: node.containers for node in nodes}
-    wanted = {node.name: configured_instance_name(fleet, node.host) for node in nodes}
+    wanted = {node.name: _resolve_configured_name(fleet, node) for node in nodes}
     hosts_with_own_name = [
         n.name for n in nodes if (n.host.unit if uses_systemd_unit(fleet, n.host) else n.host.container)
     ]
@@ -45,6 +45,12 @@ def read_cluster_identities(
     )
     may_have_data = any(answer is not False for answer in answers.values())
     return identify_cluster(found, wanted, hosts_with_own_name=hosts_with_own_name, has_default_data=may_have_data)
+
+
+def _resolve_configured_name(fleet: Fleet, node: NodeFacts) -> str:
+    """Return the inventory's name for the node's etcd, or the unit's own name if the inventory has its alias."""
+    name = configured_instance_name(fleet, node.host)
+    return next((one.original_name for one in node.containers if one.alias == name), name)
 
 
 def with_own_instances(node: NodeFacts, listed: Sequence[Container], cluster: ClusterIdentity) -> NodeFacts:

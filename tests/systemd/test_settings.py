@@ -15,11 +15,12 @@ from fleetrecover.commands import actions, services
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FormatError
-from fleetrecover.facts import Container
+from fleetrecover.facts import Container, NodeFacts
 from fleetrecover.lab import kubespray, layout
-from fleetrecover.model import Result
+from fleetrecover.model import Fleet, Host, Result
 from fleetrecover.runtime import Listed, systemd_facts
 from fleetrecover.runtime.systemd import Systemd
+from fleetrecover.survey.other_clusters import read_cluster_identities
 from fleetrecover.systemd import settings
 from tests.commands.shells import program, run
 
@@ -160,6 +161,16 @@ def test_an_alias_is_the_unit_itself(tmp_path, wanted):
     assert {row.id: row.get("alias") for row in rows} == {"etcd-events.service": "", "etcd.service": alias}
     parts = part(*DEBIAN, f"alias={alias}"), part(*KUBESPRAY, name="etcd-events", file="ETCD_DATA_DIR=/events\n")
     assert [one.name for one in found(*parts, wanted=wanted)] == ["etcd"]
+
+
+@pytest.mark.parametrize("name", ["etcd", "etcd.fleetrecover-r1", "store"])
+@pytest.mark.parametrize("alias", ["etcd2", ""])
+def test_the_inventory_means_a_unit_of_another_name_only_through_its_alias(name, alias):
+    host = Host(name="n1", address="10.0.0.1", runtime="systemd", unit="etcd2")
+    units = found(part(*DEBIAN, f"alias={alias}", name=name), wanted="etcd2")
+    node = NodeFacts(host=host, reachable=True, containers=units)
+    identities = read_cluster_identities(Fleet(cluster="prod", hosts=(host,)), [node], {})
+    assert [one.name for one in identities["n1"].local] == ([name] if alias else [])
 
 
 @pytest.mark.parametrize(("user", "while_it_runs"), [("etcd", 0o711), ("root", 0o700)])
