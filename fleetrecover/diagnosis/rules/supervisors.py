@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind, Survey
 from fleetrecover.language import N_, _, format_text
-from fleetrecover.runtime import MANAGERS, Manager, find_container_managers, manual
+from fleetrecover.runtime import MANAGERS, Manager, find_container_managers, manual, uses_systemd_unit
 
 UNIT_HELD = "unit-held"
 """The code of `UNIT_STILL_HELD`."""
@@ -138,11 +138,12 @@ ENABLED_ETCD_UNIT = OTHER_ETCD_UNIT.with_wording(N_("{node}: the unit {unit} is 
 
 
 def _other_etcd_unit_finding(survey: Survey, node: NodeFacts, starter: Supervisor) -> Finding:
-    etcd = (
-        _("a second etcd besides the {noun}'s", noun=instance_noun_for(survey, node))
-        if node.containers
-        else _("etcd without a {noun}", noun=instance_noun_for(survey, node))
-    )
+    if node.containers:
+        etcd = _("a second etcd besides the {noun}'s", noun=instance_noun_for(survey, node))
+    elif uses_systemd_unit(survey.fleet, node.host):
+        etcd = _("an etcd that the inventory does not name")
+    else:
+        etcd = _("etcd without a {noun}", noun=instance_noun_for(survey, node))
     return (OTHER_ETCD_UNIT if starter.active else ENABLED_ETCD_UNIT).build_finding(
         node.name,
         severity=Severity.ERROR if starter.active else Severity.WARNING,

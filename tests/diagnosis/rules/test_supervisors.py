@@ -301,6 +301,15 @@ def test_the_finding_says_when_a_unit_starts_etcd_and_whether_a_container_exists
     assert (found.message, found.severity) == (f"etcd1: the unit etcd.service {said}", severity)
 
 
+def test_under_systemd_the_finding_says_that_the_inventory_names_another_unit() -> None:
+    where = node(1, containers=(), starters=(PROGRAM,))
+    where = replace(where, host=replace(where.host, runtime="systemd", unit="etcd2"))
+    [found] = supervisor_findings(survey(where))
+    assert (
+        found.message == "etcd1: the unit etcd.service is running and starts an etcd that the inventory does not name"
+    )
+
+
 def test_neither_the_nodes_own_service_nor_cron_is_a_unit_to_disable() -> None:
     assert not list(
         units_running_etcd_directly(node(1, containers=(container(id="etcd.service"),), starters=(PROGRAM,)))
