@@ -133,6 +133,9 @@ def break_keeping_etcd(lab: Lab, shape: str = "docker") -> dict[str, str]:
     writer.wait_for(120)
     for name in HOSTS:  # an emptied member that starts by itself would begin a quorum that has forgotten
         lab.shell(name, it.still)
+    # With one host off, every commit needs the survivor. Otherwise the corrupt disk can be ahead, and `recover` refuses.
+    lab.power_off(WIPED)
+    writer.wait_for(len(writer.acknowledged) + 20)
     lab.kill_all_at_once(power=True)
     acknowledged = writer.stop()
     damage(lab, shape)
