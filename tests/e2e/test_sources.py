@@ -108,7 +108,8 @@ def test_a_refusal_names_the_wrong_certificates_of_every_host(newcomer):
     screen = first_command(operator)
     refusal = screen.text.rpartition("fleetrecover: ")[2]
     assert screen.code in (12, 20) and refusal.count("rke cert rotate") == 1
-    assert all(f"not for {host.address}" in refusal for host in lab.hosts)
+    rejections = "\n".join(line for line in screen.text.splitlines() if "the other members would reject" in line)
+    assert all(f"not for {host.address}" in rejections for host in lab.hosts)
 
 
 @types(manual.kubeadm_reissue_peer_cert)
