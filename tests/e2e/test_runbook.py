@@ -104,8 +104,8 @@ def test_hosts_without_a_container_are_matched_although_ssh_uses_another_address
 
 
 @pytest.mark.parametrize("dead", [(), ("etcd2", "etcd3"), ("etcd3",)], ids=["all-up", "two-off", "one-off"])
-def test_on_a_terminal_the_block_runs_as_printed_asks_twice_and_keeps_a_fabfile(fleet, tmp_path, dead):
-    """The first task asks, and so does the closing `recover`. On etcd 3.2 the second member joins as a voter."""
+def test_on_a_terminal_the_block_runs_as_printed_asks_once_and_keeps_a_fabfile(fleet, tmp_path, dead):
+    """Only the first task asks. On etcd 3.2 the second member joins as a voter."""
     lab, tool = fleet(3, "3.2.21")
     acknowledged = lose_two(lab)
     if dead:
@@ -114,7 +114,7 @@ def test_on_a_terminal_the_block_runs_as_printed_asks_twice_and_keeps_a_fabfile(
     (tmp_path / "fabfile.py").write_text(own)
     env = tool.environment | {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}"}
     done = on_terminal(["bash", "-c", block_for(dead)], {"to continue: ": f"{lab.name}\n"}, env=env, cwd=tmp_path)
-    assert (done.code, len(done.asked)) == (10 if dead else 0, 2), done.text
+    assert (done.code, len(done.asked)) == (10 if dead else 0, 1), done.text
     assert f"Recovered: {3 - len(dead)} of 3 members healthy" in done.text
     assert done.text.count("takes no writes from now") == (len(dead) < 2)
     assert (tmp_path / "fabfile.py").read_text() == own
