@@ -16,7 +16,7 @@ from fleetrecover.diagnosis.finding import Finding, Severity, finding_type_of
 from fleetrecover.diagnosis.result import NOT_CHECKED, Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
 from fleetrecover.diagnosis.rules.instances import CRASH_LOOP
-from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
+from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, NO_SURVIVOR
 from fleetrecover.diagnosis.rules.replicas import POSSIBLE_LOSS
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun, suggested_commands
 from fleetrecover.facts import Survey
@@ -95,10 +95,11 @@ def print_findings_above_ending(out: Console, diagnosed: Diagnosed, message: str
     if cause is not None and not _quotes_finding(message, cause):  # the ending names the way out instead
         cause = None
     in_hint = operator_action_findings(diagnosis) if diagnosed.next_step else []
+    ends_with_restore = diagnosis.remedy is Remedy.BLOCKED and cause is None
     findings = []
     for finding in diagnosis.findings:
         has_advice_below = finding in in_hint or finding.advice in (hint, *iter_field_values(hint))
-        is_the_ending = diagnosis.remedy is Remedy.BLOCKED and finding.code == RESTORE_INSTEAD.code and cause is None
+        is_the_ending = ends_with_restore and finding.code in (RESTORE_INSTEAD.code, NO_SURVIVOR.code)
         if finding.severity is not Severity.INFO and not is_the_ending:
             findings.append(replace(finding, advice="") if has_advice_below else finding)
     diagnosis = replace(diagnosis, why=message, cause=cause, findings=tuple(findings))

@@ -7,10 +7,13 @@ from unittest import mock
 
 import fleetrecover.remote
 from fleetrecover.cli import context, root
+from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
 from tests.fakes.transport import FakeTransport
 from tests.golden.stage import acted
 from tests.terminal import on_terminal
 
+NIGHTLY = SnapshotCopy("n1", "/s/nightly", "nightly", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=77)
+SNAPSHOTS = Catalogue((SnapshotRow((NIGHTLY,), newest=True),), None)
 CONFIRM, DEAD = r'Type "\S+" to continue: ', "Type their names to declare them dead: "
 LOGIN = "<SSH login>"
 """What the screen shows each time the hosts are connected to."""

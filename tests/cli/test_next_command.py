@@ -26,8 +26,7 @@ from fleetrecover.planning.recovery.agreement import require_side_still_empty
 from fleetrecover.planning.undelete.lost_writes import LostWrites, undelete_from_backup_advice
 from fleetrecover.planning.undelete.planner import UndeletePlan
 from fleetrecover.records.results import RecoveryReport
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState
-from tests.cli.builders import CONFIRM, DEAD, LOGIN, flat, type_on_terminal
+from tests.cli.builders import CONFIRM, DEAD, LOGIN, SNAPSHOTS, flat, type_on_terminal
 from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, finished_run_dir
 from tests.diagnosis.builders import with_node_facts
 from tests.fakes.logs import log
@@ -36,8 +35,6 @@ from tests.golden.fleets import away, lost, serving
 from tests.golden.stage import CHOSEN, Situation
 from tests.terminal import commands_in
 
-NIGHTLY = SnapshotCopy("n1", "/s/nightly", "nightly", 5, 1.0, SnapshotState.WHOLE, identity="a", revision=77)
-SNAPSHOTS = Catalogue((SnapshotRow((NIGHTLY,), newest=True),), None)
 LOST = LostWrites(FIRST_RUN, "n3", missing=(b"/orders/1", b"/orders/2"))
 UNDELETE = "fleetrecover undelete --from n3:/k/original"
 
@@ -112,6 +109,12 @@ def test_an_unattended_recover_does_not_go_on(state, options, tmp_path):
     has_empty_plan = (state, options) == ("silent", "--dry-run")
     assert (done.code, done.asked) == (0 if has_empty_plan else code, ())
     assert command in commands_in(done.text) and "Continuing" not in done.text
+
+
+def test_a_refusal_that_names_the_restore_gives_its_cause_once(tmp_path):
+    done = type_on_terminal(only_a_snapshot(), "recover --yes fake", {}, tmp_path)
+    assert " ".join(done.text.split()).count("WAL is readable") == 1
+    assert commands_in(done.text) == ["fleetrecover snapshot restore nightly"]
 
 
 def test_a_snapshot_of_another_cluster_is_refused(tmp_path):
