@@ -39,6 +39,8 @@ FORBIDDEN, IN_CONTAINER = "forbidden", "in-container"
 """Problem kinds and finding codes: data that the login user may not read, and data that is not on a mounted volume."""
 UNREAD, UNMOUNTED = "unread", "unmounted"
 """Problem kinds: a file whose read failed or timed out, and data on a disk that is not there. Neither says what is stored."""
+UNKNOWN_DATA_DIR = "unknown-data-dir"
+"""Problem kind and finding code: no directory was read, because the settings of the host's etcd could not be read."""
 AWAITS_QUORUM = "awaits-quorum"
 """The kind of a `status_problem`: etcd was started without a quorum, and serves no client."""
 

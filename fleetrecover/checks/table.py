@@ -21,7 +21,7 @@ from fleetrecover.checks.base import Check, Observed, build_check_from_codes
 from fleetrecover.checks.without import Without
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.facts import UNMOUNTED, UNREAD, NodeFacts
+from fleetrecover.facts import UNKNOWN_DATA_DIR, UNMOUNTED, UNREAD, NodeFacts
 from fleetrecover.language import _
 
 ALARMS = build_check_from_codes("alarms", _("alarms and authentication"))
@@ -144,4 +144,8 @@ def _is_uncheckable(node: NodeFacts, check: Check) -> bool:
         return True
     if check is PORTS:
         return any(port.answer == "unknown" for port in node.ports)
-    return check is SPACE and node.log_problem is not None and node.log_problem.kind in (UNREAD, UNMOUNTED)
+    return (
+        check is SPACE
+        and node.log_problem is not None
+        and node.log_problem.kind in (UNREAD, UNMOUNTED, UNKNOWN_DATA_DIR)
+    )

@@ -76,7 +76,7 @@ from fleetrecover.diagnosis.rules.symptoms import slow_disk_finding
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor
 from fleetrecover.diagnosis.suggestions import render_advice
-from fleetrecover.facts import IN_CONTAINER, RESEED, NodeFacts, Survey
+from fleetrecover.facts import IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text, ngettext
 from fleetrecover.survivor.accounting import (
     find_unaccounted_voters,
@@ -350,9 +350,9 @@ def _diagnose_without_survivor(
     cause = _no_survivor_finding(choice, other, _manual_salvage_advice(survey, options, choice))
     if not choice.contradiction and not isinstance(other, Choice):
         cause = explain_no_survivor_by_damage(survey, cause)
-    inside = next((each for each in found if each.code == IN_CONTAINER), None)
-    if inside is not None and not choice.contradiction:
-        cause = inside
+    unlocated = next((each for each in found if each.code in (IN_CONTAINER, UNKNOWN_DATA_DIR)), None)
+    if unlocated is not None and not choice.contradiction:
+        cause = unlocated
     named = survey.node(options.survivor) if options.survivor is not None else None
     if named is not None and not named.is_accessible:
         return build_blocked_diagnosis(

@@ -263,7 +263,9 @@ SPECIAL: Mapping[str, frozenset[str]] = {
 }
 """Fields that are reproduced, or refused for some values, outside the table of options."""
 
-_INESSENTIAL = frozenset(split_words("Healthcheck Shell MaskedPaths ReadonlyPaths DeviceRequests Isolation"))
+_INESSENTIAL = frozenset(
+    split_words("Healthcheck Shell MaskedPaths ReadonlyPaths DeviceRequests Isolation NetworkDisabled")
+)
 """Known fields of which some values cannot be given to `docker run`."""
 
 _MASKED = re.compile(

@@ -18,6 +18,7 @@ from fleetrecover.diagnosis.rules.instances import (
     ambiguous_instance_findings,
     data_inside_container_findings,
     data_permission_findings,
+    unknown_data_dir_findings,
     wrapper_script_findings,
     wrong_runtime_findings,
 )
@@ -53,8 +54,8 @@ def blocking_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
         if any(isinstance(step, (*TOUCHING, s.GiveNameBack)) for step in mine):
             for each in _forbidding_findings(survey, node, find_unblocked_units(survey, node, mine)):
                 return each
-        if mine:
-            for each in _unwritable_data_findings(survey, node):
+        if mine:  # a run is recorded beside the data, even on a host whose etcd it leaves alone
+            for each in (*unknown_data_dir_findings(survey, node), *_unwritable_data_findings(survey, node)):
                 return each
     return None
 

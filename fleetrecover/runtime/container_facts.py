@@ -198,7 +198,7 @@ def _parse_config_leniently(
     except FleetRecoverError as error:
         if process is not None:  # the container's own settings still show that a script starts etcd
             return _parse_config_leniently(spec, None, None)
-        return None, problem if file is None else error.message
+        return None, error.message
 
 
 def _find_unmounted_etcd_dir(config: EtcdConfig | None, spec: ContainerSpec | None) -> str:

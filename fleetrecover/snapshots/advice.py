@@ -14,7 +14,7 @@ from fleetrecover.diagnosis.rules.replicas import WAL_UNREAD
 from fleetrecover.diagnosis.rules.runs import describe_open_restore
 from fleetrecover.diagnosis.rules.unknown import HOST_LACKS_PROGRAM, NOT_MOUNTED
 from fleetrecover.errors import FleetRecoverError
-from fleetrecover.facts import Survey
+from fleetrecover.facts import UNKNOWN_DATA_DIR, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.snapshots.catalogue import Catalogue, snapshot_finding
@@ -23,7 +23,7 @@ from fleetrecover.survey.cache import ReadCache
 
 NEWEST = 2
 """How many snapshots of each node are opened. Reading all of them would prolong the outage."""
-_UNSEEN = frozenset(each.code for each in (UNSUPPORTED_SETUP, HOST_LACKS_PROGRAM, NOT_MOUNTED, WAL_UNREAD))
+_UNSEEN = (UNSUPPORTED_SETUP.code, HOST_LACKS_PROGRAM.code, NOT_MOUNTED.code, WAL_UNREAD.code, UNKNOWN_DATA_DIR)
 """The causes for which data was not inspected. It may be intact, and newer than any snapshot."""
 
 

@@ -18,7 +18,6 @@ from fleetrecover.cluster.instances import derive_instance_from_peer, own_contai
 from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.snapshots import list_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import wal
@@ -40,6 +39,7 @@ from fleetrecover.survey.etcd_users import collect_etcd_users
 from fleetrecover.survey.node import (
     cert_port_supervisor_probes,
     collect_host_environment,
+    infer_data_and_wal_dirs,
     probes_to_prefetch,
     read_instances,
     read_member,
@@ -287,10 +287,8 @@ def _read_all_nodes(
     identified_nodes = {
         name: with_own_instances(node, node.containers, identities[name]) for name, node in listed.items()
     }
-    default = next(
-        (places for node in identified_nodes.values() if (places := _data_and_wal_dirs(fleet, node)) is not None),
-        (DEFAULT_DATA, ""),
-    )
+    configured_dirs = {name: _data_and_wal_dirs(fleet, node) for name, node in identified_nodes.items()}
+    dirs_of_peer = next(filter(None, configured_dirs.values()), None)
 
     peers = peer_addresses(identified_nodes.values())
 
@@ -299,7 +297,8 @@ def _read_all_nodes(
         reader = readers.pop(host.name, None)
         if reader is None:  # a node that is read again gets a new reader, without cached results
             reader = NodeReader(host, transport)
-        places = _data_and_wal_dirs(fleet, node) or cache.hints.data_dirs.get(node.name, default)
+        known_dirs = configured_dirs[node.name] or cache.hints.data_dirs.get(node.name)
+        places = known_dirs or infer_data_and_wal_dirs(fleet, node, dirs_of_peer)
 
         def read_own_member(cache: ReadCache | None) -> NodeFacts:
             member = read_member(fleet, reader, node, places, cache)

@@ -18,6 +18,7 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import (
     FORBIDDEN,
     IN_CONTAINER,
+    UNKNOWN_DATA_DIR,
     UNMOUNTED,
     UNREAD,
     Container,
@@ -28,7 +29,14 @@ from fleetrecover.facts import (
 )
 from fleetrecover.language import _
 from fleetrecover.model import Fleet
-from fleetrecover.runtime import Listed, configured_instance_name, find_supervisors, passwords_of_definition, runtime_of
+from fleetrecover.runtime import (
+    Listed,
+    configured_instance_name,
+    find_supervisors,
+    passwords_of_definition,
+    runtime_name_of,
+    runtime_of,
+)
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of, is_same_or_renamed
 from fleetrecover.survey.cache import ReadCache
@@ -46,6 +54,7 @@ from fleetrecover.survey.status import (
 )
 from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.secrets import register_secrets
+from fleetrecover.util.text import is_path_inside
 
 
 def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: bool) -> NodeFacts:
@@ -111,8 +120,27 @@ def _estimate_clock_offset(clock: float, before: float, after: float) -> float:
     return round(clock - (before + after) / 2, 1)
 
 
+def infer_data_and_wal_dirs(
+    fleet: Fleet, node: NodeFacts, dirs_of_peer: tuple[str, str] | None
+) -> tuple[str, str] | None:
+    """Return the directories to read on a host whose settings name none: another member's, or else the default.
+
+    Return None if nothing connects them with the host's instance. They may then be another cluster's, as in
+    test_an_etcd_whose_settings_are_lost_is_not_judged_by_the_files_of_its_neighbour.
+    """
+    data, wal = dirs_of_peer or (DEFAULT_DATA, "")
+    own = own_container_in_fleet(fleet, node)
+    if own is None:
+        return data, wal
+    if runtime_name_of(fleet, node.host) in ("docker", "podman"):
+        is_plausible = any(is_path_inside(data, mount) for mount in own.writable_mounts if mount)
+    else:
+        is_plausible = dirs_of_peer is not None or is_name_variant_of(own.original_name, DEFAULT_NAME)
+    return (data, wal) if is_plausible else None
+
+
 def _listing_and_status_probes(
-    fleet: Fleet, node: NodeFacts, data_and_wal_dirs: tuple[str, str]
+    fleet: Fleet, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
 ) -> tuple[Probe[Any], ...]:
     """Return the first probes of the second round: the data directory listing and the etcd status."""
     asked, own = status_probe(fleet, node), own_container_in_fleet(fleet, node)
@@ -120,12 +148,14 @@ def _listing_and_status_probes(
     def is_member(peer_urls: tuple[str, ...]) -> bool:
         return belongs_to_cluster(RunningProcess(peer_urls), ClusterIdentity(local=node.containers)) is Belongs.YES
 
-    listing = () if own is not None and own.inside else (probes.list_data_dir(*data_and_wal_dirs, is_member=is_member),)
-    return *listing, *([asked] if asked else ())
+    status = (asked,) if asked else ()
+    if data_and_wal_dirs is None or (own is not None and own.inside):
+        return status
+    return probes.list_data_dir(*data_and_wal_dirs, is_member=is_member), *status
 
 
 def probes_to_prefetch(
-    fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str]
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
 ) -> tuple[Probe[Any], ...]:
     """Return the listing and status probes, and also `probes_needing_leader` unless the status is already prefetched."""
     begin = _listing_and_status_probes(fleet, node, data_and_wal_dirs)
@@ -134,19 +164,22 @@ def probes_to_prefetch(
 
 
 def read_member(
-    fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str], cache: ReadCache | None
+    fleet: Fleet,
+    reader: NodeReader,
+    node: NodeFacts,
+    data_and_wal_dirs: tuple[str, str] | None,
+    cache: ReadCache | None,
 ) -> NodeFacts:
     """Read the data directory and the etcd status. Read the WAL and database only if `cache` is given."""
     own = own_container_in_fleet(fleet, node)
     if own is not None and own.inside:
         # Do not list the default path on the host: whatever is stored there is not this member's data.
-        where = Problem(
-            IN_CONTAINER,
-            _("its data directory {inside} is in no mount: it is in the container itself", inside=own.inside),
-        )
-        node = replace(node, log_problem=where, db_problem=where)
-        asked = status_probe(fleet, node)
-        return collect_etcd_status(fleet, reader, node, asked, reader.run_batch([asked])[0]) if asked else node
+        why = _("its data directory {inside} is in no mount: it is in the container itself", inside=own.inside)
+        return _read_status_only(fleet, reader, node, Problem(IN_CONTAINER, why))
+    if data_and_wal_dirs is None:
+        assert own is not None
+        why = _("its data directory is unknown: {problem}", problem=own.spec_problem)
+        return _read_status_only(fleet, reader, node, Problem(UNKNOWN_DATA_DIR, why))
     if own is None and any(each.data_path == data_and_wal_dirs[0] for each in node.unidentified):
         # Its runs and backups would be taken for this cluster's, and `clean` or `undo` would act on them.
         theirs = Problem(
@@ -187,6 +220,13 @@ def read_member(
         absent = Problem(UNMOUNTED, _("the disk of {path} is not there", path=listing.data.absent.path))
         return replace(seen, log_problem=absent, db_problem=absent)
     return read
+
+
+def _read_status_only(fleet: Fleet, reader: NodeReader, node: NodeFacts, problem: Problem) -> NodeFacts:
+    """Query the etcd of a member whose data has no known path on the host."""
+    node = replace(node, log_problem=problem, db_problem=problem)
+    asked = status_probe(fleet, node)
+    return collect_etcd_status(fleet, reader, node, asked, reader.run_batch([asked])[0]) if asked else node
 
 
 def _is_data_hidden_by_mount(

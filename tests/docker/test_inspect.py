@@ -265,6 +265,7 @@ def test_a_device_without_permissions_has_all_of_them() -> None:
         {"HostConfig__MaskedPaths": ["/proc/kcore", "/proc/future"]},
         {"Config__Healthcheck": {"Test": ["NONE"], "Future": 1}},
         {"NetworkSettings__Networks__host__Future": "y"},
+        {"Config__NetworkDisabled": True},
     ],
 )
 def test_an_unknown_field_leaves_the_rest_of_the_container_readable(changes: dict[str, Any]) -> None:

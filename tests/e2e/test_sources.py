@@ -65,6 +65,30 @@ def test_another_etcd_beside_a_healthy_one_is_named_and_its_command_starts_it(ne
     [line] = [each for each in commands_in(screen.text) if "--instance" in each]
     assert operator.type(f"{line} --cluster prod").code == 0
     assert lab.shell("etcd1", "docker inspect -f '{{.State.Status}}' shop etcd").split() == ["running", "running"]
+    assert lab.shell("etcd1", "find /srv /var/lib -maxdepth 1 -name '*.fleetrecover'").split() == [
+        "/srv/shop.fleetrecover"
+    ]
+
+
+def test_an_etcd_whose_settings_are_lost_is_not_judged_by_the_files_of_its_neighbour(newcomer):
+    lab, operator = newcomer(1)
+    keys, image = with_a_past(lab), rke.rke_etcd_image_name(lab.state.etcd)
+    lab.shell("etcd1", "mkdir -p /srv/settings; echo 'data-dir: /data' > /srv/settings/etcd.yml")
+    mounts = "-v /srv/shop:/data -v /srv/settings:/settings:ro"
+    lab.shell("etcd1", f"docker run -d --name shop {mounts} --entrypoint etcd {image} --config-file=/settings/etcd.yml")
+    await_wal(lab, "/srv/shop")
+    assert first_command(operator, "--instance docker:shop").code == 0
+    lab.shell("etcd1", "docker stop shop; mv /srv/settings/etcd.yml /srv/")
+    without_inventory = first_command(operator, "--instance docker:shop --inventory new.toml")
+    assert without_inventory.code == 3 and "--config-file=/settings/etcd.yml" in without_inventory.text
+    refused = operator.type("fleetrecover recover")
+    assert refused.code == 20 and "the data directory of container shop is unknown" in " ".join(refused.text.split())
+    lab.shell("etcd1", "mv /srv/etcd.yml /srv/settings/")
+    assert operator.type("fleetrecover recover").code == 0
+    assert lab.shell("etcd1", "find /srv /var/lib -maxdepth 1 -name '*.fleetrecover'").split() == [
+        "/srv/shop.fleetrecover"
+    ]
+    assert lab.client().verify(keys, "etcd1").is_intact
 
 
 def test_several_members_on_one_host_are_refused_and_the_printed_command_starts_them(newcomer):

@@ -25,10 +25,16 @@ from fleetrecover.model import Command, Fleet, Host
 from fleetrecover.planning.recovery.planner import make_plan
 from fleetrecover.runtime.container_facts import parse_container_facts
 from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.node import infer_data_and_wal_dirs
+from tests.cli.builders import SNAPSHOTS
 from tests.commands.shells import EACH_SHELL
 from tests.etcd.writers import WalWriter, put
+from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.transport import Answer, FakeTransport, Reply, failed
+from tests.golden.fleets import lost, serving, wiped_last
+from tests.golden.stage import Situation, say
+from tests.planning.builders import with_container, with_node
 from tests.survey.builders import sound
 
 
@@ -172,6 +178,28 @@ def test_data_in_the_container_is_not_looked_for_on_the_host() -> None:
     assert "data-listing" not in transport.names("etcd1")
 
 
+@pytest.mark.parametrize(
+    ("mounted", "is_read"),
+    [("/var/lib/etcd", True), ("/var/lib", True), ("/var/lib/etcd/shop", False), ("/srv/shop", False)],
+)
+def test_without_its_settings_a_container_is_judged_only_by_a_directory_that_it_mounts(mounted, is_read):
+    document = inspected("etcd", "--config-file=/in/the/image.yml", binds={mounted: "/data"})
+    transport, node = surveyed(containers=json.dumps([document]))
+    assert ("data-listing" in transport.names("etcd1"), node.data is not None) == (is_read, is_read)
+
+
+@pytest.mark.parametrize(
+    ("unit", "peer_data", "read"),
+    [("etcd", None, "/var/lib/etcd"), ("shop", None, None), ("shop", "/srv/shop", "/srv/shop")],
+)
+def test_without_its_settings_a_service_gets_the_default_directory_only_under_the_default_name(unit, peer_data, read):
+    host = Host("etcd1", "10.0.0.1", runtime="systemd", unit=unit)
+    service = replace(surveys.container(), name=unit, config=None, data_path=None)
+    node = replace(surveys.node(1), host=host, containers=(service,))
+    dirs = infer_data_and_wal_dirs(Fleet("prod", (host,)), node, (peer_data, "") if peer_data else None)
+    assert dirs == ((read, "") if read else None)
+
+
 def test_supervisors_of_etcd_are_listed_or_marked_unknown() -> None:
     said = "units\ncron /etc/cron.d/etcd @reboot root docker start etcd\n"
     _, node = surveyed(starters=said)
@@ -277,6 +305,48 @@ def test_a_start_is_refused_where_a_script_comes_before_etcd() -> None:
     seen = broken(1, opaque="/run.sh", scripted=True)
     with pytest.raises(Refused, match=r"n1: the command '/run.sh' of container etcd does not start etcd itself"):
         make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r1", started="t")
+
+
+def with_unknown_data_dir(seen, *names):
+    __, unknown = surveyed(containers=json.dumps([inspected("etcd", "--config-file=/c.yml", binds={"/srv": "/data"})]))
+    for name in names:
+        seen = with_container(seen, name, config=None, data_path=None, spec_problem=unknown.containers[0].spec_problem)
+        seen = with_node(
+            seen, name, data=None, log=None, db=None, log_problem=unknown.log_problem, db_problem=unknown.db_problem
+        )
+    return seen
+
+
+@pytest.mark.parametrize(
+    ("fleet", "unknown"),
+    [(lost(wiped=0), ["n1", "n2", "n3"]), (lost(wiped=1), ["n2"]), (wiped_last(serving()), ["n1", "n2"])],
+    ids=["every-host", "reset", "repair"],
+)
+def test_an_unknown_data_directory_is_refused_with_its_reason_and_without_a_restore(fleet, unknown):
+    seen = with_unknown_data_dir(fleet.survey(), *unknown)
+    said = say(Situation(seen, catalogue=SNAPSHOTS), ["plan"])
+    refusal = " ".join(said.text.rpartition("fleetrecover: ")[2].split())
+    assert said.code == 20 and "the data directory of container etcd is unknown: --config-file=/c.yml" in refusal
+    assert "which could not be read" in refusal and "snapshot restore" not in said.text
+
+
+def test_a_restore_is_refused_while_a_data_directory_is_unknown():
+    situation = Situation(with_unknown_data_dir(lost(wiped=2).survey(), "n1"), catalogue=SNAPSHOTS)
+    said = say(situation, ["snapshot", "restore", "nightly", "--dry-run"])
+    assert said.code == 20 and "which could not be read" in " ".join(said.text.split())
+
+
+def test_the_data_and_the_space_of_an_unknown_directory_are_shown_as_unknown():
+    situation = Situation(with_unknown_data_dir(lost(wiped=0).survey(), "n1"))
+    [row] = [line for line in say(situation, ["diagnose"]).text.splitlines() if line.startswith("n1 ")]
+    assert "unknown" in row
+    assert "unknown space for a copy" in say(situation, ["check"]).text
+
+
+def test_a_repair_goes_on_if_it_has_no_step_on_the_host_with_the_unknown_data_directory():
+    seen = with_unknown_data_dir(wiped_last(serving()).survey(), "n2")
+    plan = make_plan(seen, diagnose(seen, RecoverOptions()), RecoverOptions(), run="r1", started="t")
+    assert plan.remedy is Remedy.REPAIR and "n2" not in {step.node for step in plan.steps}
 
 
 # --- run-config ---

@@ -34,7 +34,17 @@ from fleetrecover.diagnosis.rules.rancher_container import rancher_advice, tempo
 from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
 from fleetrecover.diagnosis.suggestions import OnHost, render_advice
 from fleetrecover.errors import strip_host_prefix
-from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, Container, NodeFacts, PodSetup, Problem, SupervisorKind, Survey
+from fleetrecover.facts import (
+    FORBIDDEN,
+    IN_CONTAINER,
+    UNKNOWN_DATA_DIR,
+    Container,
+    NodeFacts,
+    PodSetup,
+    Problem,
+    SupervisorKind,
+    Survey,
+)
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.runtime import (
     ENGINE_UNITS,
@@ -334,6 +344,7 @@ def unmanageable_findings(survey: Survey) -> list[Finding]:
                 *wrong_runtime_findings(survey, node),
                 *data_permission_findings(survey, node),
                 *data_inside_container_findings(survey, node),
+                *unknown_data_dir_findings(survey, node),
                 *data_hidden_by_mount_findings(survey, node),
                 *wrapper_script_findings(survey, node),
             ]
@@ -503,6 +514,26 @@ def data_inside_container_findings(survey: Survey, node: NodeFacts) -> Iterator[
         where=container.inside,
         copy=format_copy_data_out_line(survey, node, container),
     )
+
+
+_DATA_DIR_UNKNOWN = FindingType(
+    UNKNOWN_DATA_DIR,
+    Severity.ERROR,
+    N_("{node}: the data directory of {instance} is unknown: {problem}"),
+    N_("fix that, then run the same command again. Do not remove {instance} before you have found its data"),
+)
+
+
+def unknown_data_dir_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report an instance for which the survey has read no directory, because its settings could not be read."""
+    own = own_container(survey, node)
+    if own is not None and node.log_problem is not None and node.log_problem.kind == UNKNOWN_DATA_DIR:
+        yield _DATA_DIR_UNKNOWN.build_finding(
+            node.name,
+            severity=_severity_by_health(node),
+            instance=describe_instance(survey, node, own),
+            problem=own.spec_problem,
+        )
 
 
 WRAPPER_SCRIPT = FindingType(

@@ -34,7 +34,7 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, findi
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings, newer_disk_finding
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, render_advice
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, NodeFacts, Problem, Survey
+from fleetrecover.facts import FORBIDDEN, IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Problem, Survey
 from fleetrecover.language import N_, NN_, _, join_text, pluralize
 from fleetrecover.survivor.candidates import LOG_LOST, Disqualified
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind
@@ -303,7 +303,7 @@ def restarted_wal_finding(live: Iterable[NodeFacts]) -> Finding | None:
 
 
 CODE = "log-unread"
-EXPLAINED_PROBLEMS = frozenset({"missing", "corrupt", GIVEN_UP, FORBIDDEN, IN_CONTAINER})
+EXPLAINED_PROBLEMS = frozenset({"missing", "corrupt", GIVEN_UP, FORBIDDEN, IN_CONTAINER, UNKNOWN_DATA_DIR})
 """The kinds of WAL problem after which we know what is on the disk, or which have their own finding."""
 
 
