@@ -19,6 +19,7 @@ from fleetrecover.runtime.registry import (
     runs_as_non_root,
     runtime_name_of,
     runtime_of,
+    uses_container_cli,
     uses_systemd_unit,
     with_grace,
 )
@@ -65,6 +66,7 @@ __all__ = [
     "runtime_name_of",
     "runtime_of",
     "select_own_instances_by_host",
+    "uses_container_cli",
     "uses_systemd_unit",
     "with_flags",
     "with_grace",

@@ -63,6 +63,11 @@ def uses_systemd_unit(fleet: Fleet, host: Host) -> bool:
     return runtime_name_of(fleet, host) == "systemd"
 
 
+def uses_container_cli(fleet: Fleet, host: Host) -> bool:
+    """Return whether a host's etcd is a plain container, whose mounts are known even if its settings are not."""
+    return isinstance(runtime_of(fleet, host), Containers)
+
+
 def configured_instance_name(fleet: Fleet, host: Host) -> str:
     """Return the unit or container name that the inventory gives a host's etcd, whether or not it exists."""
     if uses_systemd_unit(fleet, host):

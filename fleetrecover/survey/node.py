@@ -34,8 +34,8 @@ from fleetrecover.runtime import (
     configured_instance_name,
     find_supervisors,
     passwords_of_definition,
-    runtime_name_of,
     runtime_of,
+    uses_container_cli,
 )
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, RunningProcess, belongs_to_cluster
 from fleetrecover.runtime.one_cluster import DEFAULT_NAME, is_name_variant_of, is_same_or_renamed
@@ -132,7 +132,7 @@ def infer_data_and_wal_dirs(
     own = own_container_in_fleet(fleet, node)
     if own is None:
         return data, wal
-    if runtime_name_of(fleet, node.host) in ("docker", "podman"):
+    if uses_container_cli(fleet, node.host):
         is_plausible = any(is_path_inside(data, mount) for mount in own.writable_mounts if mount)
     else:
         is_plausible = dirs_of_peer is not None or is_name_variant_of(own.original_name, DEFAULT_NAME)
