@@ -42,6 +42,9 @@ RECOVER: Handlers = {
     s.BumpBooted: bump.bump_booted_data,
 }
 
+SINGLE_STEP: Handlers = {**RECOVER, s.Join: membership.start_joiner_and_await_name}
+"""The next task plans from a new survey, which has to show that this task is done."""
+
 RESTORE: Handlers = {**RECOVER, s.TrialBoot: restore.trial_boot_snapshot, s.RestoreAndBump: bump.restore_and_bump}
 """The flow adds `restore.send_snapshot`, because only it knows the file."""
 

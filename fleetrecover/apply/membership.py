@@ -306,6 +306,32 @@ def start_joiner(driver: Driver, step: s.Join) -> str:
     return _("started as {member_name}", member_name=step.member_name)
 
 
+def start_joiner_and_await_name(driver: Driver, step: s.Join) -> str:
+    """Start a joiner, and also wait for its name in the member list, by which a later plan sees that it has joined.
+
+    The member publishes its name through Raft, which can take longer than writing its WAL.
+    """
+    result = start_joiner(driver, step)
+    check = build_start_failure_check(driver, step.node, step.name)
+
+    def has_name() -> bool | None:
+        member = driver.find_member_by_peer_urls(step.leader, step.peer_urls)
+        if member is not None and member.name:
+            return True
+        check()
+        return None
+
+    poll_with_progress(
+        driver,
+        has_name,
+        what=_("{member_name} to start", member_name=step.member_name),
+        timeout=limits.JOINED,
+        host=step.node,
+        describe=lambda: describe_instance_and_log(driver, step.node, step.name),
+    )
+    return result
+
+
 def is_joiner_running(driver: Driver, step: s.Join) -> bool:
     """Return whether this run's joining container exists and is running."""
     state = driver.run_probe(step.node, driver.runtime_for(step.node).state(step.name))

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from fleetrecover import limits, steps as s
+from fleetrecover.apply.handlers import RECOVER, SINGLE_STEP
 from fleetrecover.apply.instances import extract_error_line
 from fleetrecover.apply.membership import await_joined, build_joiner_initial_cluster, remove_failed_learner
 from fleetrecover.commands.paths import RunPaths
@@ -172,6 +173,18 @@ def test_a_joiner_that_exits_fails_the_step_immediately(bench: Bench) -> None:
     with pytest.raises(CommandFailed, match=r"the joining etcd exited: .*error validating peerURLs"):
         bench.driver.call_step_handler(JOIN)
     assert bench.now < 1
+
+
+@pytest.mark.parametrize(("handlers", "name"), [(SINGLE_STEP, "etcd-n2"), (RECOVER, "")], ids=["fab", "recover"])
+def test_only_a_single_step_waits_until_the_joiner_has_published_its_name(bench, handlers, name):
+    def publishes_late(seconds):
+        bench.now += seconds
+        if bench.now > 15:
+            bench.cluster.members[1].name = "etcd-n2"
+
+    bench.driver.sleep, bench.driver.handlers = publishes_late, handlers
+    bench.driver.call_step_handler(JOIN)
+    assert bench.cluster.members[1].name == name
 
 
 def test_a_joiner_missing_from_the_member_list_is_not_started(bench: Bench) -> None:

@@ -1,4 +1,4 @@
-"""Run a recovery one task at a time, with the same plan, handlers and lock as `recover`.
+"""Run a recovery one task at a time, with the same plan and lock as `recover`.
 
 A step runs only if everything before it in the plan is done, so this is as safe as `recover`. A plan that an earlier
 `fab` task has confirmed is not confirmed again. After the last step, `finish_run` verifies and closes the run.
@@ -13,7 +13,7 @@ from typing import Any
 
 from fleetrecover import steps as s
 from fleetrecover.apply.driver import Driver
-from fleetrecover.apply.handlers import RECOVER
+from fleetrecover.apply.handlers import SINGLE_STEP
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.result import Diagnosis
@@ -165,7 +165,7 @@ class _OneTask(Flow[tuple[Diagnosis, Plan], tuple[StepResult, ...]]):
             events=env.events,
             sleep=env.sleep,
             clock=env.clock,
-            handlers=RECOVER,
+            handlers=SINGLE_STEP,
             cache=env.cache,
         )
         return tuple(driver.run_step(step) for step in chosen)
