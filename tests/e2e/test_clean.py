@@ -86,9 +86,9 @@ def test_clean_needs_no_option_after_clients_have_deleted_the_backups_keys(fleet
         lab.shell("etcd3", "docker stop etcd; rm /var/lib/etcd/member/wal/*.wal")
         ran = tool.run("recover", *yes)
     else:
-        lab.kill_etcd("etcd2", "etcd3")
-        lab.wipe("etcd2")
-        lab.wipe("etcd3")
+        for name in ("etcd2", "etcd3"):
+            lab.shell(name, "docker stop -t 1 etcd")  # if Docker restarts it empty, it can bootstrap and rejoin
+            lab.wipe(name)
         ran = tool.run("recover", "--method", command, *yes)
     assert ran.code == 0, ran.err
     lab.client().delete("/old/")
