@@ -6,6 +6,8 @@ Nodes send file names in hexadecimal, because they may contain anything. They go
 from __future__ import annotations
 
 import posixpath
+import re
+import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -29,6 +31,10 @@ EXISTS = 63
 MAX_FILES = 2000
 CLOCK_SKEW = 300
 """The seconds by which a snapshot may be dated in the future before its time counts as wrong."""
+_RECORDS = "\nrecords=\n"
+_RECORD = re.compile(
+    r"(?:unreadable|(?P<mode>[0-9a-f]{1,8}) (?P<size>[0-9]{1,19}) (?P<mtime>-?[0-9]{1,19})) \./(?P<name>[^/]+)/\n"
+)
 
 SHA = (
     "sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi"
@@ -41,7 +47,7 @@ SHA = (
 
 @dataclass(frozen=True)
 class SnapshotFile:
-    """One file in a node's snapshot directory. `mtime` in seconds since the epoch, `head` its first 128 bytes."""
+    """One file in a node's snapshot directory. `mtime` in seconds since the epoch, `head` its first 128 bytes, if read."""
 
     path: str
     name: str
@@ -72,21 +78,31 @@ class SnapshotDirectory:
         return file.mtime <= self.clock + CLOCK_SKEW, file.mtime
 
 
-def list_snapshot_dir(directory: str, only: str = "") -> Probe[SnapshotDirectory]:
-    """List the snapshot directory, or `only` one file of it, following symbolic links."""
-    script = (
-        define_shell_function("login_facts", WHO)
-        + FREE_KIB
-        + load_node_script("snapshot-listing.sh", p=directory, only=only, FR_MOST=MAX_FILES)
+def list_snapshot_dir(directory: str, only: str = "", *, heads: bool = True) -> Probe[SnapshotDirectory]:
+    """List the snapshot directory, or `only` one file of it, following symbolic links.
+
+    Reading the `heads` takes several processes for each file. Without them, the cost hardly grows with the directory.
+    """
+    variables = {"p": directory, "only": only, "heads": "1" if heads else "", "FR_MOST": MAX_FILES}
+    script = define_shell_function("login_facts", WHO) + FREE_KIB + load_node_script("snapshot-listing.sh", **variables)
+    return Probe(
+        Command("snapshot-listing", script, timeout=limits.LISTING),
+        lambda result: parse_snapshot_listing(result.stdout.decode("utf-8", "surrogateescape")),
     )
-    return Probe(Command("snapshot-listing", script, timeout=limits.LISTING), lambda r: parse_snapshot_listing(r.text))
+
+
+def glance_at_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
+    """List the snapshot directory for a caller that can do without it. It gives up early, as on a dead mount."""
+    probe = list_snapshot_dir(directory, heads=False)
+    return replace(probe, command=replace(probe.command, timeout=limits.PEEK))
 
 
 def parse_snapshot_listing(text: str) -> SnapshotDirectory:
     """Parse the output of `list_snapshot_dir`. Raises FormatError."""
     single: dict[str, str] = {}
     files: list[SnapshotFile] = []
-    for line in text.splitlines():
+    lines, __, records = text.partition(_RECORDS)
+    for line in lines.splitlines():
         key, __, value = line.partition("=")
         if key == "file":
             files.append(_parse_snapshot_file(single.get("real", ""), value))
@@ -100,7 +116,7 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
         exists="exists" in single,
         free=parse_bounded_int(single.get("free") or "0") * 1024,
         symlink="symlink" in single,
-        files=tuple(files),
+        files=(*files, *_parse_file_records(real, records)),
         who=single.get("who", ""),
         forbidden=single.get("forbidden", ""),
         unwritable=single.get("unwritable", ""),
@@ -108,6 +124,20 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
         is_cut="more" in single,
         clock=parse_bounded_int(single.get("clock") or "0"),
     )
+
+
+def _parse_file_records(real: str, text: str) -> list[SnapshotFile]:
+    """Return the regular files among the records of a listing without heads. Raises FormatError."""
+    if rest := _RECORD.sub("", text):
+        raise FormatError(_("not a file's line: {value!r}", value=rest[:80]), source="snapshot listing")
+    records = list(_RECORD.finditer(text))
+    unreadable = {record["name"] for record in records if not record["mode"]}
+    files = []
+    for record in records:
+        if record["mode"] and stat.S_ISREG(int(record["mode"], 16)):
+            name, size, mtime = record["name"], parse_bounded_int(record["size"]), clamp_timestamp(int(record["mtime"]))
+            files.append(SnapshotFile(posixpath.join(real, name), name, size, mtime, b"", name not in unreadable))
+    return files
 
 
 def _parse_snapshot_file(real: str, value: str) -> SnapshotFile:

@@ -616,7 +616,8 @@ def _with_bump_of_last_restore(survey: Survey, database: Database) -> Database:
 def _list_newest_snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
     found: dict[tuple[str, int], tuple[float, Base]] = {}
     for node in (each for each in survey.nodes if each.is_accessible):
-        reader, probe = NodeReader(node.host, transport), snapshots.list_snapshot_dir(survey.fleet.etcd.snapshots)
+        reader = NodeReader(node.host, transport)
+        probe = snapshots.list_snapshot_dir(survey.fleet.etcd.snapshots, heads=False)
         directory, _ = reader.try_parse(probe, reader.run_batch([probe])[0])
         for file in directory.files if directory is not None else ():
             if file.readable and file.name not in NOT_SNAPSHOTS:

@@ -9,14 +9,14 @@ from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
 
-from fleetrecover.checks.snapshots import NO_SNAPSHOT
+from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
 from fleetrecover.commands.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
-from fleetrecover.language import N_, _, join_text
+from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.snapshots.archive import ArchiveKind, strip_archive_suffix
 
 LOCAL = "(here)"
@@ -391,11 +391,30 @@ _DATABASE_IS_NEWER = RESTORE_INSTEAD.with_wording(
 )
 
 
+_MAY_BE_AHEAD = SNAPSHOTS_UNREADABLE.with_wording(
+    N_("it is unknown whether a snapshot has newer data than the survivor: {problem}"), ""
+)
+
+
+def describe_listing_problems(problems: Sequence[tuple[str, str]]) -> str:
+    """Return the `Catalogue.problems` as one text that names each place."""
+    return join_text(
+        "; ", (why if why.startswith(place) else format_text("{}: {}", place, why) for place, why in problems)
+    )
+
+
 def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
-    """Return a finding if no WAL is readable, or if a snapshot is ahead of the best survivor.
+    """Return a finding if no WAL is readable, or if a snapshot is or may be ahead of the best survivor.
 
     The finding gives the numbers and the command that restores it.
     """
+    finding = _judge_listed_snapshots(catalogue, log_readable=log_readable)
+    if finding is None and catalogue.problems:
+        return _MAY_BE_AHEAD.build_finding(None, problem=describe_listing_problems(catalogue.problems))
+    return finding
+
+
+def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:
     own = [row for row in catalogue.rows if not row.is_from_other_cluster]
     whole = [row for row in own if row.state is SnapshotState.WHOLE and row.first_copy.revision is not None]
     if not whole:

@@ -11,7 +11,6 @@ from fleetrecover.cluster.histories import (
     may_have_started_empty,
 )
 from fleetrecover.cluster.runs import find_open_run
-from fleetrecover.commands.snapshots import list_snapshot_dir
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import KeptData, NodeFacts, Survey
 from fleetrecover.model import Host, Transport
@@ -81,9 +80,7 @@ def _find_snapshots_ahead(
 ) -> list[KeptData]:
     assert node.status_if_healthy is not None
     directory, offset = survey.fleet.etcd.snapshots, node.clock_offset or 0.0
-    listed = NodeReader(node.host, transport, cache.prefetcher.pop_extra_results(node.name)).read(
-        list_snapshot_dir(directory)
-    )
+    listed = HostStore(node.host, transport, directory, cache=cache).read_directory()
     files = sorted((file for file in listed.files if is_snapshot_name(file.name)), key=lambda file: file.mtime)
     earlier = [file.name for file in files if wal_created_at is None or file.mtime <= wal_created_at + offset]
     latest = [file.name for file in files] if node.status_if_healthy.commit < _YOUNG else []

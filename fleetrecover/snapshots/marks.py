@@ -12,6 +12,7 @@ from fleetrecover.apply.events import Events
 from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
 from fleetrecover.commands.schedule import LostRevisions, SchedulePaths, mark_snapshots
+from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
@@ -20,6 +21,7 @@ from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
+from fleetrecover.survey.reader import NodeReader
 
 
 @dataclass(frozen=True)
@@ -88,6 +90,7 @@ def _mark_on_hosts(
 
     def mark_on_host(host: Host) -> None:
         instance = own_instance_name(survey, survey.node(host.name))
+        NodeReader(host, transport).read(glance_at_snapshot_dir(paths.snapshots))  # fails early on a dead mount
         run_action_or_raise(transport, host, mark_snapshots(paths, instance, lost))
 
     for name, result in fan_out(hosts, mark_on_host).items():

@@ -29,7 +29,7 @@ def require_snapshot_dir_access(fleet: Fleet, transport: Transport) -> None:
     """Raise Refused if a non-root login may not read or write the snapshot directory of a reachable node."""
 
     def list_snapshot_dir(host: Host) -> commands.SnapshotDirectory:
-        return NodeReader(host, transport).read(commands.list_snapshot_dir(fleet.etcd.snapshots))
+        return NodeReader(host, transport).read(commands.list_snapshot_dir(fleet.etcd.snapshots, heads=False))
 
     lacking: dict[str, tuple[str, str, str]] = {}
     for name, found in probe_hosts(fleet.hosts, list_snapshot_dir).items():

@@ -14,6 +14,7 @@ from typing import Protocol
 
 from fleetrecover import bounds
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.probes import read_file_head
 from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
@@ -311,19 +312,49 @@ class HostStore:
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
-        reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
+        directory = self.read_directory()
+        wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
+        if newest is not None:
+            wanted = sorted(wanted, key=directory.age_sort_key, reverse=True)[:newest]
+        reader = NodeReader(self.host, self.transport)
+        return [self._inspect_file(reader, file) for file in wanted]
+
+    def read_directory(self) -> commands.SnapshotDirectory:
+        """List the directory without opening its files. Raises StoreError, RemoteError."""
         try:
-            directory = reader.read(commands.list_snapshot_dir(self.directory, self.only))
+            directory = self._list_in_time()
         except FormatError as error:
             raise StoreError(error.message) from error
         if why := describe_read_denial(directory):
             raise StoreError(format_text("{}: {}", self.host.name, why))
         if directory.is_cut:
             self.cut.add(self.host.name)
-        wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
-        if newest is not None:
-            wanted = sorted(wanted, key=directory.age_sort_key, reverse=True)[:newest]
-        return [self._inspect_file(reader, file) for file in wanted]
+        return directory
+
+    def _list_in_time(self) -> commands.SnapshotDirectory:
+        """A dead mount never answers. It is waited for once, and only briefly if the cluster has data without it."""
+        reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
+        brief = commands.glance_at_snapshot_dir(self.directory)
+        probes = [commands.list_snapshot_dir(self.directory, self.only, heads=bool(self.only))]
+        if self.above is not None:
+            probes = [brief]
+        elif brief.command in reader.ahead and not self.only:  # it came with the survey
+            probes.insert(0, brief)
+        key = (self.host.name, self.directory)
+        for probe in probes:
+            if self.cache.stalled.get(key, 0) >= probe.command.timeout:
+                continue
+            [result] = reader.run_batch([probe])
+            if result.exit_code != TIMED_OUT:
+                return reader.parse(probe, result)
+            self.cache.stalled[key] = probe.command.timeout
+        raise StoreError(
+            _(
+                "{node}: listing {directory} timed out; its mount may be dead",
+                node=self.host.name,
+                directory=self.directory,
+            )
+        )
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
@@ -373,7 +404,8 @@ class HostStore:
         if self.assumes_intact and (db := self._peek(reader, file)) is not None:
             return replace(row, state=SnapshotState.WHOLE, revision=db.revision, members=db.members)
         try:
-            kind = archive.identify_archive_kind(file.head, file.size, file.name)
+            head = file.head or reader.read(read_file_head(file.path, archive.HEAD))
+            kind = archive.identify_archive_kind(head, file.size, file.name)
             row = replace(row, kind=kind)
             if kind.needs_extraction or file.size <= COUNTED:
                 return with_content(row, self._read_content_cached(reader, file))

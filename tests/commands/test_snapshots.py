@@ -69,6 +69,42 @@ def test_a_symlinked_snapshot_directory_with_unusual_file_names_is_listed(shell:
     assert not nothing.parse(run(shell, nothing.command)).exists
 
 
+def test_a_listing_without_heads_has_the_same_files(shell: list[str], tmp_path: Path) -> None:
+    for name in ("plain", "with space", "new\nforbidden=x\n", "81a4 1 1 .", "*", "-n", "\udcff", "records=\n"):
+        (tmp_path / name).write_bytes(WHOLE)
+    (tmp_path / "sub").mkdir()
+    (tmp_path / "dangling").symlink_to("nowhere")
+    (tmp_path / "link").symlink_to("plain")
+    full, cheap = (commands.list_snapshot_dir(str(tmp_path), heads=heads) for heads in (True, False))
+    expected = [replace(file, head=b"") for file in full.parse(run(shell, full.command)).files]
+    found = cheap.parse(run(shell, cheap.command))
+    assert (list(found.files), found.forbidden, len(expected)) == (expected, "", 9)
+
+
+def test_a_listing_without_heads_starts_no_program_for_each_file(tmp_path: Path) -> None:
+    def count_programs(files: int) -> int:
+        for number in range(files):
+            (tmp_path / str(number)).touch()
+        command = commands.glance_at_snapshot_dir(str(tmp_path)).command
+        traced = run(["sh", "-x"], command).stderr.decode().splitlines()
+        return sum(line.split()[1] in ("stat", "head", "od", "tr") for line in traced if line.startswith("+ "))
+
+    assert 0 < count_programs(2) == count_programs(50)
+
+
+@pytest.mark.parametrize(
+    ("failure", "folder"),
+    [("stat() { return 1; }", "."), ("ls() { echo 'ls: x: Stale file handle' >&2; return 2; }", "mount")],
+)
+def test_a_directory_that_cannot_be_read_is_not_empty(
+    shell: list[str], tmp_path: Path, failure: str, folder: str
+) -> None:
+    (tmp_path / "file").touch()
+    command = commands.glance_at_snapshot_dir(str(tmp_path / folder)).command
+    assert run(shell, command).ok
+    assert not run(shell, replace(command, script=f"{failure}\n{command.script}")).ok
+
+
 @pytest.mark.parametrize("openssl", [True, False])
 def test_the_checksum_is_checked_on_the_node(shell: list[str], tmp_path: Path, openssl: bool) -> None:
     path = None

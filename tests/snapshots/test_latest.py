@@ -8,11 +8,14 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot
+from fleetrecover.model import Result
+from fleetrecover.snapshots.catalogue import make_catalogue, select_snapshot, snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.listing import list_snapshots, list_snapshots_at_path
 from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.cache import ReadCache
 from tests.fakes import surveys
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.local import LocalTransport, Quiet
@@ -103,3 +106,39 @@ def test_a_file_from_the_future_does_not_hide_the_newest_one(survey, tmp_path):
         (tmp_path / "node" / name).write_bytes(snapshot_at(at))
         os.utime(tmp_path / "node" / name, (at, at))
     assert list_snapshots(survey.fleet, LocalTransport(), newest=1).newest_intact.names == ("right",)
+
+
+class Stalling(LocalTransport):
+    """Lets the listings time out for which `stalls(host, command)` holds, and records their timeouts."""
+
+    def __init__(self, stalls):
+        super().__init__()
+        self.stalls, self.waited = stalls, []
+
+    def run(self, host, command, sent):
+        if command.name == "snapshot-listing" and self.stalls(host, command):
+            self.waited.append(command.timeout)
+            return Result(command, TIMED_OUT, b"", b"")
+        return super().run(host, command, sent)
+
+
+def test_a_dead_mount_is_waited_for_once_and_briefly_if_a_wal_is_readable(survey):
+    transport, cache = Stalling(lambda *_: True), ReadCache()
+    for _ in range(2):
+        found = list_snapshots(survey.fleet, transport, newest=2, above=10, cache=cache)
+    assert (
+        f"etcd1: listing {survey.fleet.etcd.snapshots} timed out" in snapshot_finding(found, log_readable=True).message
+    )
+    assert len(transport.waited) == 1
+    list_snapshots(survey.fleet, transport, newest=2, cache=cache)  # without a WAL, the snapshots are needed
+    assert transport.waited[1] > transport.waited[0]
+
+
+def test_latest_does_not_pass_over_a_file_that_was_listed_but_cannot_be_opened(survey, tmp_path):
+    for at, name in enumerate(["older", "newer"], 10):
+        (tmp_path / "node" / name).write_bytes(snapshot_at(at))
+        os.utime(tmp_path / "node" / name, (at, at))
+    transport = Stalling(lambda _, command: "only=newer" in command.script)
+    finder = SnapshotFinder(survey.fleet, transport, Quiet(), ignore_progress, None, survey)
+    with pytest.raises(Refused, match="newer@etcd1 could not be read"):
+        finder.find_and_fetch("latest", tmp_path)

@@ -1,4 +1,5 @@
 # Lists the snapshot directory $p: the file $only if that is set, or else at most $FR_MOST files.
+# Without $heads it opens no file, and starts the same few processes however many there are.
 r=$(readlink -f "$p" 2>/dev/null) || r=$p
 [ -n "$r" ] || r=$p
 echo "real=$r"
@@ -10,7 +11,12 @@ login_facts
 # what may not be looked into is not what is not there
 if [ ! -x "$near" ] || { [ "$near" = "$r" ] && [ ! -r "$r" ]; }; then echo "forbidden=$near"; fi
 [ -w "$near" ] || echo "unwritable=$near"
-[ -d "$r" ] || exit 0
+if [ ! -d "$r" ]; then
+  # `test` gives the same answer for a directory that is absent, and for a mount that has lost its server.
+  why=$(ls -dL "$r" 2>&1)
+  case $why in *": Stale "* | *" not connected" | *" error" | *" is down") echo "$why" >&2; exit 1 ;; esac
+  exit 0
+fi
 echo exists=1
 date +clock=%s
 describe() {
@@ -20,11 +26,30 @@ describe() {
   ok=1; [ -r "$1" ] || ok=0
   stat -L -c "file=$name %s %Y $ok $head" "$1" || true
 }
-if [ -n "$only" ]; then set -- "$r/$only"; else set -- "$r"/*; fi
-if [ "$#" -le "$FR_MOST" ]; then
-  for f; do describe "$f"; done
-else
+[ -x "$r" ] || exit 0
+cd "$r" || exit 1
+if [ -n "$only" ]; then set -- "./$only"; else set -- ./*; fi
+if [ "$#" -gt "$FR_MOST" ]; then
   echo more=1
-  # shellcheck disable=SC2012  # only ls sorts by time everywhere; a name with a newline is among those left out
-  ls -1tL "$r" 2>/dev/null | head -n "$FR_MOST" | while IFS= read -r f; do describe "$r/$f"; done
+  set -f
+  IFS='
+'
+  # shellcheck disable=SC2012,SC2046  # only ls sorts by time everywhere; a name with a newline is among those left out
+  set -- $(ls -1tL 2>/dev/null | head -n "$FR_MOST" | sed 's|^|./|')
+  unset IFS
 fi
+if [ -n "$heads" ]; then
+  for f; do describe "$f"; done
+  exit 0
+fi
+# From here on a record ends with a slash, the only byte that no name can have.
+echo records=
+for f; do
+  [ -f "$f" ] || continue
+  has_files=1
+  [ -r "$f" ] || printf 'unreadable %s/\n' "$f"
+done
+[ -n "${has_files:-}" ] || exit 0
+# One file may have gone since, or be a broken link. If stat describes none, the directory is not known to be empty.
+found=$(stat -L -c '%f %s %Y %n/' "$@") || [ -n "$found" ] || exit 1
+printf '%s\n' "$found"
