@@ -242,6 +242,12 @@ PROMOTE = Tries(attempts=4501, total=900.0, first=0.2, longest=0.2)
 """`member promote`, which is refused until the learner has caught up. It is long because a database may be large."""
 FENCE = Tries(attempts=8, total=20.0, first=0.5, longest=4.0)
 """Changing a restart policy, which fails if the container exits or restarts at that moment, as a crashing etcd does."""
+API_SERVER = 120.0
+"""How long the end of a recovery or restore waits for an API server that is starting."""
+
+NEW_KUBELET = 60
+"""Until this age a kubelet delays a pod by at most 40 s, so it is not restarted to end a delay."""
+
 SETTLE = 4.0
 """How long the restarted dependent containers must stay up."""
 HEAD_START = 20.0

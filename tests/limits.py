@@ -68,6 +68,10 @@ SHOWN = {
             "fleetrecover keeps trying to promote a learner for this long. etcd refuses the promotion until the "
             "learner has caught up, which can take a long time with a large database."
         ),
+        "API_SERVER": (
+            "At the end of a recovery or restore, fleetrecover waits this long for a Kubernetes API server that is "
+            "starting. Ctrl-C ends the wait, and changes neither the result nor the exit code."
+        ),
         "WATCH": (
             "If another fleetrecover command has locked the nodes, fleetrecover watches that lock for this long. If "
             "the other command does not renew the lock in that time, fleetrecover assumes that the command has died."

@@ -1,18 +1,24 @@
-"""Query a host's kube-apiserver, and pause its controller manager. Credentials stay on the host, and are never printed."""
+"""Query a host's kube-apiserver, end its control plane's restart delay, and pause its controller manager.
+
+Credentials stay on the host, and are never printed.
+"""
 
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from collections.abc import Sequence
+from dataclasses import dataclass, field
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.pod_scripts import DIRECTORIES
 from fleetrecover.commands.shell import define_shell_function, flush_file, join, load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
 MANAGER = "kube-controller-manager"
+COMPONENTS = ("kube-apiserver", MANAGER, "kube-scheduler")
 _PAUSE_MARK = "/var/lib/fleetrecover-paused"
 KUBECONFIGS = (
     "/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml",
@@ -32,8 +38,15 @@ host_process() {
   done
 }
 """
+# Only a host with RKE's control plane asks Docker, and a Docker that hangs must not make the host look unreachable.
+_IS_RESTARTING = define_shell_function(
+    "is_restarting",
+    f"[ -f {KUBECONFIGS[0]} ] && "
+    '[ "$(timeout 5 docker inspect --type container -f \'{{.State.Restarting}}\' "$1" 2>/dev/null)" = true ]',
+)
 DETECT = (
-    f'{FIND_PROCESS}if [ -n "$(host_process kube-apiserver)" ] || [ -f {MANIFEST} ]; then echo api-server=yes; fi\n'
+    f'{FIND_PROCESS}{_IS_RESTARTING}if [ -n "$(host_process kube-apiserver)" ] || [ -f {MANIFEST} ] || '
+    "is_restarting kube-apiserver; then echo api-server=yes; fi\n"
 )
 """Prints `api-server=yes` on a control plane host. It is part of the survey's first probe, so it costs no round trip."""
 
@@ -43,12 +56,58 @@ _NO_RESPONSE = {7: "the connection was refused", 28: "the request timed out", 52
 
 
 @dataclass(frozen=True)
+class Delayed:
+    """A host's control plane components that have exited and wait for their next start, by what will start them."""
+
+    by_kubelet: tuple[str, ...] = ()
+    by_docker: tuple[str, ...] = ()
+
+    @property
+    def names(self) -> tuple[str, ...]:
+        """All of them."""
+        return (*self.by_kubelet, *self.by_docker)
+
+
+def _restart_delay_functions() -> str:
+    functions = load_node_script("restart-delay.sh", FR_NEW_KUBELET=limits.NEW_KUBELET)
+    return f"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{functions}"
+
+
+def read_delayed_components(names: Sequence[str]) -> Probe[Delayed]:
+    """Read which of these components wait for their next start."""
+    script = f"{_restart_delay_functions()}list_delayed {join(names)}\n"
+    shown = f"find which of {', '.join(names)} wait for their next start"
+    return Probe(
+        Command("delayed", script, timeout=limits.LISTING, shown=shown, most=bounds.API_SERVER), _parse_delayed
+    )
+
+
+def _parse_delayed(result: Result) -> Delayed:
+    lines = result.text.splitlines()
+    return Delayed(
+        by_kubelet=tuple(name for name in COMPONENTS if f"delayed-by-kubelet={name}" in lines),
+        by_docker=tuple(name for name in COMPONENTS if f"delayed-by-docker={name}" in lines),
+    )
+
+
+def start_delayed_components(names: Sequence[str]) -> Action:
+    """Start those of these components that wait for their next start. It changes nothing if none does."""
+    return Action.from_lines(
+        "start-delayed",
+        [_restart_delay_functions(), f"start_delayed {join(names)}"],
+        timeout=limits.CONTAINER,
+        shown="systemctl restart kubelet   (on RKE: docker restart NAME)",
+    )
+
+
+@dataclass(frozen=True)
 class ApiServer:
     """The state of one host's API server.
 
     `ready` is None if it could not be queried; `reason` says why, or why it is not ready. `list_version` is the highest
     resourceVersion in its cached lists, or None. `installer` is "rke", "kubeadm" or empty. `paused_by` is the command that has
-    left the host's controller manager paused, and `start` the one that starts it by hand.
+    left the host's controller manager paused, and `start` the one that starts it by hand. `starting` means
+    that it is not ready, but may become so without help.
     """
 
     etcd_servers: tuple[str, ...] = ()
@@ -58,16 +117,21 @@ class ApiServer:
     installer: str = ""
     paused_by: str = ""
     start: str = ""
+    starting: bool = field(default=False, kw_only=True)
+    delayed: Delayed = field(default=Delayed(), kw_only=True)
 
 
-def query_api_server() -> Probe[ApiServer]:
-    """Query the API server of this host: its etcd endpoints, its readiness and the versions of its lists."""
-    script = _controller_manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause') + load_node_script(
+def query_api_server(*, lists: bool = True) -> Probe[ApiServer]:
+    """Query the API server of this host: its etcd endpoints, its readiness and, with `lists`, the versions of its lists."""
+    script = _controller_manager_script('[ ! -s "$FR_MARK" ] || is_running || describe_pause')
+    script += f"{_restart_delay_functions()}list_delayed {join(COMPONENTS)}\n"
+    script += load_node_script(
         "api-server.sh",
+        FR_STARTUP=int(limits.SERVER),
         FR_MANIFEST=MANIFEST,
         FR_RKE=KUBECONFIGS[0],
         FR_KUBECONFIGS=" ".join(KUBECONFIGS),
-        FR_LISTS=" ".join(LISTS),
+        FR_LISTS=" ".join(LISTS) if lists else "",
         FR_SECONDS=limits.API_REQUEST,
     )
     timeout = limits.PEEK + (2 + len(LISTS)) * limits.API_REQUEST
@@ -80,13 +144,22 @@ def _parse_api_server(result: Result) -> ApiServer:
     values = dict(pairs)
     versions = [int(value) for key, value in pairs if key == "version" and re.fullmatch(r"[0-9]{1,19}", value)]
     servers = tuple(url for url in values.get("etcd-servers", "").split(",") if url)
+    ready, reason = _parse_readiness(values)
+    if values.get("running") == "no":
+        starting = values.get("next-start") in ("new-kubelet", "docker")
+    else:
+        # A new API server refuses everybody until it has loaded its roles. An old one refuses these credentials for good.
+        starting = ready is False or (values.get("status") == "403" and "new" in values)
     return ApiServer(
         servers,
-        *_parse_readiness(values),
+        ready,
+        reason,
         max(versions, default=None),
         values.get("installer", ""),
         values.get("paused-by", ""),
         join(values.get("start", "").split()),
+        starting=starting,
+        delayed=_parse_delayed(result),
     )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
 from fleetrecover.cluster.members import addresses_of, host_of_url, port_of_url
-from fleetrecover.commands.kubernetes import MANIFEST, ApiServer
+from fleetrecover.commands.kubernetes import MANIFEST, ApiServer, Delayed
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
@@ -25,6 +25,10 @@ NOT_READY = FindingType(
     N_("the API server on {node} is not ready: {reason}"),
     N_("read the log of kube-apiserver on {node}; it can take a minute to reconnect after a recovery"),
     check=CHECK,
+)
+_DELAYED = NOT_READY.with_wording(
+    N_("the API server on {node} has exited, and waits for its next start"),
+    N_("start it now with `{start}`. If it exits again, read its log"),
 )
 AHEAD = FindingType(
     "api-server-ahead",
@@ -66,6 +70,7 @@ PAUSED = FindingType(
 NOT_QUERIED = FindingType(
     "api-server-unknown", Severity.INFO, N_("the API server on {node} could not be queried: {reason}"), check=CHECK
 )
+_STARTING = NOT_QUERIED.with_wording(N_("the API server on {node} is still starting"), "")
 
 
 @dataclass(frozen=True)
@@ -82,6 +87,7 @@ class KubernetesHealth:
 
     checks: tuple[CheckResult, ...] = ()
     findings: tuple[Finding, ...] = ()
+    delayed: Mapping[str, Delayed] = field(default_factory=dict, kw_only=True)  # by host, where a component waits
 
 
 def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
@@ -93,9 +99,11 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
     servers = {name: each for name, each in plane.servers.items() if _may_use_this_cluster(survey, name, each, members)}
     if not servers or not members:
         return KubernetesHealth()
-    down = [NOT_READY.build_finding(name, reason=each.reason) for name, each in servers.items() if each.ready is False]
+    down = [_not_ready_finding(survey, name, each) for name, each in servers.items() if each.ready is False]
     unknown = [
-        NOT_QUERIED.build_finding(name, reason=each.reason) for name, each in servers.items() if each.ready is None
+        (_STARTING if each.starting else NOT_QUERIED).build_finding(name, reason=each.reason)
+        for name, each in servers.items()
+        if each.ready is None
     ]
     ahead = [
         AHEAD.build_finding(name, version=each.list_version, revision=plane.revision)
@@ -108,7 +116,8 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
     unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
     waiting, down = (down, []) if just_recovered else ([], down)
-    later = [_("run `fleetrecover verify` in a minute")] if waiting else []
+    is_pending = waiting or any(each.starting and each.ready is None for each in servers.values())
+    later = [_("run `fleetrecover verify` in a minute")] if is_pending else []
     checks: tuple[CheckResult, ...] = (
         _build_check_result(
             READY,
@@ -134,7 +143,33 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
     if paused:
         hint = _("`{undelete}` ends the pause", undelete=servers[paused[0].node or ""].paused_by)
         checks = (replace(_build_check_result(_("controllers paused"), paused, (), ""), cure=hint), *checks)
-    return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown))
+    delayed = {name: each.delayed for name, each in servers.items() if each.delayed.names}
+    return KubernetesHealth(checks, (*paused, *ahead, *stale, *down, *unknown), delayed=delayed)
+
+
+def _not_ready_finding(survey: Survey, host: str, server: ApiServer) -> Finding:
+    if "kube-apiserver" in server.delayed.names:
+        return _DELAYED.build_finding(host, start=_start_command(survey, host, server.delayed))
+    return NOT_READY.build_finding(host, reason=server.reason)
+
+
+def _start_command(survey: Survey, host: str, delayed: Delayed) -> OnHost:
+    command = manual.end_restart_delay(delayed.by_docker, of_kubelet=bool(delayed.by_kubelet))
+    return OnHost(survey.fleet, survey.fleet.host(host), command)
+
+
+def delayed_components_advice(survey: Survey, delayed: Mapping[str, Delayed]) -> list[str]:
+    """Return, for each host on which the control plane still waits, the line that starts it."""
+    return [
+        _(
+            "The control plane on {node} may still be in a restart delay ({names}). To end it, run `{start}`",
+            names=", ".join(each.names),
+            node=host,
+            start=_start_command(survey, host, each),
+        )
+        for host, each in delayed.items()
+        if not survey.node(host).kubeadm_certificates  # their findings say what to do first
+    ]
 
 
 def _describe_unchecked_hosts(hosts: Sequence[str]) -> list[str]:

@@ -2,13 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import Counter
+from collections.abc import Callable, Collection
 from dataclasses import replace
+from typing import Protocol
 
+from fleetrecover import limits
+from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.lineage import compare_backups_with_cluster, list_run_backups
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.runs import closed_run_ids, list_runs
-from fleetrecover.diagnosis.kubernetes import KubernetesHealth, check_api_servers
+from fleetrecover.commands.kubernetes import ApiServer
+from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.session import Environment
@@ -17,13 +22,80 @@ from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
 from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
-from fleetrecover.survey.kubernetes import query_control_plane, wait_for_servers_ready
+from fleetrecover.survey.kubernetes import (
+    poll_api_servers,
+    query_control_plane,
+    report_api_server_wait,
+    wait_for_servers_ready,
+)
+
+_SIGHTINGS = 3
+"""How many polls must find a component waiting. After its first exit it is started within a second or two anyway."""
 
 
-def await_and_check_kubernetes(env: Environment, last_survey: Survey, clock: Callable[[], float]) -> KubernetesHealth:
-    """Wait for the API servers that come back with their etcd, and judge all of them."""
-    in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, clock)
-    return check_api_servers(last_survey, query_control_plane(last_survey, env.transport), just_recovered=in_time)
+class Starter(Protocol):
+    """Ends the restart delay of the control plane."""
+
+    @property
+    def remaining_hosts(self) -> frozenset[str]:
+        """The hosts on which it may still do so."""
+        ...
+
+    def start_delayed(self, hosts: Collection[str]) -> None:
+        """Start the components that wait on these hosts."""
+
+
+def await_and_check_kubernetes(
+    env: Environment, last_survey: Survey, clock: Callable[[], float], *, starter: Starter | None = None
+) -> KubernetesHealth:
+    """Wait for the API servers that are starting, and judge all of them. Ctrl-C ends only the wait."""
+    seen = {
+        node.name: ApiServer(reason=_("the wait for it was interrupted"))
+        for node in last_survey.healthy_nodes
+        if node.api_server or k3s_or_rke2_server_of(last_survey, node) is not None
+    }
+    try:
+        in_time = wait_for_servers_ready(last_survey, env.transport, env.sleep, clock)
+        _await_api_servers(env, last_survey, clock, starter, seen)
+        plane = query_control_plane(last_survey, env.transport)
+    except KeyboardInterrupt:  # the run has made its changes, and its result must still be recorded and shown
+        in_time, plane = True, ControlPlane(seen)
+    return check_api_servers(last_survey, plane, just_recovered=in_time)
+
+
+def _await_api_servers(
+    env: Environment, survey: Survey, clock: Callable[[], float], starter: Starter | None, seen: dict[str, ApiServer]
+) -> None:
+    """Wait while an API server beside a healthy member is starting, and keep each one's latest state in `seen`.
+
+    A component that was started during the outage can give up just after it, so the wait also ends such a delay.
+    """
+    hosts = [
+        node.host for node in survey.healthy_nodes if node.api_server and k3s_or_rke2_server_of(survey, node) is None
+    ]
+    limit = limits.API_SERVER * survey.fleet.ssh.timeout_factor
+    deadline = clock() + limit
+    sightings: Counter[str] = Counter()
+
+    def poll_pending_hosts() -> list[str]:
+        servers = poll_api_servers(hosts, env.transport)
+        seen.update(servers)
+        startable = starter.remaining_hosts if starter is not None else frozenset()
+        delayed = [name for name in startable.intersection(servers) if servers[name].delayed.names]
+        sightings.update(delayed)
+        if starter is not None:
+            starter.start_delayed([name for name in delayed if sightings[name] == _SIGHTINGS])
+        return [
+            name
+            for name, each in servers.items()
+            if each.starting or (name in delayed and sightings[name] <= _SIGHTINGS)
+        ]
+
+    pending = poll_pending_hosts() if hosts else []
+    with report_api_server_wait(env.transport, pending, limit):
+        while pending and clock() < deadline:
+            env.sleep(limits.POLL)
+            pending = poll_pending_hosts()
 
 
 def query_missing_schedules(env: Environment, last_survey: Survey) -> str:

@@ -81,6 +81,13 @@ class Plan:
     # Set for the prompt only: the command goes on to `undelete`.
     runs_undelete: bool = field(default=False, kw_only=True)
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # those left outside, if they could form a quorum
+    # It runs as soon as etcd serves, and only where a component waits. That changes by itself, so it is none of the `steps`.
+    control_plane: Stage | None = field(default=None, kw_only=True)
+
+    @property
+    def shown_stages(self) -> tuple[Stage, ...]:
+        """Every stage that the run may apply."""
+        return (*self.stages, *filter(None, [self.control_plane, self.closing]))
 
     @property
     def postponed_hosts(self) -> dict[str, str]:

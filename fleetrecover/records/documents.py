@@ -226,7 +226,6 @@ def finding_document(finding: Finding) -> dict[str, Any]:
 
 def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str, Any]:
     """Return the document of `plan --json`, which `plan -o` also writes."""
-    parts = [*plan.stages, *([plan.closing] if plan.closing else [])]
     return {
         "schema": SCHEMA,
         "cluster": plan.cluster,
@@ -242,7 +241,7 @@ def plan_document(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> dict[str,
         "excluded": [excluded_host_document(each) for each in explain_excluded_hosts(survey, diagnosis, plan)],
         "left_out": dict(plan.left_out),
         "notes": list(plan.notes),
-        **stages_document(survey, parts),
+        **stages_document(survey, plan.shown_stages),
     }
 
 

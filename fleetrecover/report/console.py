@@ -195,7 +195,7 @@ def print_plan(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *
     """Print every step with its commands, its checks and how it is undone."""
     print_plan_heading(out, plan)
     print_risks(out, survey, diagnosis, plan)
-    stages = [*plan.stages, *([plan.closing] if plan.closing else [])]
+    stages = plan.shown_stages
     if commands:
         print_stages(out, stages)
         out.print(_("\n[bold]The commands[/]"))

@@ -33,7 +33,7 @@ def print_plan_outline(out: Console, survey: Survey, plan: Plan, *, diagnosis: D
     print_plan_heading(out, plan)
     if diagnosis is not None:
         print_risks(out, survey, diagnosis, plan)
-    stages = [*plan.stages, *filter(None, [plan.closing])]
+    stages = plan.shown_stages
     roots = sorted({step.paths.backup_root for stage in stages for step in stage.steps})
     legend = _(
         "$RUN is the plan's id, and $DIR is {directories}.",

@@ -172,6 +172,12 @@ def start_unit(name: str, *, masked: bool = False, with_kubelet: bool = False) -
     return _chain_commands(unmask, join(("systemctl", "start", name)), restart)
 
 
+def end_restart_delay(containers: Sequence[str], *, of_kubelet: bool) -> str:
+    """Start the control plane components that wait: these containers of Docker, and the kubelet's static pods."""
+    docker = join(("docker", "restart", *containers)) if containers else ""
+    return _chain_commands(docker, "systemctl restart kubelet" if of_kubelet else "")
+
+
 def disable_unit(name: str) -> str:
     """Stop a systemd unit, and keep it from starting at boot."""
     return join(("systemctl", "disable", "--now", name))

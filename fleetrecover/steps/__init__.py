@@ -34,7 +34,7 @@ from fleetrecover.steps.data import (
     RaiseCommit,
     remove_isolated_actions,
 )
-from fleetrecover.steps.dependents import ROLLING, StartNeighbours, StartStopped, StopNeighbours
+from fleetrecover.steps.dependents import ROLLING, StartDelayed, StartNeighbours, StartStopped, StopNeighbours
 from fleetrecover.steps.distributions import KeepServerFiles, Rejoin
 from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
@@ -109,6 +109,7 @@ __all__ = [
     "SeedData",
     "SendSnapshot",
     "Stage",
+    "StartDelayed",
     "StartNeighbours",
     "StartNew",
     "StartOriginal",

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 from typing import ClassVar
 
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.kubernetes import start_delayed_components
 from fleetrecover.language import _
 from fleetrecover.runtime import Runtime
 from fleetrecover.steps.base import ActionStep, Explained, Step, build_explanation
@@ -59,3 +60,25 @@ class StartStopped(Step):
     def explain(self, rt: Runtime) -> Explained:
         command = rt.hand.start(f"<those of {', '.join(self.names)} that the run had stopped>")
         return Explained(self.words, (command,), _("the run recorded which were running"), "", "", outline=(command,))
+
+
+@dataclass(frozen=True)
+class StartDelayed(ActionStep):
+    """Start the control plane components that have exited during the outage, and wait for their next start."""
+
+    words: ClassVar[str] = _("end the control plane's restart delay")
+
+    names: tuple[str, ...]
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        return (start_delayed_components(self.names),)
+
+    def explain(self, rt: Runtime) -> Explained:
+        return self.explain_actions(
+            _(
+                "as soon as etcd serves, start any of {names} that waits for its next start",
+                names=", ".join(self.names),
+            ),
+            _("it has exited, and was not stopped on purpose"),
+            rt=rt,
+        )

@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
 from fleetrecover import limits
@@ -63,9 +63,8 @@ def wait_for_servers_ready(
         if (probe := _server_readiness_probe(survey, node, "k3s", "rke2"))
     }
     limit = limits.SERVER * survey.fleet.ssh.timeout_factor
-    deadline, text = clock() + limit, _("waiting for the API server")
-    reports = isinstance(transport, ReportingTransport)
-    with transport.pausing(list(waiting), text, limit) if reports else nullcontext():  # type: ignore[attr-defined]
+    deadline = clock() + limit
+    with report_api_server_wait(transport, list(waiting), limit):
         while waiting and clock() < deadline:
             hosts = [survey.fleet.host(name) for name in waiting]
             for name, found in probe_hosts(
@@ -76,6 +75,19 @@ def wait_for_servers_ready(
             if waiting:
                 sleep(limits.POLL)
     return not waiting
+
+
+def report_api_server_wait(transport: Transport, hosts: Sequence[str], limit: float) -> AbstractContextManager[None]:
+    """Return a context that shows a wait of at most `limit` seconds for the API servers of these hosts."""
+    if isinstance(transport, ReportingTransport):
+        return transport.pausing(hosts, _("waiting for the API server"), limit)
+    return nullcontext()
+
+
+def poll_api_servers(hosts: Sequence[Host], transport: Transport) -> dict[str, ApiServer]:
+    """Query the API servers of these hosts, without their lists. A host that fails is left out."""
+    found = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(query_api_server(lists=False)))
+    return {name: each for name, each in found.items() if isinstance(each, ApiServer)}
 
 
 def collect_pod_setups(survey: Survey, transport: Transport) -> Survey:

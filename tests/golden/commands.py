@@ -269,6 +269,8 @@ def _probes() -> Iterator[Made]:
     yield "machine", p.read_machine_identity()
     yield "missing_programs", node_programs.find_missing_programs()
     yield "api_server", kubernetes.query_api_server()
+    yield "delayed_components", kubernetes.read_delayed_components(kubernetes.COMPONENTS)
+    yield "start_delayed", kubernetes.start_delayed_components(kubernetes.COMPONENTS)
     yield "controller_manager", kubernetes.read_controller_manager_state()
     yield "pause_controllers", kubernetes.pause_controllers("fleetrecover undelete --namespace shop")
     yield "renew_pause", kubernetes.renew_pause("token")

@@ -10,9 +10,11 @@ server=$(host_process kube-apiserver)
 if [ -z "$server" ]; then
   sed -n 's/^[^#]*--etcd-servers=\([^"'"'"' ]*\).*/etcd-servers=\1/p' "$FR_MANIFEST" 2>/dev/null
   echo running=no
+  echo "next-start=$(next_start_by kube-apiserver)"
   exit 0
 fi
 echo "etcd-servers=$(flag "$server" etcd-servers)"
+if is_younger_than "$FR_STARTUP" "$server"; then echo new=yes; fi
 command -v curl >/dev/null || skip 'curl is not installed'
 root= config=
 manager=$(host_process kube-controller)

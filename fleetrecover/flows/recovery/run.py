@@ -17,6 +17,7 @@ from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.members import live_members, voting_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.kubernetes import delayed_components_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import (
@@ -41,6 +42,7 @@ from fleetrecover.flows.last_checks import (
 )
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
 from fleetrecover.flows.losses import compute_survivor_choice_losses
+from fleetrecover.flows.recovery.control_plane import ControlPlaneStarter
 from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.recovery.replan import Replanner, with_confirmed_choices
 from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
@@ -70,6 +72,7 @@ from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
 from fleetrecover.steps import (
     AddMember,
     AssemblePair,
+    AwaitQuorum,
     DisarmAlarm,
     FinishRun,
     FreeSpace,
@@ -99,6 +102,12 @@ def _fence_hosts_in_order(driver: Driver, fence: Stage, given_up: Sequence[str],
             driver.run_stage(replace(stage, title=title))
 
 
+def _list_first_serving_hosts(plan: Plan, stage: Stage) -> set[str]:
+    """Return the hosts whose members serve after the stage that has made the cluster writable."""
+    voters = {name for step in stage.steps if isinstance(step, AwaitQuorum) for name in step.nodes}
+    return voters or {step.node for step in stage.steps if step.node == plan.survivor}
+
+
 @dataclass
 class RecoveryRun:
     """A run in progress. It applies plans until the cluster is healthy or nothing more can be done."""
@@ -120,6 +129,7 @@ class RecoveryRun:
     def __post_init__(self) -> None:
         self._left_out = LeftOut(self.env, self._build_driver)
         self._replanner = Replanner(self.env, self._left_out, self.outcomes, self.confirm_replacement)
+        self._control_plane = ControlPlaneStarter(self._build_driver)
         self._attempt: Attempt | None = None  # the current one
         self._confirmed: Attempt | None = None  # the first, as it was before any host failed
 
@@ -356,6 +366,7 @@ class RecoveryRun:
 
     def run_stages(self, driver: Driver, plan: Plan) -> None:
         """Run the stages in order. A host that has failed is left alone, and the others continue."""
+        self._control_plane.add_plan(driver.survey, plan)
         for planned in plan.stages:
             stage = self.stage_without_failed_hosts(planned)
             if stage is None:
@@ -366,7 +377,10 @@ class RecoveryRun:
             self.failures.update(failed)
             if failed:
                 remove_failed_learner(driver, stage)
-            self.writable = self.writable or driver.moments.get("writable")
+            if self.writable is None and "writable" in driver.moments:
+                self.writable = driver.moments["writable"]
+                # Kubernetes starts while the run goes on. The other hosts follow at its end, when their members serve.
+                self._control_plane.start_delayed(_list_first_serving_hosts(plan, stage) - self.failures.keys())
 
     def _require_healthy_voters(self, stage: Stage) -> None:
         """Raise StoppedPartWay if the failures have cost the quorum or a voter, because etcd then takes no new member."""
@@ -435,7 +449,8 @@ class RecoveryRun:
             self._left_out.mark_run_finished_on_hosts(survey)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
-        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock)
+        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock, starter=self._control_plane)
+        delays = delayed_components_advice(latest_survey, {**self._control_plane.failed, **kubernetes.delayed})
         conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
         confirmed = (
@@ -469,7 +484,9 @@ class RecoveryRun:
                 if member.host is None
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
-            next=join_paragraphs([self.describe_remaining_work(survey, latest_survey, plan, conclusion), schedules]),
+            next=join_paragraphs(
+                [self.describe_remaining_work(survey, latest_survey, plan, conclusion), schedules, *delays]
+            ),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
             cleaning=cleaning,

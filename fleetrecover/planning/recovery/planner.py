@@ -37,7 +37,11 @@ from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
 from fleetrecover.planning.recovery.methods.selection import choose_method
 from fleetrecover.planning.recovery.repair import repair_stages
-from fleetrecover.planning.recovery.start import start_intact_members_stages, with_dependent_restart_stages
+from fleetrecover.planning.recovery.start import (
+    plan_control_plane_start,
+    start_intact_members_stages,
+    with_dependent_restart_stages,
+)
 from fleetrecover.planning.revision import decide_revision_change, note_unused_bump_option, plan_client_restarts
 from fleetrecover.planning.run_record import build_recovery_manifest, needs_run_closed
 from fleetrecover.planning.units import unit_planner_for
@@ -140,7 +144,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
     stages, joins = _remedy_stages(ctx, diagnosis, full_survey)
     note_unused_bump_option(ctx, ctx.revision_bump)
     second_cluster = note_second_cluster_risk(ctx, rebuilds=ctx.rebuilds_cluster)
-    closing = None
+    closing = control_plane = None
     if ctx.remedy is not Remedy.NONE:
         stages = with_certificates_stage(ctx, with_create_instance_steps(ctx, stages))
         stages = with_free_space_stage(ctx, _with_systemd_unit_stages(ctx, stages), joins)
@@ -149,6 +153,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
             stages = with_dependent_restart_stages(ctx, stages)
         note_incomplete_copies(ctx, stages)
         ctx.notes.extend(filter(None, [stale_clients_warning(ctx.survey)]))
+        control_plane = plan_control_plane_start(ctx)
         opened = [node for node in ctx.reachable_nodes if needs_run_closed(ctx, node, stages)]
         lanes = [
             [
@@ -177,6 +182,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         revision=ctx.revision,
         given_up=diagnosis.given_up,
         second_cluster=second_cluster,
+        control_plane=control_plane,
     )
 
 

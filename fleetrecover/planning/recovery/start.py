@@ -1,11 +1,15 @@
-"""Plan the start of members that still have their data, and the restart of dependents that hold old certificates."""
+"""Plan the start of members that still have their data, and of the control plane that depends on them."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
+from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.placement import can_elect_leader
+from fleetrecover.cluster.supervisors import clients_to_restart
+from fleetrecover.cluster.symptoms import raised_alarm_kinds
+from fleetrecover.commands.kubernetes import COMPONENTS
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
 from fleetrecover.errors import Refused
@@ -23,6 +27,7 @@ from fleetrecover.steps import (
     AwaitQuorum,
     OpenRun,
     Stage,
+    StartDelayed,
     StartNeighbours,
     Step,
     StopNeighbours,
@@ -126,3 +131,31 @@ def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) 
         title = _("Restart the control plane on {node}", node=node.name)
         restarts.append(build_stage(f"restart-{node.name}", title, [lane], essential=[node.name]))
     return [*stages, *restarts]
+
+
+def plan_control_plane_start(ctx: PlanContext) -> Stage | None:
+    """Return the stage that ends the control plane's restart delay, and name it in the plan's notes."""
+    serving = ctx.survey.healthy_nodes
+    # A resumed run may have ended the outage just before it was interrupted.
+    ends_outage = ctx.remedy in (Remedy.RESET, Remedy.START) or ctx.open_run is not None or raised_alarm_kinds(serving)
+    steps = []
+    for node in ctx.reachable_nodes:
+        if not node.api_server or node.name in ctx.left_out or k3s_or_rke2_server_of(ctx.survey, node) is not None:
+            continue
+        # kubeadm's API server uses only its own host's member, so the repair of that member ends an outage there.
+        if node.is_healthy and not ends_outage:
+            continue
+        # With expired certificates the components exit again, and the kubelet might not come back from its restart.
+        if node.kubeadm_certificates:
+            continue
+        if names := tuple(name for name in clients_to_restart(ctx.survey.fleet, node) if name in COMPONENTS):
+            steps.append(StartDelayed(*ctx.step_location(node), names=names))
+    if steps:
+        ctx.notes.append(
+            _(
+                "if the control plane on {hosts} waits in a restart delay, the kubelet is restarted (on RKE, the "
+                "waiting container); pods keep running",
+                hosts=", ".join(step.node for step in steps),
+            )
+        )
+    return build_stage("control-plane", _("End the control plane's restart delay"), [[step] for step in steps])

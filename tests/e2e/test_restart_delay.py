@@ -1,0 +1,90 @@
+"""`recover` ends the restart delay of a real control plane, and waits for its API server."""
+
+import signal
+
+import pytest
+
+from fleetrecover.lab.control_plane import API_SERVER, CONTROLLER_MANAGER, create_api_client
+from fleetrecover.lab.system import wait_until
+from fleetrecover.runtime import manual
+from tests.e2e.advice import type_lines, types, with_sudo_password
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+ENDED = "End the control plane's restart delay"
+READY = "Kubernetes: the API server is ready on etcd1"
+
+
+def control_plane(fleet, runtime):
+    return with_sudo_password(*fleet(1, "3.5.16", runtime=runtime, kubernetes_version="1.34.3"))
+
+
+def crash_api_server(lab, times):
+    """Each crash soon after a start doubles the delay before the next start."""
+    end = "pid=$(pgrep -x kube-apiserver) && kill -KILL $pid && while [ -d /proc/$pid ]; do sleep 0.1; done"
+    for _ in range(times):
+        wait_until(lambda: lab.exec("etcd1", ["sh", "-c", end]).returncode == 0, "the API server to start", 400, 0.1)
+
+
+def recover(lab, tool):
+    ran = tool.run("recover", "--yes", lab.name)
+    print(ran.err, ran.out)
+    assert ran.code == 0
+    return ran
+
+
+def test_dockers_delay_is_ended_and_a_stopped_container_stays_stopped(fleet):
+    lab, tool = control_plane(fleet, "docker")
+    lab.shell("etcd1", f"docker stop {CONTROLLER_MANAGER}; docker kill etcd")
+    crash_api_server(lab, 11)  # from 0.1 s to Docker's longest delay, of a minute
+    ran = recover(lab, tool)
+    assert ENDED in ran.err and READY in ran.out
+    assert lab.shell("etcd1", f"docker inspect -f '{{{{.State.Status}}}}' {CONTROLLER_MANAGER}").strip() == "exited"
+
+    before = lab.shell("etcd1", f"pgrep -x {API_SERVER}; docker kill etcd >/dev/null")
+    ran = recover(lab, tool)
+    assert ENDED not in ran.err and READY in ran.out
+    assert lab.shell("etcd1", f"pgrep -x {API_SERVER}") == before
+
+
+@types(manual.end_restart_delay)
+def test_verify_prints_the_line_that_ends_dockers_delay(fleet):
+    lab, tool = control_plane(fleet, "docker")
+    crash_api_server(lab, 11)
+    type_lines(tool.run("verify").out)
+    assert lab.shell("etcd1", f"docker inspect -f '{{{{.State.Status}}}}' {API_SERVER}").strip() == "running"
+
+
+def test_ctrl_c_ends_the_wait_and_the_recovery_still_counts(fleet):
+    lab, tool = control_plane(fleet, "docker")
+    lab.shell("etcd1", f"docker kill etcd; kill -STOP $(pgrep -x {API_SERVER})")
+    try:
+        running = tool.start("recover", "--yes", lab.name)
+        assert any("waiting for the API server" in line for line in running.stderr)
+        running.send_signal(signal.SIGINT)
+        out, err = running.communicate(timeout=120)
+    finally:
+        lab.shell("etcd1", f"kill -CONT $(pgrep -x {API_SERVER})")
+    print(err, out)
+    assert running.returncode == 0 and "Recovered: 1 of 1" in out and "is not ready" in " ".join(out.split())
+    wait_until(create_api_client(lab.state).is_ready, "the API server", 300, 1)
+    assert tool.run("diagnose").code == 0
+
+
+@types(manual.end_restart_delay)
+def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_line_ends_the_delay(fleet):
+    """The outage is an alarm, so no member is started."""
+    lab, tool = control_plane(fleet, "static-pod")
+    etcd, drop_in = lab.client().connect("etcd1"), "/run/systemd/system/kubelet.service.d/refuse.conf"
+    crash_api_server(lab, 6)  # 160 s
+    member = etcd.request("POST", "/v3/maintenance/status", {})["header"]["member_id"]
+    etcd.request("POST", "/v3/maintenance/alarm", {"action": "ACTIVATE", "memberID": member, "alarm": "NOSPACE"})
+    lab.write("etcd1", drop_in, b"[Unit]\nRefuseManualStop=yes\n")
+    try:
+        lab.shell("etcd1", "systemctl daemon-reload")
+        ran = recover(lab, tool)
+    finally:
+        lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
+    assert "Recovered: 1 of 1" in ran.out and "may still be in a restart delay" in " ".join(ran.out.split())
+    type_lines(ran.out)
+    wait_until(create_api_client(lab.state).is_ready, "the API server", 300, 1)
