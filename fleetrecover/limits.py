@@ -99,6 +99,8 @@ ENGINE = 30.0
 """A query to the container runtime. It takes milliseconds, or seconds if its storage is busy."""
 LISTING = 40.0
 """`inspect` of every container, or a listing of the snapshots or of a data directory with all its backups."""
+BRIEF_LISTING = 10.0
+"""A listing of the snapshots in a recovery that does not need them. It takes milliseconds, or forever on a dead mount."""
 PAGES = 60.0
 """Reading ranges of one file, such as pages of a multi-gigabyte database on a cold disk."""
 SEGMENT = 600.0

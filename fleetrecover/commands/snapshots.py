@@ -94,7 +94,7 @@ def list_snapshot_dir(directory: str, only: str = "", *, heads: bool = True) -> 
 def glance_at_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
     """List the snapshot directory for a caller that can do without it. It gives up early, as on a dead mount."""
     probe = list_snapshot_dir(directory, heads=False)
-    return replace(probe, command=replace(probe.command, timeout=limits.PEEK))
+    return replace(probe, command=replace(probe.command, timeout=limits.BRIEF_LISTING))
 
 
 def parse_snapshot_listing(text: str) -> SnapshotDirectory:

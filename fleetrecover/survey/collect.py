@@ -18,7 +18,7 @@ from fleetrecover.cluster.instances import derive_instance_from_peer, own_contai
 from fleetrecover.cluster.leaders import unhealthy_nodes_with_leader
 from fleetrecover.cluster.members import peer_addresses
 from fleetrecover.cluster.replica import Replica
-from fleetrecover.commands.snapshots import list_snapshot_dir
+from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import OddAnswer, RemoteError, TooMuch
 from fleetrecover.etcd import wal
 from fleetrecover.facts import (
@@ -242,7 +242,7 @@ def start_background_survey(fleet: Fleet, transport: Transport, cache: ReadCache
     The nodes then respond while the rest of the program is imported, which takes about as long. Their snapshots are
     listed too, because they will be needed if quorum is lost.
     """
-    cache.prefetcher.extra_probes = (list_snapshot_dir(fleet.etcd.snapshots),)
+    cache.prefetcher.extra_probes = (glance_at_snapshot_dir(fleet.etcd.snapshots),)
 
     def run_survey() -> Survey:
         try:
