@@ -109,6 +109,11 @@ def move_file(path: str, to: str) -> str:
     return join(("mv", path, to))
 
 
+def end_process(pid: str) -> str:
+    """Ask a process to exit."""
+    return join(("kill", pid))
+
+
 def mount(point: str) -> str:
     """Mount a filesystem that /etc/fstab lists."""
     return join(("mount", point))
