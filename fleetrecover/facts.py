@@ -433,6 +433,9 @@ class RunDir:
     stale: bool = False  # not marked as finished here, but has no work left: see `mark_stale_runs_finished`
     problem: str | None = None
     bumped: bool = False  # the source of a reseed, with its revision raised
+    began_stopping: bool = field(
+        default=False, kw_only=True
+    )  # it has reached the stage that stops etcd and its dependents
 
     @property
     def manifest(self) -> RunManifest | None:
@@ -443,6 +446,11 @@ class RunDir:
     def is_closed(self) -> bool:
         """Whether the run is over on the node."""
         return self.finished or self.undone
+
+    @property
+    def is_withdrawn(self) -> bool:
+        """Whether the run is open on the node but counts as undone: see `mark_idle_restores_undone`."""
+        return self.stale and self.undone
 
     @property
     def has_pending_copy(self) -> bool:

@@ -254,6 +254,8 @@ SETTLE = 4.0
 """How long the restarted dependent containers must stay up."""
 HEAD_START = 20.0
 """Until the member with the most data runs after an undo. The others are started after it."""
+UNDO_ELECTION = 10.0
+"""For a leader after an undo, if a majority of the hosts runs etcd but the cluster may have been down before the run."""
 VERIFY_PAUSE = 2.0
 """The pause before a failed final check is repeated, while the cluster may still be settling."""
 VERIFY_ATTEMPTS = 10

@@ -11,7 +11,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun, find_open_run, list_runs
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, NodeFacts, RunManifest, Survey, mark_permanent_containers
+from fleetrecover.facts import RESEED, RESTORE, NodeFacts, RunManifest, Survey, mark_permanent_containers
 
 
 def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
@@ -21,7 +21,10 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
     - a run that was killed after marking only some nodes as finished;
     - a completed reset whose cluster has lost its quorum again, with every missing voter declared dead;
     - a reseed whose survivor is gone, and whose data is in place on other nodes.
+
+    A restore that has stopped nothing is marked as undone instead.
     """
+    survey = mark_idle_restores_undone(survey)
     over = {run.id for run in list_runs(survey) if run.is_over}
     run, options = find_open_run(survey), resolve_dead_arguments(survey, options)
     if run is not None and run.has_moved_data and run.kind == Remedy.RESET:
@@ -41,6 +44,32 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
             if manifest.kind == Remedy.REPAIR and manifest.run < run.run
         }
     return replace(survey, nodes=tuple(_mark_runs_finished(node, over) for node in survey.nodes))
+
+
+def mark_idle_restores_undone(survey: Survey) -> Survey:
+    """Return the survey with each open restore that has stopped nothing marked as undone, so that it blocks no command.
+
+    One that may have stopped etcd's dependents, or has blocked a unit, stays open, because only it or its undo reverts that.
+    """
+    for run in list_runs(survey):
+        if run.kind != RESTORE or run.active_run is None or not run.has_only_prepared:
+            continue
+        holds_unit = any(unit.held_by == run.id for node in survey.nodes for unit in node.starters)
+        if not holds_unit and not any(run_dir.began_stopping for __, run_dir in run.dirs):
+            survey = mark_run_withdrawn(survey, run.id)
+    return survey
+
+
+def mark_run_withdrawn(survey: Survey, run: str) -> Survey:
+    """Return the survey with a run that has only prepared marked as undone. The next run removes its files."""
+    nodes = []
+    for node in survey.nodes:
+        run_dirs = tuple(
+            replace(run_dir, undone=True, stale=True) if run_dir.run == run and not run_dir.undone else run_dir
+            for run_dir in node.run_dirs
+        )
+        nodes.append(replace(node, keeps=run_dirs))
+    return replace(survey, nodes=tuple(nodes))
 
 
 def _open_manifests(survey: Survey) -> Iterator[RunManifest]:

@@ -370,7 +370,8 @@ class DataLoss:
     """The writes that a plan gives up. The label, the decision to go on and the check after the prompt read this value.
 
     `hosts` have client writes, and the plan replaces their data. `created`, `changed` and `deleted` count the keys whose
-    last write there stays lost, and `returning` those that `undelete` brings back. `is_unknown`: more may be lost.
+    last write there stays lost, and `returning` those that `undelete` brings back. `permissions` counts the writes to etcd's
+    users and roles. `is_unknown`: more may be lost.
     A write on a missing disk is the subject of `survivor.loss`.
     """
 
@@ -380,11 +381,12 @@ class DataLoss:
     deleted: int = 0
     returning: int = 0
     is_unknown: bool = False
+    permissions: int = 0
 
     @property
     def is_none(self) -> bool:
         """Whether the cluster is known to have every write, once `undelete` has run."""
-        return not (self.created or self.changed or self.deleted or self.is_unknown)
+        return not (self.created or self.changed or self.deleted or self.permissions or self.is_unknown)
 
     def exceeds(self, shown: DataLoss) -> bool:
         """Return whether a confirmation of `shown` does not cover this loss. Data that was shown as lost may grow."""

@@ -1,9 +1,9 @@
-"""Where a node's data is during a run: in its data directory, or in the run's backup."""
+"""What a run has done to a node's member, and where its data is: in the data directory, or in the run's backup."""
 
 from __future__ import annotations
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.facts import RESTORE, NodeFacts, RunDir
+from fleetrecover.facts import RESTORE, NodeFacts, Role, RunDir
 
 
 def is_reset_copy_installed(node: NodeFacts, run: str) -> bool:
@@ -78,3 +78,22 @@ def has_data_for_undo_to_move(node: NodeFacts, run_dir: RunDir) -> bool:
     """Return whether an undo still has data to move on the node."""
     has_member = node.has_member_data
     return run_dir.original or run_dir.parted or (run_dir.no_data and has_member)
+
+
+def has_run_changed_member(node: NodeFacts, run_dir: RunDir) -> bool:
+    """Return whether the run has begun to stop the node's member, or has moved its data.
+
+    A member that is merely down does not count, because it may have failed by itself since the run began.
+    """
+    if run_dir.has_moved_data or run_dir.discarded or run_dir.withdrawn or has_data_for_undo_to_move(node, run_dir):
+        return True
+    # An undo restores the name and the restart policy first, so only this mark shows that a start is still due.
+    if run_dir.undoing:
+        return True
+    for container in node.containers:
+        is_renamed_or_created = container.run == run_dir.run and container.created_for_role is not Role.QUARANTINE
+        # A fence begins by disabling the restart policy.
+        lost_policy = container.restart_policy == "no" and run_dir.policies.get(container.id, "no") != "no"
+        if is_renamed_or_created or lost_policy:
+            return True
+    return any(unit.held_by == run_dir.run and unit.was_active and not unit.active for unit in node.starters)

@@ -9,7 +9,7 @@ from functools import cached_property
 from typing import cast
 
 from fleetrecover.cluster.options import Remedy
-from fleetrecover.cluster.run_data import has_fixed_survivor
+from fleetrecover.cluster.run_data import has_fixed_survivor, has_run_changed_member
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Undetermined
 from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
@@ -102,6 +102,16 @@ class Run:
         return bool(self.manifests) and all(run_dir.stale for _, run_dir in self.dirs)
 
     @property
+    def has_only_prepared(self) -> bool:
+        """Whether it is an unfinished restore or rebuild that has stopped no member and moved no data on any host.
+
+        A repair never counts, because it also changes the membership, which leaves no trace on a host.
+        """
+        if self.kind not in (RESTORE, RESET) or any(run_dir.finished for _, run_dir in self.dirs):
+            return False
+        return not any(has_run_changed_member(node, run_dir) for node, run_dir in self.dirs)
+
+    @property
     def is_trial(self) -> bool:
         """Whether the directory belongs to `diagnose --trial`."""
         return self.id.startswith("trial-")
@@ -120,6 +130,8 @@ class Run:
     def removable_backups(self) -> tuple[tuple[NodeFacts, RunDir], ...]:
         """The directories that `clean` can remove: closed and on a reachable node. There are none during an undo."""
         if any(run_dir.undoing and not run_dir.undone for _, run_dir in self.dirs):
+            return ()
+        if any(run_dir.is_withdrawn for _, run_dir in self.dirs):  # it is still open on the nodes
             return ()
         return tuple(
             (node, run_dir) for node, run_dir in self.dirs if node.reachable and run_dir.manifest and run_dir.is_closed

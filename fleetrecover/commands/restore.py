@@ -209,6 +209,16 @@ def remove_run_subdirs(paths: RunPaths, *parts: str) -> Action:
     )
 
 
+STAGED_PARTS = ("trial", "trial.partial", "restored", "restored.partial", "unbumped", "unbumped.partial", "received")
+"""The parts of a run's directory that a restore makes from its snapshot before it stops anything."""
+
+
+def inherit_snapshot(paths: RunPaths, earlier: RunPaths) -> Action:
+    """Move an earlier restore's copy of its snapshot into this run's directory. The original may no longer exist."""
+    theirs, ours = quote(earlier.path_of("snapshot.db")), quote(paths.path_of("snapshot.db"))
+    return action_with_default_umask("inherit-snapshot", [f"[ ! -e {theirs} ] || mv -f {theirs} {ours}"])
+
+
 def write_run_json_file(paths: RunPaths, name: str, value: Mapping[str, object]) -> Action:
     """Write a small JSON file of the run beside `run.json`."""
     content = json.dumps(value, sort_keys=True, indent=1).encode() + b"\n"
@@ -353,6 +363,11 @@ def inspect_dependents(cli: str, names: Sequence[str]) -> Probe[tuple[Dependent,
         return tuple(found)
 
     return Probe(Command("neighbours", script or "true\n", timeout=limits.LISTING), parse)
+
+
+def create_stopped_list(paths: RunPaths) -> Action:
+    """Create the list of the containers that the run has stopped, if it does not exist."""
+    return Action.from_lines("begin-stop", ["umask 077", f"touch {quote(paths.path_of('stopped'))}"]).with_outline()
 
 
 def stop_dependent_containers(cli: str, paths: RunPaths, names: Sequence[str]) -> Action:

@@ -28,8 +28,11 @@ _LONGEST_LINE = 32768  # several paths; shlex takes quadratic time
 SYSTEMD, CRON, LOOP = "systemd", "cron", "loop"
 BUMP_STEP = 10_000_000
 """Every revision bump is a multiple of this, so the remainder of a difference of revisions counts writes."""
-SCRIPT_VERSION = 2
-"""The version of the script on the nodes. Raise it if installed scripts should be replaced. Up to 0.8.0, it was 1."""
+SCRIPT_VERSION = 3
+"""The version of the script on the nodes. Raise it if installed scripts should be replaced.
+
+Version 1 (up to 0.8.0) ignores marks and runs. Version 2 (0.9.0) deletes nothing while any run is open.
+"""
 ANY_REVISION = 2**63 - 1
 """The upper end of a mark that has no upper end."""
 

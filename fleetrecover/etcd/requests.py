@@ -34,6 +34,11 @@ _MAX_NESTING = 16
 _MAX_TTL = 9_000_000_000
 _ID_MILLISECONDS = 1 << 40
 _ACTIVATE, _READ_WRITE = 1, 2
+_AUTH_WRITES = frozenset({1000, 1011, 1100, 1102, 1103, 1104, 1105, 1200, 1201, 1203, 1204})
+"""The fields of InternalRaftRequest that enable or disable authentication, or write a user (11xx) or a role (12xx).
+
+The others of those ranges, such as a login or a listing of users, go through the log too but only read.
+"""
 
 _Span = tuple[bytes, bytes]
 """A key and a range end as etcd takes them: no end for one key, a zero byte for no limit."""
@@ -97,6 +102,7 @@ class Request:
     user: tuple[bytes, int] = (b"", 0)
     ends_auth: bool = False
     id: int = field(default=0, kw_only=True)
+    changes_auth: bool = field(default=False, kw_only=True)  # it writes a user or a role, or switches authentication
 
     def is_proposed_after(self, moment: float) -> bool:
         """Return whether the etcd that proposed it was started after a Unix time, by its own clock.
@@ -449,6 +455,7 @@ def _parse_request(index: int, payload: bytes) -> Request:
                 )
             elif part.number == 1011:
                 request.barrier = request.ends_auth = True
+            request.changes_auth |= part.number in _AUTH_WRITES
     except FormatError:
         return Request(index, barrier=True)
     return request

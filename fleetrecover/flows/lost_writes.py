@@ -242,7 +242,8 @@ def _read_history_and_lost_writes(reader: HistoryReader, source: _Source) -> tup
         doubts.append(_("Its writes to v2 keys are not listed"))
     if wal.lossy or wal.last_record_torn:
         doubts.append(wal.doubt)
-    lost = replace(source.empty_lost_writes, doubts=tuple(doubts), is_incomplete=bool(doubts))
+    permissions = sum(request.changes_auth for request in requests)
+    lost = replace(source.empty_lost_writes, doubts=tuple(doubts), is_incomplete=bool(doubts), permissions=permissions)
     lost = classify_lost_writes(lost, history, revision, pair_with_live_keys())
     return history, _read_wal_and_drop_deleted_keys(reader, lost, shared) if lost.missing else lost
 

@@ -19,6 +19,7 @@ from fleetrecover.steps import (
     RestorePolicy,
     Stage,
     Step,
+    WithdrawEarlier,
 )
 
 
@@ -109,7 +110,7 @@ def plan_close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
     A closed run's record is no longer consulted, so any restart policy that it removed is restored first.
     """
     paths, data = ctx.run_paths(node), ctx.data_dir(node)
-    stale = [replace(paths, run=run_dir.run) for run_dir in node.run_dirs if run_dir.stale]
+    stale = [replace(paths, run=run_dir.run) for run_dir in node.run_dirs if run_dir.stale and not run_dir.undone]
     current = container_with_proper_name(ctx.survey, node)
     wrong_policy = (
         current is not None
@@ -127,7 +128,18 @@ def plan_close_stale_runs(ctx: PlanContext, node: NodeFacts) -> list[Step]:
                 restart_policy=original_restart_policy(node, current),
             )
         )
-    return [*steps, *(CloseEarlier(node.name, paths, data, earlier=earlier) for earlier in stale)]
+    steps += [CloseEarlier(node.name, paths, data, earlier=earlier) for earlier in stale]
+    return [*steps, *plan_withdraw_idle_restores(ctx, node)]
+
+
+def plan_withdraw_idle_restores(ctx: PlanContext, node: NodeFacts, *, takes_snapshot: bool = False) -> list[Step]:
+    """Undo the earlier restores that have stopped no member."""
+    paths, data = ctx.run_paths(node), ctx.data_dir(node)
+    return [
+        WithdrawEarlier(node.name, paths, data, earlier=replace(paths, run=run_dir.run), takes_snapshot=takes_snapshot)
+        for run_dir in node.run_dirs
+        if run_dir.is_withdrawn
+    ]
 
 
 def unused_discard_dir_name(ctx: PlanContext, node: NodeFacts) -> str:

@@ -224,8 +224,8 @@ def build_restore_summary(survey: Survey, plan: RestorePlan, *, verbose: bool = 
     known = [(node.status.revision, node.status.commit) for node in survey.nodes if node.status is not None]
     known += [(node.db.revision, node.db.consistent_index) for node in survey.nodes if node.db is not None]
     revision, index = max(known, default=(0, 0))
-    # In a resumed restore, some nodes may already have the restored data, so their revisions prove nothing.
-    behind = 0 if plan.resumed else count_revisions_since(chosen.revision, revision, index - chosen.index)
+    # The revisions of nodes that already have the restored data prove nothing.
+    behind = 0 if plan.has_moved_data else count_revisions_since(chosen.revision, revision, index - chosen.index)
     lost = _("all writes after revision {revision}", revision=chosen.revision)
     return (
         (

@@ -15,7 +15,6 @@ from fleetrecover.commands.etcdctl import is_denial
 from fleetrecover.commands.restore import Dependent
 from fleetrecover.commands.schedule import (
     LOOP,
-    SCRIPT_VERSION,
     Schedule,
     SchedulePaths,
     ScheduleStatus,
@@ -314,8 +313,24 @@ def _judge_installed_schedule(survey: Survey, row: ScheduleRow) -> ScheduleRow:
             "it saves to {directory}, which is not the inventory's directory; run `fleetrecover snapshot schedule` again",
             directory=status.directory,
         )
-    note = OUTDATED if status.version < SCRIPT_VERSION else ""
+    note = OUTDATED if status.version == 1 else ""
+    if run := find_run_pausing_retention(survey.node(row.node), status):
+        paused = _(
+            "retention is paused, and no snapshot is deleted while run {run} is unfinished. `fleetrecover diagnose` shows "
+            "how to finish or undo it",
+            run=run,
+        )
+        problem = join_text("; ", filter(None, (paused, problem)))
     return replace(row, problem=problem, note=note)
+
+
+def find_run_pausing_retention(node: NodeFacts, status: ScheduleStatus) -> str:
+    """Return the run for which the installed script deletes nothing, or "". It mirrors `is_retention_paused` in that script."""
+    latest = max((each for each in node.run_dirs if each.manifest), key=lambda each: each.run, default=None)
+    if latest is None or status.version == 1 or (latest.is_closed and not latest.stale):
+        return ""
+    has_changed_host = latest.began_stopping or latest.original or latest.no_data or latest.discarded
+    return latest.run if has_changed_host or status.version == 2 else ""
 
 
 def describe_schedule_problem(status: ScheduleStatus) -> str:

@@ -6,7 +6,7 @@ import math
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from fleetrecover.commands.schedule import SCRIPT_VERSION, Schedule, ScheduleStatus
+from fleetrecover.commands.schedule import Schedule, ScheduleStatus
 from fleetrecover.errors import InputError
 from fleetrecover.language import _
 
@@ -45,7 +45,7 @@ def choose_schedules(
 
 def _installed_settings(status: ScheduleStatus, options: ScheduleOptions) -> Schedule:
     # Earlier releases did not record whether the number was typed. In doubt it must not shorten a time that is typed now.
-    may_be_default = status.version < SCRIPT_VERSION and status.keep == FIRST_SCHEDULE.keep
+    may_be_default = status.version == 1 and status.keep == FIRST_SCHEDULE.keep
     if may_be_default and (options.keep_for or not status.keep_for):
         return replace(status.settings, is_keep_default=True)
     return status.settings

@@ -38,7 +38,17 @@ from fleetrecover.steps.dependents import ROLLING, StartDelayed, StartNeighbours
 from fleetrecover.steps.distributions import KeepServerFiles, Rejoin
 from fleetrecover.steps.members import AddMember, DisarmAlarm, FreeSpace, Join, Promote, RemoveMember, UpdateMember
 from fleetrecover.steps.reseed import AdoptSeed, BootSeed, ProveSeed, SeedData
-from fleetrecover.steps.runs import BeginUndo, CloseEarlier, FinishRun, MarkUndone, OpenRun, RemoveRun
+from fleetrecover.steps.runs import (
+    BeginStop,
+    BeginUndo,
+    CloseEarlier,
+    FinishRun,
+    MarkUndone,
+    OpenRun,
+    RemoveRun,
+    RemoveStaged,
+    WithdrawEarlier,
+)
 from fleetrecover.steps.salvage import AssemblePair
 from fleetrecover.steps.snapshots import (
     AdoptRestored,
@@ -61,6 +71,7 @@ __all__ = [
     "AssemblePair",
     "AwaitApiServer",
     "AwaitQuorum",
+    "BeginStop",
     "BeginUndo",
     "BootSeed",
     "BumpBooted",
@@ -102,6 +113,7 @@ __all__ = [
     "RemoveMember",
     "RemoveOurs",
     "RemoveRun",
+    "RemoveStaged",
     "Reopen",
     "RestoreAndBump",
     "RestoreData",
@@ -120,6 +132,7 @@ __all__ = [
     "StopUnit",
     "TrialBoot",
     "UpdateMember",
+    "WithdrawEarlier",
     "build_stage",
     "remove_isolated_actions",
     "reunite_wal_actions",

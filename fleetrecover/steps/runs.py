@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import asdict, dataclass, replace
 from typing import ClassVar
 
-from fleetrecover.commands import actions, seed
+from fleetrecover.commands import actions, restore, seed
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.bump import BUMPED
 from fleetrecover.commands.paths import RunPaths
@@ -81,6 +81,74 @@ class CloseEarlier(ActionStep):
 
     def describe_result(self) -> str:
         return self.earlier.run
+
+
+@dataclass(frozen=True)
+class BeginStop(ActionStep):
+    """Record on the node that the run begins to stop members, which pauses the schedule's retention there.
+
+    `StopNeighbours` writes the same file, so only a node without dependents needs this step.
+    """
+
+    words: ClassVar[str] = _("record the start of the stop")
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        return (restore.create_stopped_list(self.paths),)
+
+    def explain(self, rt: Runtime) -> Explained:
+        return self.explain_actions(self.words, rt=rt)
+
+    def describe_result(self) -> str:
+        return self.paths.run
+
+
+@dataclass(frozen=True)
+class WithdrawEarlier(ActionStep):
+    """Undo an earlier restore that has stopped no member, and take over its stopped containers.
+
+    With `takes_snapshot`, its copy of the snapshot becomes this run's. Otherwise the copy stays until `clean`.
+    """
+
+    words: ClassVar[str] = _("remove an earlier restore's files")
+    tasks: ClassVar[tuple[str, ...]] = ("fence",)
+
+    earlier: RunPaths
+    takes_snapshot: bool = False
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        moved = (restore.inherit_snapshot(self.paths, self.earlier),) if self.takes_snapshot else ()
+        return (
+            actions.inherit_stopped_dependents(self.paths, self.earlier),
+            restore.remove_run_subdirs(self.earlier, *restore.STAGED_PARTS),
+            *moved,
+            actions.mark_run_state(self.earlier, "undone"),
+        )
+
+    def explain(self, rt: Runtime) -> Explained:
+        title = _("remove the files of the earlier run {run}, and mark it as undone", run=self.earlier.run)
+        return self.explain_actions(title, _("that run has stopped no member"), rt=rt)
+
+    def describe_result(self) -> str:
+        return self.earlier.run
+
+
+@dataclass(frozen=True)
+class RemoveStaged(ActionStep):
+    """Remove what a restore has made from its snapshot. `with_snapshot` also removes the run's copy of the snapshot."""
+
+    words: ClassVar[str] = _("remove the run's files")
+
+    with_snapshot: bool
+
+    def actions(self, rt: Runtime) -> tuple[Action, ...]:
+        snapshot = ("snapshot.db",) if self.with_snapshot else ()
+        return (restore.remove_run_subdirs(self.paths, *restore.STAGED_PARTS, *snapshot),)
+
+    def explain(self, rt: Runtime) -> Explained:
+        return self.explain_actions(self.words, _("the run has stopped no member"), rt=rt)
+
+    def describe_result(self) -> str:
+        return self.paths.root
 
 
 @dataclass(frozen=True)

@@ -10,6 +10,10 @@ from functools import lru_cache
 def parse_iso_timestamp(text: str) -> float | None:
     """Convert an ISO 8601 time to Unix time; None if it is invalid or in year 1, the runtime's value for "never".
 
+    The result is in whole seconds. Docker reports UTC, and podman the host's zone. A time without a zone is in UTC.
+
+    >>> parse_iso_timestamp("2026-01-02T11:04:05.123456789+08:00")
+    1767323045.0
     >>> parse_iso_timestamp("2026-01-02T03:04:05.123456789Z")
     1767323045.0
     >>> parse_iso_timestamp("0001-01-01T00:00:00Z") is None
@@ -17,12 +21,13 @@ def parse_iso_timestamp(text: str) -> float | None:
     >>> parse_iso_timestamp("") is None
     True
     """
-    head = text.partition(".")[0].rstrip("Z").partition("+")[0]
     try:
-        moment = datetime.strptime(head, "%Y-%m-%dT%H:%M:%S").replace(tzinfo=UTC)
+        moment = datetime.fromisoformat(text)
     except ValueError:
         return None
-    return moment.timestamp() if moment.year > 1 else None
+    if moment.year == 1:
+        return None
+    return moment.replace(microsecond=0, tzinfo=moment.tzinfo or UTC).timestamp()
 
 
 def format_utc_timestamp(moment: float) -> str:

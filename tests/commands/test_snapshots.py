@@ -313,7 +313,8 @@ def test_the_schedule_keeps_its_snapshots_from_before_a_wipe(shell: list[str], t
 
 @pytest.mark.sampled(first=0)
 @pytest.mark.parametrize(("root", "end"), [(".fleetrecover", "finished"), ("/.fleetrecover", "undone")])
-def test_the_schedule_deletes_nothing_while_a_run_is_open(shell, tmp_path, root, end) -> None:
+@pytest.mark.parametrize("trace", ["original", "stopped", "no-data", "discarded-1"])
+def test_the_schedule_deletes_nothing_once_an_open_run_has_changed_the_host(shell, tmp_path, root, end, trace) -> None:
     """The quorum is back before the recovery has marked the snapshots that are ahead of the survivor."""
     node = Node(tmp_path, shell, keep=1)
     old = node.old(2)
@@ -321,8 +322,19 @@ def test_the_schedule_deletes_nothing_while_a_run_is_open(shell, tmp_path, root,
         run_dir = Path(f"{node.data}{root}/{name}")
         run_dir.mkdir(parents=True)
         (run_dir / "run.json").touch()
+        (run_dir / trace).touch()
     assert node.run() == 0 and set(old) < node.names
     (run_dir / end).touch()
+    assert node.run() == 0 and len(node.names) == 1
+
+
+def test_a_run_that_has_stopped_nothing_does_not_pause_the_schedule(tmp_path) -> None:
+    node = Node(tmp_path, ["sh"], keep=1)
+    node.old(2)
+    run_dir = Path(f"{node.data}.fleetrecover/r1")
+    run_dir.mkdir(parents=True)
+    for name in ("run.json", "restore.json", "snapshot.db"):
+        (run_dir / name).touch()
     assert node.run() == 0 and len(node.names) == 1
 
 

@@ -49,7 +49,7 @@ class RestoreFleet(UndoFleet):
                 yield lambda: self.mark(name, note=step.note)
             case s.SendSnapshot():
                 yield lambda: self.part(name, "snapshot.db")
-            case s.TrialBoot():
+            case s.TrialBoot() | s.BeginStop():
                 yield lambda: None
             case s.RestoreData() | s.RestoreAndBump():
                 yield lambda: self.part(name, "restored")

@@ -37,7 +37,7 @@ class UndoFleet(FakeFleet):
                 yield lambda: self._change(node, step.container_id, restart_policy=step.restart_policy)
                 if step.start:
                     yield lambda: self._start(node, step.container_id)
-            case s.StopNeighbours() | s.StartStopped():
+            case s.StopNeighbours() | s.StartStopped() | s.RemoveStaged():
                 pass
             case s.MarkUndone():
                 yield lambda: self._together(node)

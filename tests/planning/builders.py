@@ -216,10 +216,12 @@ def plan_restore(survey: Survey, **more: Any) -> RestorePlan:
 
 def with_open_run(survey: Survey, kind: str, *, original: bool) -> Survey:
     pin = RunManifest("r0", survey.fleet.cluster, "n1", "2020-01-01T00:00:00Z", kind)
-    nodes = tuple(
-        replace(node, keeps=(RunDir("r0", "/x", pin, containers=True, original=original),)) for node in survey.nodes
-    )
-    return replace(survey, nodes=nodes)
+    nodes = []
+    for node in survey.nodes:
+        names, ran = {c.id: c.name for c in node.containers}, frozenset(c.id for c in node.containers if c.is_running)
+        run_dir = RunDir("r0", "/x", pin, containers=True, original=original, names=names, ran=ran)
+        nodes.append(replace(node, keeps=(run_dir,)))
+    return replace(survey, nodes=tuple(nodes))
 
 
 def restore_state(*parts: str, note: Mapping[str, Any] | None = None) -> RestoreState:

@@ -141,17 +141,11 @@ def test_undo_after_every_effect_restores_the_data_and_releases_the_units(unit: 
     assert tried > 20
 
 
-def test_the_undo_of_a_run_that_moved_nothing_stops_only_the_units_of_lagging_members() -> None:
+def test_the_undo_of_a_run_that_stopped_nothing_only_releases_the_units() -> None:
     fleet = lost(QUADLET, 3, 0)
     fleet.do([step for step in first_plan(fleet).steps if isinstance(step, s.HoldUnit | s.OpenRun)])
     steps = [step for part in u.make_undo_plan(fleet.survey(), RUN).stages for step in part.steps]
-    assert [type(step) for step in steps if step.node == "n1"] == [
-        s.BeginUndo,
-        s.ReleaseUnit,
-        s.StartStopped,
-        s.MarkUndone,
-    ]
-    assert {step.node for step in steps if isinstance(step, s.StopUnit)} == {"n2", "n3"}
+    assert [type(step) for step in steps] == [s.ReleaseUnit, s.StartStopped, s.MarkUndone] * 3
 
 
 def test_only_hosts_with_a_unit_get_unit_steps() -> None:

@@ -10,12 +10,13 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.commands.schedule import BUMP_STEP, CRON, SchedulePaths, install_schedule, remove_schedule
-from fleetrecover.facts import Proof, Restored, RunDir
+from fleetrecover.facts import Proof, Restored, RunDir, RunManifest
 from fleetrecover.flows.last_checks import query_missing_schedules
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery, mark_snapshots_ahead_of_restore
-from fleetrecover.snapshots.schedule import query_schedule_statuses
+from fleetrecover.snapshots.schedule import find_run_pausing_retention, query_schedule_statuses
 from tests.commands.shells import EACH_SHELL
+from tests.fakes import surveys
 from tests.fakes.backups import DAY, HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.bucket import SETTINGS, MemoryBucket
 from tests.fakes.local import Quiet
@@ -340,3 +341,20 @@ def test_check_warns_of_rkes_container_only_if_a_run_left_it_stopped(
     cluster.run_dirs = (RunDir(RUN, str(tmp_path), None),)
     cluster.rolling = f"/etcd-rolling-snapshots id {state} always {stamp(started)} 0"
     assert [each.code for each in cluster.check()] == ["rolling-snapshots-stopped"] * warns
+
+
+@pytest.mark.parametrize(
+    ("parts", "version", "is_paused"),
+    [
+        ({}, 3, False),
+        ({}, 2, True),
+        ({"original": True}, 1, False),
+        ({"original": True}, 3, True),
+        ({"began_stopping": True}, 3, True),
+        ({"original": True, "finished": True}, 3, False),
+    ],
+)
+def test_the_status_names_the_run_for_which_the_script_pauses_retention(parts, version, is_paused):
+    run_dir = RunDir("r1", "/k", RunManifest("r1", "prod", "etcd1", "2026-01-01T00:00:00Z", "restore"), **parts)
+    status = SimpleNamespace(version=version)
+    assert find_run_pausing_retention(surveys.node(1, keeps=(run_dir,)), status) == ("r1" if is_paused else "")

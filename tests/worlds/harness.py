@@ -1,4 +1,4 @@
-"""Run the real flows (recover, undo, clean, verify, diagnose) against mock hosts instead of SSH.
+"""Run the real flows (recover, restore, undo, clean, verify, diagnose) against mock hosts instead of SSH.
 
 Only the parts that do I/O are replaced: the survey, the hashes, step execution, the lock and the journal.
 """
@@ -23,6 +23,10 @@ import fleetrecover.flows.recovery.flow
 import fleetrecover.flows.recovery.observe
 import fleetrecover.flows.recovery.replan
 import fleetrecover.flows.recovery.run
+import fleetrecover.flows.recovery.single_step
+import fleetrecover.flows.restore.flow
+import fleetrecover.flows.restore.observe
+import fleetrecover.flows.restore.run
 import fleetrecover.flows.salvage
 import fleetrecover.flows.session
 import fleetrecover.flows.undo.cleanup
@@ -45,6 +49,7 @@ from fleetrecover.records.results import RecoveryReport
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survivor.choice import Choice
+from tests.worlds import restore_effects
 from tests.worlds.disks import WRITE, Disk, db_of, log_of
 from tests.worlds.step_effects import Hands
 from tests.worlds.world import World
@@ -54,12 +59,13 @@ from tests.worlds.world import World
 class Command:
     """What is typed. `whatever`: --accept-loss unknown."""
 
-    verb: str  # diagnose, recover, verify, undo, clean
+    verb: str  # diagnose, recover, verify, undo, clean, restore, step
     dead: frozenset[str] = frozenset()
     survivor: str | None = None
     run: str | None = None
     whatever: bool = False
     method: str = "auto"
+    task: str = ""  # of a single step
 
     @property
     def options(self) -> RecoverOptions:
@@ -87,6 +93,7 @@ class Answer:
     crash: str = ""
     survey: Survey | None = None
     refusal: FleetRecoverError | None = None
+    is_available: bool | None = None  # what the last line of an undo says
 
     @property
     def choices(self) -> list[Choice]:
@@ -280,7 +287,34 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     },
     fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
-    fleetrecover.flows.undo.flow: {**_IN_UNDO, "Driver": Hands, "compute_undo_losses": lambda *_: None},
+    fleetrecover.flows.recovery.single_step: {
+        "Driver": Hands,
+        "collect_survivor_leased_keys": lambda plan, *_: plan,
+        **dict.fromkeys(("diagnosis_document", "plan_document"), nothing),
+    },
+    fleetrecover.flows.restore.flow: {"stages_document": nothing},
+    fleetrecover.flows.restore.observe: {
+        "take_survey": survey_of,
+        "generate_run_id": Clock.new_run,
+        "utc_now_iso": Clock.now,
+    },
+    fleetrecover.flows.restore.observe.RestorePlanner: restore_effects.PLANNER,
+    fleetrecover.flows.restore.run: {
+        "take_survey": survey_of,
+        "Driver": Hands,
+        "query_missing_schedules": lambda *_: "",
+    },
+    fleetrecover.flows.restore.run.RestoreRun: dict.fromkeys(
+        ("read_trial_boot_proof", "_mark_snapshots_ahead"), lambda *_: None
+    ),
+    fleetrecover.flows.undo.flow: {
+        **_IN_UNDO,
+        "Driver": Hands,
+        "compute_undo_losses": lambda *_: None,
+        "read_restore_progress": lambda paths: paths,
+        "NodeReader": restore_effects.ProgressReader,
+        "probe_hosts": in_order,
+    },
     fleetrecover.flows.undo.cleanup: {**_IN_UNDO, "add_lost_keys_to_refusal": lambda *_: nullcontext()},
     fleetrecover.flows.new_hosts: {"read_latest_definitions": lambda *_: Attachments()},  # a world has no snapshots
     fleetrecover.flows.new_hosts.DefinitionFinder: {  # nor files to read
@@ -377,6 +411,7 @@ def _no_sleep(_seconds: float) -> None:
 
 def build_environment(world: World, answer: Answer) -> Any:
     def confirm(survey: Survey, diagnosis: Any, plan: Any = None) -> None:
+        world.offers_undo = plan is not None and plan.undoable
         if isinstance(diagnosis, Diagnosis):
             answer.diagnoses.append(diagnosis)
             answer.plans.append(plan)
@@ -438,6 +473,18 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
         build_environment(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
+    answer.is_available = done.is_available
+
+
+def _restore(world: World, _command: Command, answer: Answer) -> None:
+    flow, world.offers_undo = fleetrecover.flows.restore.flow, True
+    env = flow.RestoreEnvironment(world.fleet, world, QUIET, lambda *_: None, sleep=_no_sleep, clock=lambda: 0.0)
+    answer.message = flow.restore_snapshot(env, flow.RestoreOptions("nightly", replace_living=True)).outcome
+
+
+def _step(world: World, command: Command, answer: Answer) -> None:
+    env = build_environment(world, answer)
+    fleetrecover.flows.recovery.single_step.run_task_steps(env, command.options, command.task)
 
 
 def _clean(world: World, command: Command, answer: Answer) -> None:
@@ -450,6 +497,8 @@ _DOERS: Mapping[str, Callable[[World, Command, Answer], None]] = {
     "recover": _recover,
     "verify": _verify,
     "undo": _undo,
+    "restore": _restore,
+    "step": _step,
     "clean": _clean,
 }
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, fields, replace
 from functools import cache
 from typing import Any, cast
@@ -13,6 +13,7 @@ from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import (
+    RESTORE,
     Container,
     DataDir,
     EtcdStatus,
@@ -92,6 +93,10 @@ class Kept:
     finished: bool = False
     undone: bool = False
     undoing: bool = False
+    note: Mapping[str, Any] | None = None  # restore.json
+    files: frozenset[str] = frozenset()  # of a restore: "snapshot.db" and "adopted"
+    restored: Disk | None = None
+    stopped: tuple[str, ...] = ()
 
     def copy(self) -> Kept:
         return replace(self, policies=dict(self.policies), names=dict(self.names), parts=dict(self.parts))
@@ -101,6 +106,7 @@ class Kept:
         parts = self.parts
         known: dict[str, Any] = {
             "undoing": self.undoing and not self.undone,
+            "began_stopping": bool(self.stopped),
             "withdrawn": tuple(name for name in parts if name.startswith("withdrawn")),
         }
         return RunDir(
@@ -145,6 +151,7 @@ class Host:
     gone: bool = False
     given_up: dict[str, Disk] = field(default_factory=dict)  # what the operator has moved away by hand
     is_broken: bool = False  # its etcd exits at each start, for a reason that no survey shows
+    has_api_server: bool = True  # whether its API server runs
 
     @property
     def name(self) -> str:
@@ -202,9 +209,8 @@ class Host:
                 continue
             busy = any(part in kept.parts for part in ("partial", "work", "booted", "reset"))
             adopted = self.disk is not None and kept.proof is not None and not busy
-            if (kept.pin.is_on_survivor(self.name) and not adopted) or (
-                not kept.pin.is_on_survivor(self.name) and self.disk is None
-            ):
+            is_survivor = kept.pin.is_on_survivor(self.name) and kept.pin.kind != RESTORE
+            if (is_survivor and not adopted) or (not is_survivor and self.disk is None):
                 return kept.parts["original"]
         return self.disk
 

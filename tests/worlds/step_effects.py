@@ -16,7 +16,7 @@ from fleetrecover.apply.driver import Driver
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Unreachable
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, LiveMember, Proof, Role
-from tests.worlds import reseed_effects
+from tests.worlds import reseed_effects, restore_effects
 from tests.worlds.disks import ADD, DETOUR, LEARNER, PROMOTE, REMOVE, UPDATE, Disk, Entry, raised, reset
 from tests.worlds.hosts import Host, Kept, live_members
 from tests.worlds.world import World
@@ -37,6 +37,7 @@ class Hands(Driver):
         host = self.world.host(step.node)
         if not host.accessible:
             raise Unreachable(host.name, "the connection was lost")
+        self.world.last_run = step.paths.run
         for effect in effects(self.world, host, step):
             effect()
             self.world.settle()
@@ -181,6 +182,10 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_mark, host, run, finished=True, noted=step.proof)
         case s.CloseEarlier():
             yield partial(_mark, host, step.earlier.run, finished=True)
+        case s.WithdrawEarlier():
+            yield partial(restore_effects.withdraw_earlier, host, step)
+        case s.RemoveStaged():
+            yield partial(_mark, host, run, restored=None, files=frozenset())
         case s.RemoveOurs():
             for name in step.names:
                 yield partial(_remove_named, world, host, name, run, "")
@@ -195,14 +200,13 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
             yield partial(_remove_kept, host, step)
         case s.RemoveRun():
             yield partial(_forget, host, run)
-        case (
-            s.EnsureImage()
-            | s.CheckFiles()
-            | s.ProbeReflink()
-            | s.StopNeighbours()
-            | s.StartNeighbours()
-            | s.StartStopped()
-        ):
+        case s.NoteRestore() | s.SendSnapshot() | s.TrialBoot() | s.RestoreData() | s.AdoptRestored():
+            yield from restore_effects.effects(world, host, step)
+        case s.StopNeighbours():
+            yield partial(restore_effects.stop_api_server, host, step)
+        case s.StartNeighbours() | s.StartStopped():
+            yield partial(restore_effects.start_api_server, host, step)
+        case s.BeginStop() | s.EnsureImage() | s.CheckFiles() | s.ProbeReflink():
             yield _nothing
         case _:
             yield from other_effects(world, host, step)
@@ -279,6 +283,7 @@ def _fence(world: World, host: Host, container_id: str, keep_as: str) -> None:
     if any(c.name == keep_as and c.id != container_id for c in host.containers):
         raise _failed(host, "fence: the name is taken")
     host.change(container_id, restart_policy="no")
+    world.stops += host.process is not None
     world.stop(host, container_id)
     host.change(container_id, name=keep_as)
 

@@ -41,6 +41,11 @@ class World(Etcds):
         self.fleet = Fleet("world", tuple(host_address(host.number) for host in hosts))
         self.hazard: Hazard | None = None
         self.is_busy = False  # clients write between any two effects of a run
+        self.late_host = ""  # it answers a survey after the others, and clients write meanwhile
+        self.snapshot: Disk | None = None
+        self.stops = 0  # how often a run has stopped a running member
+        self.last_run = ""  # the run of the latest step
+        self.offers_undo = False  # whether the screen would, after an interruption of the latest command
         self.log: list[str] = []
         self.wrongs: list[tuple[str, str]] = []  # (what must never be, told) as it happens
         self.next_id = 0x201
@@ -72,13 +77,15 @@ class World(Etcds):
 
     def survey(self, logs: bool = True) -> Survey:
         """One look at all hosts."""
-        facts = []
-        for host in self.hosts:
+        facts = {}
+        for host in sorted(self.hosts, key=lambda host: host.name == self.late_host):
+            if host.name == self.late_host:
+                self.client_writes(3)
             process = host.process
             healthy = process is not None and process.serving and host.disk is not None
             live = live_members(host.disk, process.known) if healthy and host.disk and process else ()
-            facts.append(host.facts(live, self.version, logs))
-        return Survey(self.fleet, tuple(facts), "2026-01-01T00:00:00Z")
+            facts[host.name] = host.facts(live, self.version, logs)
+        return Survey(self.fleet, tuple(facts[host.name] for host in self.hosts), "2026-01-01T00:00:00Z")
 
     def picture(self) -> Hashable:
         """Everything that a refusal must leave as it was."""

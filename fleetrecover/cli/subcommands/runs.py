@@ -24,6 +24,7 @@ from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
+    from fleetrecover.flows.undo.flow import UndoReport
 
 app = typer.Typer()
 listing = typer.Typer()
@@ -64,31 +65,37 @@ def undo(
         done = undo_run(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
     if settings.json:
         print_json(_undo_report_document(done))
-    elif done.outcome == "nothing":
-        print_wrapped(settings.out, _("Nothing to do: run {run} is undone.", run=done.run))
+        return
+    for line in _describe_undo_result(done):
+        print_wrapped(settings.out, line)
+
+
+def _describe_undo_result(done: UndoReport) -> list[str]:
+    """Return the last lines of an undo. They end with the state of the cluster."""
+    if done.outcome == "nothing":
+        return [_("Nothing to do: run {run} is undone.", run=done.run)]
+    nodes = ", ".join(done.nodes)
+    if not done.changed_members:
+        lines = [_("Run {run} is undone on {nodes}. No member was stopped.", run=done.run, nodes=nodes)]
+    elif done.notes:
+        lines = [_("Run {run} is undone on {nodes}.", run=done.run, nodes=nodes)]
     else:
-        print_wrapped(
-            settings.out,
-            _(
-                "Run {run} is undone on {nodes}: the previous state is restored.",
-                run=done.run,
-                nodes=", ".join(done.nodes),
-            ),
-        )
-        for note in done.notes:
-            print_wrapped(settings.out, _("Note: {note}", note=note))
-        if done.written_since:
-            print_wrapped(
-                settings.out,
-                ngettext(
-                    "{revisions} written since is not in the cluster any more; the newer data is backed up in "
-                    "withdrawn/ in the run's directory.",
-                    "{revisions} written since are not in the cluster any more; the newer data is backed up in "
-                    "withdrawn/ in the run's directory.",
-                    done.written_since,
-                    revisions=pluralize(done.written_since, "revision"),
-                ),
+        lines = [_("Run {run} is undone on {nodes}: the previous state is restored.", run=done.run, nodes=nodes)]
+    lines += [_("Note: {note}", note=note) for note in done.notes]
+    if done.written_since:
+        lines.append(
+            ngettext(
+                "{revisions} written since is not in the cluster any more; the newer data is backed up in "
+                "withdrawn/ in the run's directory.",
+                "{revisions} written since are not in the cluster any more; the newer data is backed up in "
+                "withdrawn/ in the run's directory.",
+                done.written_since,
+                revisions=pluralize(done.written_since, "revision"),
             )
+        )
+    if done.is_available:
+        return [*lines, _("The cluster is available.")]
+    return [*lines, _("The cluster has no quorum. `fleetrecover diagnose` shows what to do next.")]
 
 
 @app.command()
@@ -333,6 +340,7 @@ def _undo_report_document(undo_report: Any) -> dict[str, Any]:
         "bytes": undo_report.bytes,
         "written_since": undo_report.written_since,
         "notes": list(undo_report.notes),
+        "available": undo_report.is_available,
         **losses_field(undo_report.losses),
         "steps": [
             {"step": o.step, "node": o.node, "seconds": o.seconds, "detail": o.detail, "ok": o.ok}

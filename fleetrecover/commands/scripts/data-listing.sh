@@ -218,7 +218,7 @@ for root in "$r.fleetrecover" "$r/.fleetrecover" "$spare"; do
         wals "$to" astray
       fi
     done
-    for part in containers.json finished undoing undone; do
+    for part in containers.json stopped finished undoing undone; do
       if [ -e "$k/$part" ]; then echo "part=$part"; fi
     done
     # a run that did not see the disk does not know that it had no data

@@ -90,16 +90,22 @@ once() { # `due`, `now`, or `first`: the snapshot of an installation, which wait
   [ ! -e "$dir/.$file$sidecar" ] || flush "$dir/.$file$sidecar"
   flush "$dir"
   note saved "$(stat -c %s "$dir/$file") bytes"
-  [ "$1" = first ] || is_run_open || prune
+  [ "$1" = first ] || is_retention_paused || prune
 }
 
-is_run_open() { # A recovery marks snapshots at its end, and the quorum is back before that.
+# A recovery marks snapshots at its end, and the quorum is back before that. A run that has stopped nothing and moved no data
+# has lost none. `find_run_pausing_retention` tells `snapshot status` the same.
+is_retention_paused() {
   data=$(readlink -f "${onhost%/*}")
   latest= # ids sort by time. An earlier run stays unfinished on a host that it has left out.
   for run in "$data.fleetrecover"/r* "$data/.fleetrecover"/r*; do
     if [ -e "$run/run.json" ]; then latest=$run; fi
   done
-  [ -n "$latest" ] && [ ! -e "$latest/finished" ] && [ ! -e "$latest/undone" ]
+  if [ -z "$latest" ] || [ -e "$latest/finished" ] || [ -e "$latest/undone" ]; then return 1; fi
+  for part in "$latest/stopped" "$latest/original" "$latest/no-data" "$latest"/discarded-*; do
+    [ ! -e "$part" ] || return 0
+  done
+  return 1
 }
 
 others() { # those that count, but for the new one, the newest first

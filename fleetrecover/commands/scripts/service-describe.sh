@@ -1,6 +1,7 @@
 base64_line() { base64 | tr -d '\n'; echo; }
 describe_unit() {
-  systemctl show -p "$FR_PROPERTIES" -- "$1" 2>/dev/null | grep -v '^$'
+  # systemctl prints times in the local zone, under an abbreviation that can be ambiguous.
+  TZ=UTC systemctl show -p "$FR_PROPERTIES" -- "$1" 2>/dev/null | grep -v '^$'
   pid=$(unit_property "$1" MainPID)
   program=$(unit_property "$1" ExecStart | sed -n '1s/^{ path=\([^ ;]*\) .*/\1/p')
   if is_distribution "$1"; then

@@ -32,6 +32,6 @@ for record in "$records"/*+*; do
   echo "instance=$instance"
   printf 'name=%s\nstatus=%s\npolicy=%s\n' "$(instance_name "$instance")" "$(instance_status "$instance")" "$(restart_policy "$instance")"
   printf 'created=%s\ndefinition=%s\n' "$(cat "$record/created")" "$(base64 <"$record/definition" | tr -d '\n')"
-  systemctl show -p ExecMainStatus -p ExecMainStartTimestamp -p ExecMainExitTimestamp -- "${instance%%+*}" 2>/dev/null | grep -v '^$'
+  TZ=UTC systemctl show -p ExecMainStatus -p ExecMainStartTimestamp -p ExecMainExitTimestamp -- "${instance%%+*}" 2>/dev/null | grep -v '^$'
 done
 true

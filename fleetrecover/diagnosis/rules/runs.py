@@ -75,11 +75,24 @@ RUN_OBSOLETE = FindingType(
 )
 
 
+RESTORE_IDLE = FindingType(
+    "restore-idle",
+    Severity.INFO,
+    N_("run {run} began to restore a snapshot, and has stopped nothing"),
+    N_(
+        "to resume it, run the same `fleetrecover snapshot restore` again; to remove its files, `fleetrecover undo {run}`"
+    ),
+    degrades=False,
+)
+
+
 def stale_run_findings(survey: Survey) -> list[Finding]:
-    """Report runs whose new cluster has lost its quorum again. Only those are stale on every node."""
+    """Report restores that have stopped nothing, and runs whose new cluster has lost its quorum again."""
     found = []
     for each in list_runs(survey):
-        if each.is_stale:
+        if any(run_dir.is_withdrawn for __, run_dir in each.dirs):
+            found.append(RESTORE_IDLE.build_finding(None, run=each.id))
+        elif each.is_stale:  # only those are stale on every node
             run, manifest = each.id, each.manifests[0]
             found.append(RUN_OBSOLETE.build_finding(manifest.survivor, run=run))
     return found
@@ -96,8 +109,8 @@ RESTORE_MOVED_DATA = RESTORE_OPEN.with_wording(N_("run {run} is restoring a snap
 
 
 def _open_restore_finding(run: ActiveRun | None) -> Finding | None:
-    # From its first step to its last, a restore has stopped the services that depend on etcd. Only the restore knows
-    # which ones to start again, so nothing but finishing or undoing it is safe.
+    # The restore has stopped the services that depend on etcd, or blocked its units. Only the restore knows which ones
+    # to start again, so nothing but finishing or undoing it is safe.
     if run is None or run.kind != RESTORE:
         return None
     return (RESTORE_MOVED_DATA if run.has_moved_data else RESTORE_OPEN).build_finding(

@@ -151,7 +151,9 @@ class _Recover(Flow[Planned, RecoveryReport]):
 
     def list_losses(self, seen: Observation[Planned]) -> Losses | None:
         diagnosis, plan = seen.plan
-        if plan.resumed:  # the data in place is no longer the data that is given up
+        run = diagnosis.open_run
+        # Once a run has stopped the cluster or moved data, the data in place is no longer the data that is given up.
+        if run is not None and plan.resumed and (run.has_moved_data or not seen.survey.healthy_nodes):
             return None
         return compute_survivor_choice_losses(seen.survey, self.env.transport, diagnosis.choice, self.options.survivor)
 

@@ -16,6 +16,7 @@ from fleetrecover.cluster.histories import SeenRevision
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.members import live_members, voting_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.kubernetes import delayed_components_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -64,8 +65,10 @@ from fleetrecover.planning.recovery.agreement import (
     require_plan_still_holds,
     require_side_still_empty,
     require_survivor_caught_up,
+    split_stage_before_backup,
 )
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
+from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_recovery
@@ -369,6 +372,8 @@ class RecoveryRun:
         self._control_plane.add_plan(driver.survey, plan)
         for planned in plan.stages:
             stage = self.stage_without_failed_hosts(planned)
+            if stage is not None and stage.name == "prepare" and plan.remedy is Remedy.REPAIR:
+                stage = self._fence_empty_side(driver, stage, plan)
             if stage is None:
                 continue
             if self.failures and any(isinstance(step, AddMember) for step in stage.steps):
@@ -381,6 +386,26 @@ class RecoveryRun:
                 self.writable = driver.moments["writable"]
                 # Kubernetes starts while the run goes on. The other hosts follow at its end, when their members serve.
                 self._control_plane.start_delayed(_list_first_serving_hosts(plan, stage) - self.failures.keys())
+
+    def _fence_empty_side(self, driver: Driver, stage: Stage, plan: Plan) -> Stage | None:
+        """Stop a side that a repair gives up as empty, and read it again. Return the rest of the stage.
+
+        Its clients can write until it is stopped. If one has, the side is started again, and StoppedPartWay is raised.
+        """
+        given_up = plan.given_up
+        side = [driver.survey.node(name) for name in given_up]
+        if not any(node.running_containers for node in side) or not loss_of_replacing(side).is_none:
+            return stage
+        stopping, rest = split_stage_before_backup(stage, given_up)
+        if stopping is not None:
+            self.failures.update(driver.run_stage(stopping))
+        fenced = take_survey(self.env.fleet, self.env.transport)
+        try:
+            require_side_still_empty(driver.survey, fenced, given_up)
+        except StoppedPartWay:
+            self._build_driver(fenced).run_stages_despite_failures(plan_restart_after_fence(fenced, plan.run, given_up))
+            raise
+        return rest.without_nodes(self.failures) if rest is not None else None
 
     def _require_healthy_voters(self, stage: Stage) -> None:
         """Raise StoppedPartWay if the failures have cost the quorum or a voter, because etcd then takes no new member."""

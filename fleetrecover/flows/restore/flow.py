@@ -47,7 +47,7 @@ def preview_restore(env: RestoreEnvironment, options: RestoreOptions) -> tuple[S
         flow = _Restore(env, RestorePlanner(env, replace(options, replace_living=True), directory))
         seen = flow.survey_and_plan(None)
         plan = replace(seen.plan, lost_objects=flow.list_losses(seen), leased=flow.read_snapshot_leased_keys())
-    if seen.survey.healthy_nodes and not (options.replace_living or plan.resumed):
+    if seen.survey.healthy_nodes and not (options.replace_living or plan.has_moved_data):
         plan = replace(plan, notes=(*plan.notes, _("the cluster is available, so the restore needs --replace-living")))
     return seen.survey, plan
 
@@ -64,8 +64,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
         return Observation(survey, plan.run, plan)
 
     def list_losses(self, seen: Observation[RestorePlan]) -> Losses | None:
-        # In a resumed restore, the data in place may already be the snapshot's.
-        if seen.plan.resumed or self.planner.file is None:
+        if seen.plan.has_moved_data or self.planner.file is None:
             return None
         return compute_restore_losses(seen.survey, self.env.transport, seen.plan.chosen.name, self.planner.file.path)
 

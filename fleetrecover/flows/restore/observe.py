@@ -53,7 +53,7 @@ from fleetrecover.inventory.rke_state import has_encryption_key
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.restore import planner as r
-from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan
+from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
 from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
 from fleetrecover.planning.restore.preflight import require_old_cluster_down
 from fleetrecover.records.journal import read_highest_journaled_revision
@@ -161,7 +161,10 @@ class RestorePlanner:
         await_dependents = start_in_background(partial(self.query_dependent_containers, survey))
         await_tools = start_in_background(partial(self._probe_tools_of_instances, survey))
         try:
-            chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
+            if open_restore is None or is_restore_binding(survey, open_restore.run, states):
+                chosen = self.fetch_and_check_snapshot(survey, note, states, open_restore.run if open_restore else run)
+            else:
+                chosen = self._resolve_snapshot_again(survey, note, states, open_restore.run)
         except FleetRecoverError:
             await_tools()  # a refusal leaves no temporary container behind
             raise
@@ -256,6 +259,21 @@ class RestorePlanner:
         if not any("original" in state.parts or state.is_installed for state in states.values()):
             return frozenset()
         return frozenset(declared_dead) & {node.name for node in survey.nodes if not node.reachable}
+
+    def _resolve_snapshot_again(
+        self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str
+    ) -> ChosenSnapshot:
+        """Choose as a first restore would. The open run's copy serves only if the name no longer leads to any snapshot."""
+        try:
+            self.chosen = self.fetch_and_check_snapshot(survey, None, {}, run)
+        except InputError:
+            if note is None or note.get("snapshot") != self.options.snapshot:
+                raise
+            self.chosen = self.fetch_and_check_snapshot(survey, note, states, run)
+        # A new run moves that copy into its own directory, so no node can unpack it from there.
+        if self.chosen.packed is not None and run in self.chosen.packed.path:
+            self.chosen = replace(self.chosen, packed=None, holders=())
+        return self.chosen
 
     def fetch_and_check_snapshot(
         self, survey: Survey, note: Mapping[str, Any] | None, states: Mapping[str, RestoreState], run: str

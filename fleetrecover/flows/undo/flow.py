@@ -7,16 +7,19 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import Any
 
+from fleetrecover import limits
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.events import Events
 from fleetrecover.apply.handlers import UNDO
+from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
 from fleetrecover.commands.restore import RestoreState, read_restore_progress
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.rules.reachability import Again
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import (
     CheckFailed,
     FleetRecoverError,
@@ -85,6 +88,8 @@ class UndoReport:
     outcomes: tuple[StepResult, ...] = ()
     notes: tuple[str, ...] = ()
     losses: Losses | None = None
+    changed_members: bool = field(default=True, kw_only=True)  # as `UndoPlan.changes_members`
+    is_available: bool | None = field(default=None, kw_only=True)  # at the end of an undo; None if that was not checked
 
 
 def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
@@ -170,9 +175,12 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         driver = build_undo_driver(env, survey, handle.token, handle.journal)
         failed = driver.run_stages_despite_failures(plan.stages)
         report = _verify_undo_and_report(env, plan, driver, failed)
+        if seen.plan.changes_members and not report.is_available:
+            report = replace(report, is_available=_await_quorum(env, plan))
         return replace(
             report,
             nodes=seen.plan.nodes,
+            changed_members=seen.plan.changes_members,
             written_since=seen.plan.written_since,
             outcomes=(*outcomes, *report.outcomes),
             losses=seen.losses,
@@ -298,7 +306,8 @@ def _is_same_undo_plan(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
-    return fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back) and known and not more
+    has_same_members = set(fresh.held_back) == set(agreed.held_back) and fresh.changes_members <= agreed.changes_members
+    return fresh.nodes == agreed.nodes and has_same_members and known and not more
 
 
 def _hosts_gone_advice(silent: Sequence[str]) -> str:
@@ -332,7 +341,8 @@ def _verify_undo_and_report(
                 hosts=join_host_messages(away),
             ),
         ).record_failures({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
-    wrong = u.describe_undo_leftovers(take_survey(env.fleet, env.transport, logs=False), plan.run, plan.held_back)
+    survey = take_survey(env.fleet, env.transport, logs=False)
+    wrong = u.describe_undo_leftovers(survey, plan.run, plan.held_back) if plan.changes_members else []
     if wrong:
         raise CheckFailed(
             _(
@@ -354,7 +364,29 @@ def _verify_undo_and_report(
         written_since=plan.written_since,
         outcomes=tuple(driver.outcomes),
         notes=not_started,
+        changed_members=plan.changes_members,
+        is_available=bool(survey.healthy_nodes),
     )
+
+
+def _await_quorum(env: UndoEnvironment, plan: u.UndoPlan) -> bool:
+    """Return whether the members that the undo has started elect a leader. Raises CheckFailed if they had one before the run."""
+    patience = limits.HEALTHY if plan.was_available else limits.UNDO_ELECTION
+    deadline = env.clock() + patience
+    for __ in range(int(patience / limits.POLL)):
+        survey = take_survey(env.fleet, env.transport, logs=False)
+        if survey.healthy_nodes:
+            return True
+        running = [node for node in survey.nodes if node.running_containers]
+        if (not plan.was_available and len(running) < quorum(len(survey.nodes))) or env.clock() > deadline:
+            break
+        env.sleep(limits.POLL)
+    if plan.was_available:
+        raise CheckFailed(
+            _("run {run} is undone, but the cluster has no quorum, although it had one before the run", run=plan.run),
+            hint=_("`{diagnose}` shows what to do first", diagnose=Rerun(("diagnose",))),
+        )
+    return False
 
 
 def build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Collection
+from itertools import takewhile
 
+from fleetrecover.cluster.histories import History
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
@@ -11,7 +13,7 @@ from fleetrecover.errors import StoppedPartWay
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.planning.plan import Plan
-from fleetrecover.steps import OpenRun, StopNeighbours
+from fleetrecover.steps import KeepData, OpenRun, Stage, StopNeighbours, build_stage
 from fleetrecover.survivor.choice import Choice, ProofKind
 
 
@@ -82,11 +84,25 @@ def require_side_still_empty(confirmed: Survey, fenced: Survey, given_up: Collec
     if shown.is_none and not final.is_none:
         raise StoppedPartWay(
             _(
-                "a client wrote to {hosts} after the plan was confirmed. etcd is stopped, and no data was moved",
+                "a client wrote to {hosts} after the plan was confirmed ({side}). No data was moved",
                 hosts=", ".join(final.hosts),
+                side=History(tuple(map(fenced.node, final.hosts))).describe(positions=False),
             ),
             hint=_("`fleetrecover diagnose` shows both sides, and the command that keeps each"),
         )
+
+
+def split_stage_before_backup(stage: Stage, hosts: Collection[str]) -> tuple[Stage | None, Stage | None]:
+    """Return the steps of these hosts that come before the backup of their data, and the rest of the stage."""
+    before, rest = [], []
+    for lane in stage.lanes:
+        count = len(list(takewhile(lambda step: step.node in hosts and not isinstance(step, KeepData), lane)))
+        before.append(lane[:count])
+        rest.append(lane[count:])
+    return (
+        build_stage(stage.name, _("Stop the side that is given up"), before, tuple(hosts)),
+        build_stage(stage.name, stage.title, rest, tuple(stage.essential)),
+    )
 
 
 def require_survivor_caught_up(survey: Survey, survivor: str, given_up: Collection[str]) -> None:

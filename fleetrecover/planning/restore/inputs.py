@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from fleetrecover.cluster.members import ClusterMember, host_of_url, peer_endpoint
-from fleetrecover.cluster.runs import ActiveRun
+from fleetrecover.cluster.runs import ActiveRun, run_by_id
 from fleetrecover.commands.kubernetes import EncryptionKeys
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoreState, RestoreTool
@@ -117,6 +117,9 @@ class RestorePlan:
     unable: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     second_cluster: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Plan`
     dead: tuple[str, ...] = field(default=(), kw_only=True)  # the hosts that were declared dead
+    has_moved_data: bool = field(
+        default=False, kw_only=True
+    )  # an earlier attempt has, so some data may be the snapshot's
 
     @property
     def hosts_unable_to_join(self) -> tuple[str, ...]:
@@ -181,6 +184,12 @@ def has_restore_moved_data(inputs: RestoreInputs) -> bool:
             for state in inputs.states.values()
         )
     )
+
+
+def is_restore_binding(survey: Survey, run: str, states: Mapping[str, RestoreState]) -> bool:
+    """Return whether an open restore has stopped a member or moved data. From then on its snapshot stays the same."""
+    has_moved = any("original" in state.parts or state.is_installed for state in states.values())
+    return has_moved or not run_by_id(survey, run).has_only_prepared
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from fleetrecover.cluster.instances import derive_member_definition, instance_no
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import trusts_other_ca
 from fleetrecover.cluster.placement import closed_ports_between
+from fleetrecover.cluster.run_data import has_run_changed_member
 from fleetrecover.cluster.symptoms import DEFAULT_QUOTA
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import Refused, Unsupported
@@ -121,7 +122,7 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
                 wal=data.wal,
             ),
         )
-    free = data.free if data else None
+    free = data.free + _count_staged_bytes(ctx, node) if data else None
     if free is not None and free < need:
         raise Refused(
             _(
@@ -136,6 +137,18 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
                 wal=ctx.data_dir(node),
             ),
         )
+
+
+def _count_staged_bytes(ctx: PlanContext, node: NodeFacts) -> int:
+    """Return the size of the snapshot and its copies that this run will reuse or replace on the node.
+
+    A directory with a backup does not count, because the backup stays.
+    """
+    return sum(
+        run_dir.bytes - run_dir.wal_bytes
+        for run_dir in node.run_dirs
+        if (run_dir.run == ctx.run or run_dir.is_withdrawn) and not has_run_changed_member(node, run_dir)
+    )
 
 
 def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:
@@ -233,6 +246,7 @@ def build_restore_record(
     chosen = job.inputs.chosen
     return {
         "snapshot": chosen.name,
+        **({"file": chosen.file} if chosen.file else {}),
         "identity": chosen.identity,
         "sha256": chosen.sha256,
         "size": chosen.size,

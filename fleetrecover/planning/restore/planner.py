@@ -14,15 +14,20 @@ Invariants:
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Collection, Mapping
+from dataclasses import replace
 from shlex import quote
+from typing import Any
 
 from fleetrecover.cluster.bumps import BUMP
+from fleetrecover.cluster.interrupted import mark_run_withdrawn
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import ActiveRun, can_undo
+from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, run_by_id
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import FleetRecoverError, Refused
 from fleetrecover.facts import Survey
-from fleetrecover.language import _
+from fleetrecover.language import _, join_text
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import blocking_finding
@@ -34,6 +39,7 @@ from fleetrecover.planning.restore.inputs import (
     RestorePlan,
     has_restore_moved_data,
     is_from_other_cluster,
+    is_restore_binding,
 )
 from fleetrecover.planning.restore.preflight import (
     check_encryption_keys,
@@ -62,9 +68,10 @@ def make_restore_plan(
     survey: Survey, inputs: RestoreInputs, *, run: str, token: str, started: str, tool: str
 ) -> RestorePlan:
     """Return the checked plan. `run` and `token` are used unless a restore is resumed. Raises Refused or Unsupported."""
-    known = inputs.open_run
-    _refuse_other_open_run(survey, known)
+    _refuse_other_open_run(survey, inputs.open_run)
     require_old_cluster_down(survey, inputs)
+    survey, inputs = _withdraw_outdated_restore(survey, inputs)
+    known = inputs.open_run
     ours = known if known is not None and known.kind == KIND else None
     note = next((s.note for s in inputs.states.values() if s.note is not None), None) if ours is not None else None
     # Some nodes may already have the first snapshot's data, and all members must get the same.
@@ -104,11 +111,70 @@ def make_restore_plan(
     ctx.notes.extend(check_encryption_keys(inputs))
     job = RestoreJob(inputs, str(note["token"]) if note else token, note)
     plan = build_restore_plan(ctx, job, resumed=ours is not None)
+    plan = replace(plan, has_moved_data=has_restore_moved_data(inputs))
     check_restore_invariants(survey.fleet, plan)
     blocker = blocking_finding(survey, [step for part in plan.stages for step in part.steps])
     if blocker is not None:
         raise Refused(_("{message}; nothing was changed", message=blocker.message), hint=blocker.advice or None)
     return plan
+
+
+def _withdraw_outdated_restore(survey: Survey, inputs: RestoreInputs) -> tuple[Survey, RestoreInputs]:
+    """Start a new run in place of an open restore that has stopped no member, unless its record still fits.
+
+    Raises Refused if the same name now means another snapshot: the operator may mean either.
+    """
+    note = next((state.note for state in inputs.states.values() if state.note is not None), None)
+    if inputs.open_run is None or note is None or is_restore_binding(survey, inputs.open_run.run, inputs.states):
+        return survey, inputs
+    run = run_by_id(survey, inputs.open_run.run)
+    is_same_snapshot = note.get("identity") == inputs.chosen.identity
+    if not is_same_snapshot and note.get("snapshot") == inputs.chosen.name:
+        raise _build_changed_name_refusal(run, note, inputs)
+    if is_same_snapshot and _does_record_fit_hosts(survey, run, note, inputs.dead):
+        return survey, inputs
+    survey = mark_run_withdrawn(survey, run.id)
+    return survey, replace(inputs, open_run=find_open_run(survey), states={})
+
+
+def _does_record_fit_hosts(survey: Survey, run: Run, note: Mapping[str, Any], dead: Collection[str]) -> bool:
+    """Return whether the hosts are as the run has recorded them. Its member list and its undo rest on that record."""
+    usable = {node.name for node in survey.nodes if node.is_accessible and node.name not in dead}
+    if set(note.get("hosts", ())) != usable:
+        return False
+    for node, run_dir in run.dirs:
+        lasting = [each for each in node.own_containers if not is_recreated_by_unit(node, each)]
+        has_same_containers = all(
+            each.id in run_dir.names and each.is_running == (each.id in run_dir.ran) for each in lasting
+        )
+        if run_dir.containers and (not has_same_containers or run_dir.no_data == node.has_member_data):
+            return False
+    return True
+
+
+def _build_changed_name_refusal(run: Run, note: Mapping[str, Any], inputs: RestoreInputs) -> Refused:
+    chosen = inputs.chosen
+    problem = _(
+        "{name} now means {new} (revision {new_revision}), but the unfinished run {run} began with {old} (revision "
+        "{old_revision})",
+        name=chosen.name,
+        new=chosen.display_name,
+        new_revision=chosen.revision,
+        run=run.id,
+        old=note.get("file") or chosen.name,
+        old_revision=note.get("revision"),
+    )
+    hint = _(
+        "to restore revision {revision}, run `fleetrecover undo {run}`, which stops nothing, and then the same command again",
+        revision=chosen.revision,
+        run=run.id,
+    )
+    for node, run_dir in run.dirs:
+        if "snapshot.db" in inputs.states.get(node.name, RestoreState()).parts:
+            copy = f"{node.name}:{run_dir.path}/snapshot.db"
+            older = _("to restore the earlier snapshot, name the run's copy instead: {copy}", copy=quote(copy))
+            return Refused.with_nothing_changed(problem, hint=join_text("; ", (hint, older)))
+    return Refused.with_nothing_changed(problem, hint=hint)
 
 
 def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:

@@ -37,13 +37,14 @@ from fleetrecover.planning.restore.members import (
     restored_initial_cluster,
     select_restore_targets,
 )
-from fleetrecover.planning.run_record import build_base_manifest
+from fleetrecover.planning.run_record import build_base_manifest, plan_withdraw_idle_restores
 from fleetrecover.planning.stop_order import stop_leader_last_stages
 from fleetrecover.planning.units import build_fence_targets, unit_planner_for
 from fleetrecover.runtime import manual
 from fleetrecover.steps import (
     AdoptRestored,
     AwaitQuorum,
+    BeginStop,
     CheckFiles,
     EnsureImage,
     Fence,
@@ -51,6 +52,7 @@ from fleetrecover.steps import (
     KeepData,
     NoteRestore,
     OpenRun,
+    RemoveLeftover,
     RestoreAndBump,
     RestoreData,
     SendSnapshot,
@@ -207,7 +209,9 @@ def _with_systemd_unit_stages(
 def _open_run_on_target_steps(
     ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
 ) -> list[Step]:
-    """Record the run and the restore note on a target, unless both are there."""
+    """Record the run and the restore note on a target, unless both are there, and undo an earlier idle restore."""
+    # This comes last: until the earlier run is marked as undone, a repeated command still finds its snapshot.
+    withdrawing = _withdraw_earlier_steps(ctx, node)
     run_dir = node.run_dir(ctx.run)
     if (
         run_dir is not None
@@ -215,8 +219,19 @@ def _open_run_on_target_steps(
         and run_dir.containers
         and job.restore_state_of(node).note is not None
     ):
-        return []
-    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note=note)]
+        return withdrawing
+    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note=note), *withdrawing]
+
+
+def _withdraw_earlier_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+    """Remove the isolated container and the files of an earlier restore that has stopped no member."""
+    withdrawn = {run_dir.run for run_dir in node.run_dirs if run_dir.is_withdrawn}
+    steps: list[Step] = [
+        RemoveLeftover(*ctx.step_location(node), name=each.name, made_by=each.created_by_run)
+        for each in node.containers
+        if each.created_by_run is not None and each.created_by_run in withdrawn
+    ]
+    return [*steps, *plan_withdraw_idle_restores(ctx, node, takes_snapshot=True)]
 
 
 def _open_run_on_non_target_steps(
@@ -224,11 +239,9 @@ def _open_run_on_non_target_steps(
 ) -> list[Step]:
     """Record the run on a node that is only stopped."""
     run_dir = node.run_dir(ctx.run)
-    return (
-        []
-        if run_dir is not None and run_dir.manifest is not None and run_dir.containers
-        else [_open_run_step(ctx, job, node, note)]
-    )
+    is_recorded = run_dir is not None and run_dir.manifest is not None and run_dir.containers
+    opening = [] if is_recorded else [_open_run_step(ctx, job, node, note)]
+    return [*opening, *_withdraw_earlier_steps(ctx, node)]
 
 
 def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
@@ -371,6 +384,10 @@ def _fence_for_restore_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts,
         if container.role is not Role.QUARANTINE
         and (container.runs_or_autostarts or container.name == ctx.instance_name(node))
     ]
+    run_dir = node.run_dir(ctx.run)
+    # Only a serving member takes snapshots.
+    if not names and node.is_healthy and not (run_dir is not None and run_dir.began_stopping):
+        steps.append(BeginStop(*ctx.step_location(node)))
     if stopping:
         steps.append(
             Fence(

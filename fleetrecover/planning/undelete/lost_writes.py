@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from fleetrecover import bounds
 from fleetrecover.cluster.lineage import ForkPoint
@@ -39,7 +39,9 @@ class LostWrites:
 
     `undelete` never offers the `leased` keys, which the cluster lacks or has with other content. `changed_and_gone` are
     those of `gone` that the survivor had. `is_incomplete`: one of the doubts is about writes that no list has.
-    `blocked` are those of `missing` that `undelete` would refuse or leave out.
+    `blocked` are those of `missing` that `undelete` would refuse or leave out. `superseded` are those of `present`
+    that differ only in what `undelete --replace` leaves alone, such as a status or a lower number of replicas.
+    `permissions` counts the writes to etcd's users and roles.
     """
 
     run: str
@@ -58,6 +60,8 @@ class LostWrites:
     changed_and_gone: tuple[bytes, ...] = ()
     is_incomplete: bool = False
     blocked: tuple[bytes, ...] = ()
+    superseded: tuple[bytes, ...] = field(default=(), kw_only=True)
+    permissions: int = field(default=0, kw_only=True)
 
     @property
     def backup_location(self) -> str:
@@ -69,15 +73,16 @@ class LostWrites:
         return DataLoss(
             hosts=tuple(hosts),
             created=len(self.leased) + len(self.blocked),
-            changed=len(self.changed) + len(self.changed_and_gone),
+            changed=len(self.changed) + len(self.changed_and_gone) + len(self.superseded),
             deleted=len(self.deleted),
             returning=len(self.missing) - len(self.blocked),
+            permissions=self.permissions,
             is_unknown=bool(self.problem) or self.is_incomplete,
         )
 
     def summarize_losses(self, survivor: str) -> Losses:
         """Return the keys as a plan lists them."""
-        effects = {Effect.REMOVED: self.missing, Effect.REVERTED: self.changed}
+        effects = {Effect.REMOVED: self.missing, Effect.REVERTED: (*self.changed, *self.superseded)}
         found = summarize_losses(
             self.host, survivor, ((key, effect) for effect, keys in effects.items() for key in keys)
         )
@@ -133,7 +138,7 @@ def classify_lost_writes(
 ) -> LostWrites:
     """Sort the `last_writes_after` a revision into the lists. `stored` has each with its key in the running cluster."""
     missing, changed, rewritten, deleted, gone, present = [], [], [], [], [], []
-    leased = []
+    leased, superseded = [], []
     for write, now in stored:
         key = write.key
         if write.is_deletion:
@@ -153,6 +158,8 @@ def classify_lost_writes(
                 rewritten.append(key)
         else:
             present.append(key)
+            if now.value != history.read_value(write):
+                superseded.append(key)
     return replace(
         lost,
         missing=tuple(sorted(missing)),
@@ -163,6 +170,7 @@ def classify_lost_writes(
         present=tuple(sorted(present)),
         leased=tuple(sorted(leased)),
         changed_and_gone=tuple(sorted(gone)),
+        superseded=tuple(sorted(superseded)),
     )
 
 
@@ -223,12 +231,14 @@ def _describe_lost_keys(lost: LostWrites) -> list[str]:
         lines.append(_("Created only on {host} ({count}): {names}", host=lost.host, count=count, names=names))
     if lost.blocked:
         lines.append(_("Of those, `undelete` would not bring back: {names}", names=_format_key_names(lost.blocked)))
-    if lost.changed:
-        lines.append(_("With another value on {host}: {names}", host=lost.host, names=_format_key_names(lost.changed)))
+    if differing := sorted((*lost.changed, *lost.superseded)):
+        lines.append(_("With another value on {host}: {names}", host=lost.host, names=_format_key_names(differing)))
     if lost.deleted:
         lines.append(_("Deleted on {host}: {names}", host=lost.host, names=_format_key_names(lost.deleted)))
     if lost.leased:
         lines.append(_("Written with a lease on {host}: {names}", host=lost.host, names=_format_key_names(lost.leased)))
+    if lost.permissions:
+        lines.append(_("Writes to etcd's users and roles on {host}: {count:,}", host=lost.host, count=lost.permissions))
     if lost.changed_and_gone or (lost.gone and not lines):
         lines.append(_("Clients have deleted their keys since: {names}", names=_format_key_names(lost.gone)))
     return lines or [_("The cluster lacks no key of those writes, apart from heartbeats")]
@@ -243,6 +253,8 @@ def describe_writes_left_behind(loss: DataLoss) -> str:
         counts.append(_("the change of {keys}", keys=pluralize(loss.changed, "key")))
     if loss.deleted:
         counts.append(_("the deletion of {keys}", keys=pluralize(loss.deleted, "key")))
+    if loss.permissions:
+        counts.append(_("{writes} to etcd's users and roles", writes=pluralize(loss.permissions, "write")))
     if loss.is_unknown:
         counts.append(_("any write that could not be listed"))
     return _("Keeping the running cluster loses {writes}", writes=join_text(", ", counts))
@@ -297,6 +309,15 @@ def lost_writes_warnings(lost: LostWrites, unchanged: Sequence[bytes]) -> tuple[
         found.append(
             _("clients have written these keys since the recovery, and --replace overwrites that: {names}", names=names)
         )
+    if lost.superseded:
+        found.append(
+            _(
+                "the lost writes changed only fields that `undelete` never sets, such as a status, in: {names}",
+                names=KeyNames(lost.superseded),
+            )
+        )
+    if lost.permissions:
+        found.append(_("the lost writes changed etcd's users or roles, which stay as they are"))
     if lost.deleted:
         names = KeyNames(lost.deleted)
         found.append(_("the lost writes deleted these keys, which stay until you delete them: {names}", names=names))

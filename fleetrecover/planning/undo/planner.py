@@ -29,6 +29,7 @@ from fleetrecover.commands.restore import RestoreState
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, run_id_of_backup_name
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, ngettext
+from fleetrecover.limits import SHORT_GRACE
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo.safety import (
     describe_last_copy_risk,
@@ -49,6 +50,7 @@ from fleetrecover.steps import (
     PutContainerBack,
     PutDataBack,
     RemoveOurs,
+    RemoveStaged,
     Stage,
     StartStopped,
     Step,
@@ -96,6 +98,7 @@ class UndoPlan:
     was_available: bool | None = None  # whether a restore replaced a cluster that had quorum; None if not recorded
     lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
     later: tuple[str, ...] = field(default=(), kw_only=True)
+    changes_members: bool = field(default=True, kw_only=True)  # False if the run had stopped none and moved no data
 
     @property
     def discards_unknown_writes(self) -> bool:
@@ -226,6 +229,14 @@ def _build_undo_stages(
     ]
 
 
+def plan_restart_after_fence(survey: Survey, run: str, hosts: Collection[str]) -> list[Stage]:
+    """Return the stages that start these hosts' members again. The run has stopped them, and has not moved their data."""
+    nodes, order = [survey.node(name) for name in hosts], StartOrder()
+    lanes = [_restore_containers_steps(survey, node, run, order) for node in nodes]
+    containers = build_stage("containers", _("Restore the original containers"), lanes)
+    return [stage for stage in (containers, *_unblock_units_stages(survey, run, nodes, order)) if stage is not None]
+
+
 def unresponsive_hosts(survey: Survey) -> tuple[str, ...]:
     """Return the hosts that do not respond at all, if another host has a WAL to recover from."""
     if not any(node.log for node in survey.nodes):
@@ -291,6 +302,7 @@ def _chain_undo_plans(before: UndoPlan, last: UndoPlan) -> UndoPlan:
         instead=before.instead or last.instead,
         lowers_revision=before.lowers_revision or last.lowers_revision,
         lowers_term=before.lowers_term or last.lowers_term,
+        changes_members=before.changes_members or last.changes_members,
     )
 
 
@@ -300,6 +312,8 @@ def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str
     kind = run_kind_of(kept.values())
     nodes_to_undo = _hosts_to_undo(survey, kept)
     _refuse_harmful_undo(survey, run, kind, nodes_to_undo, kept)
+    if run_by_id(survey, run).has_only_prepared:
+        return _plan_undo_of_preparation(survey, run, kept, nodes_to_undo)
     # If the run only renamed instances, etcd keeps running and the start order does not matter.
     names = run_by_id(survey, run).only_restores_names
     start_order = StartOrder() if names else decide_start_order(survey, run, nodes_to_undo)
@@ -326,12 +340,49 @@ def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str
         serves_on=names,
         lowers_revision=_was_bumped(survey, run) or any(note.get("bump") for note in installed),
         lowers_term=any(proof.term for proof in _reset_proofs_of_run(survey, run)),
-        was_available=next((note.get("available") for note in installed), None),
+        was_available=next((state.note.get("available") for state in states.values() if state.note), None),
         serving=bool(now.healthy_nodes),
         silent=unresponsive_hosts(survey),
         lost_objects=None,
         later=(),
+        changes_members=True,
         **describe_last_copy_risk(survey, run),
+    )
+
+
+def _plan_undo_of_preparation(
+    survey: Survey, run: str, run_dirs: Mapping[str, RunDir], nodes_to_undo: Sequence[NodeFacts]
+) -> UndoPlan:
+    """Plan the undo of a run that has stopped no member and moved no data. It leaves every member as it is now."""
+    kind = run_kind_of(run_dirs.values())
+    lanes = []
+    for node in nodes_to_undo:
+        paths, data = run_paths_and_data_dir(node, run)
+        lane: list[Step] = []
+        if isolated := _containers_created_by_run(node, run):
+            lane.append(
+                RemoveOurs(node.name, paths, data, names=tuple(each.name for each in isolated), grace=SHORT_GRACE)
+            )
+        lane += _build_unit_planner(survey, run).plan_unblock(node, waits=False)
+        lane += _start_stopped_dependents_steps(survey, node, run)
+        if kind == RESTORE:  # While the cluster is down, the run may have the last copy of its snapshot.
+            lane.append(RemoveStaged(node.name, paths, data, with_snapshot=bool(survey.healthy_nodes)))
+        lanes.append([*lane, MarkUndone(node.name, paths, data)])
+    stage = build_stage("files", _("Remove the run's files"), lanes)
+    return UndoPlan(
+        run=run,
+        cluster=survey.fleet.cluster,
+        survivor=_recorded_survivor(run_dirs, kind),
+        stages=(stage,) if stage is not None else (),
+        finished=False,
+        written_since=0,
+        away=_inaccessible_hosts(survey),
+        gone=(),
+        kind=kind,
+        serves_on=True,
+        serving=bool(survey.healthy_nodes),
+        silent=unresponsive_hosts(survey),
+        changes_members=False,
     )
 
 

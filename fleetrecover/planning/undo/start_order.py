@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from fleetrecover.cluster.instances import instance_noun_for
@@ -26,7 +26,8 @@ def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFac
     """Decide which members start after an undo, so that no quorum can form without the committed data."""
     disks = {node.name: _data_after_undo(node, run) for node in survey.nodes if node.is_accessible}
     stopped = _reasons_never_to_start(survey, run, nodes_to_undo, disks)
-    ranking = _rank_disks(disks)
+    running = {node.name for node in survey.nodes if node.running_containers and not _has_data_to_move(node, run)}
+    ranking = _rank_disks(disks, running)
     if ranking is None:
         return StartOrder(None, stopped)
     against_all = _reason_against_any_start(survey, run, ranking)
@@ -56,18 +57,30 @@ class _Ranking:
         return bool(voters) and len(self.empty | self.wiped | self.behind) >= quorum(len(voters))
 
 
-def _rank_disks(disks: Mapping[str, KeptData | None]) -> _Ranking | None:
-    """Compare the hosts' data. Return None if no WAL is readable."""
+def _has_data_to_move(node: NodeFacts, run: str) -> bool:
+    run_dir = node.run_dir(run)
+    return run_dir is not None and has_data_for_undo_to_move(node, run_dir)
+
+
+def _rank_disks(disks: Mapping[str, KeptData | None], running: Collection[str]) -> _Ranking | None:
+    """Compare the hosts' data. Return None if no WAL is readable. etcd is writing to the data of the `running` hosts."""
     readable = {name: disk for name, disk in disks.items() if disk is not None and disk.commit is not None}
     if not readable:
         return None
     best = max(readable, key=lambda name: _disk_progress_key(readable[name]))
     wiped = _hosts_bootstrapped_empty(readable)
+    # The WALs of running members were read at different moments, so the one that was read last looks ahead. They are
+    # compared only with data at rest (`test_a_cluster_that_served_before_a_command_serves_after_either_way_out`).
+    best_at_rest = max(
+        (disk for name, disk in readable.items() if name not in running), key=_disk_progress_key, default=None
+    )
     behind = set()
     for name in readable.keys() - wiped:
-        if not compare_replicas(
-            Replica.from_backup(readable[best]), Replica.from_backup(readable[name]), by=By.COMMIT
-        ).is_same_or_behind:
+        other = best_at_rest if name in running else readable[best]
+        if other is None:
+            continue
+        lead = compare_replicas(Replica.from_backup(other), Replica.from_backup(readable[name]), by=By.COMMIT)
+        if not lead.is_same_or_behind:
             behind.add(name)
     empty = frozenset(name for name, disk in disks.items() if disk is None)
     return _Ranking(readable, best, empty, wiped, frozenset(behind))
@@ -82,9 +95,7 @@ def _reason_against_any_start(survey: Survey, run: str, ranking: _Ranking) -> st
     """Members that keep serving without the best data have a leader, which would overwrite any member that starts."""
     lacking = []
     for node in survey.healthy_nodes:
-        run_dir = node.run_dir(run)
-        stays_up = run_dir is None or not has_data_for_undo_to_move(node, run_dir)
-        if stays_up and node.name in ranking.behind | ranking.wiped:
+        if not _has_data_to_move(node, run) and node.name in ranking.behind | ranking.wiped:
             lacking.append(node.name)
     if not lacking:
         return None

@@ -15,7 +15,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
 from fleetrecover.errors import FleetRecoverError, InputError, Refused, Undetermined
-from fleetrecover.facts import EtcdStatus, Problem
+from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir, RunManifest
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions, RestorePlanner
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport
@@ -82,3 +82,32 @@ def test_a_restore_is_finished_even_if_a_host_declared_dead_has_returned() -> No
             told.append(f"{error.message} -> {error.hint}")
     assert diagnose(fleet.survey(), RecoverOptions()).remedy is Remedy.BLOCKED
     pytest.fail("; ".join(told))
+
+
+@pytest.mark.parametrize(
+    ("parts", "is_stored", "revision"), [((), True, 20), ((), False, 10), (("original",), True, 10)]
+)
+def test_a_name_is_resolved_again_until_the_open_restore_has_moved_data(
+    tmp_path, monkeypatch, parts, is_stored, revision
+):
+    """The run's copy also serves if the name no longer leads to a snapshot."""
+    begun, run = snapshot(10), "r20260101T000000Z-abcd"
+    for path, content in ((f"etcd.fleetrecover/{run}/snapshot.db", begun), ("snapshots/nightly", snapshot(20))):
+        (tmp_path / path).parent.mkdir(parents=True)
+        (tmp_path / path).write_bytes(content)
+    if not is_stored:
+        (tmp_path / "snapshots/nightly").unlink()
+    run_dir = RunDir(run, "/k", RunManifest(run, "prod", "etcd1", "2026-01-01T00:00:00Z", RESTORE))
+    there = surveys.node(1, keeps=(run_dir,), containers=(surveys.container(state="exited"),))
+    seen = surveys.survey(replace(there, data=replace(there.data, keep_root=str(tmp_path / "etcd.fleetrecover"))))
+    fleet = replace(seen.fleet, etcd=replace(seen.fleet.etcd, snapshots=str(tmp_path / "snapshots")))
+    note = {"snapshot": "nightly", "identity": begun[-32:].hex(), "size": len(begun)}
+    states = {"etcd1": RestoreState(note, frozenset({"snapshot.db", *parts}))}
+    monkeypatch.setattr(RestorePlanner, "read_restore_states", lambda *_: states)
+    for probe in ("query_dependent_containers", "_probe_tools_of_instances"):
+        monkeypatch.setattr(RestorePlanner, probe, lambda *_: {})
+    env = RestoreEnvironment(fleet, LocalTransport(), SimpleNamespace(note=lambda _: None), lambda *_: None)
+    (tmp_path / "scratch").mkdir()
+    planner = RestorePlanner(env, RestoreOptions("nightly", replace_living=True), tmp_path / "scratch")
+    chosen = planner.collect_inputs(replace(seen, fleet=fleet), "r2").chosen
+    assert chosen.identity == snapshot(revision)[-32:].hex()

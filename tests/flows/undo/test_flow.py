@@ -65,8 +65,8 @@ class World:
             transport=None,
             events=SimpleNamespace(note=lambda _: None),
             confirm=confirm,
-            sleep=None,
-            clock=None,
+            sleep=lambda _: None,
+            clock=lambda: 0.0,
         )
 
 

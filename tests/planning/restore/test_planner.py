@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import Any
 
@@ -154,7 +155,10 @@ def test_a_restore_stops_the_dependents_and_the_followers_before_the_leader() ->
         if part.name.startswith("fence")
     }
     assert list(stops.items()) == [
-        ("fence", [("Fence", "n1"), ("StopNeighbours", "n2"), ("Fence", "n3")]),
+        (
+            "fence",
+            [("BeginStop", "n1"), ("Fence", "n1"), ("StopNeighbours", "n2"), ("BeginStop", "n3"), ("Fence", "n3")],
+        ),
         ("fence-leader", [("Fence", "n2")]),
     ]
     assert r.fingerprint_restore_plan(survey, led_by(2)) == r.fingerprint_restore_plan(survey, led_by(3)), (
@@ -570,3 +574,45 @@ def test_a_restore_triggers_the_election_among_two_or_three_members(monkeypatch,
     candidate = election.build_restored_candidate(None, None, urls, "token", 0)
     expected = (compute_member_id(urls[0], "token"), 1, 1) if is_triggered else None
     assert (candidate and (candidate.member_id, candidate.term, candidate.votes)) == expected
+
+
+OTHER_SNAPSHOT = replace(SNAPSHOT, identity="c" * 64, revision=99)
+
+
+@pytest.mark.parametrize(("original", "run"), [(False, "r1"), (True, None)])
+def test_another_snapshot_replaces_an_open_restore_only_until_that_has_changed_a_member(original, run) -> None:
+    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=original)
+    states, chosen = dict.fromkeys(("n1", "n2"), restore_state("restored")), replace(OTHER_SNAPSHOT, name="other")
+    if run is None:
+        with pytest.raises(Refused, match="already restoring another snapshot"):
+            plan_restore(survey, states=states, chosen=chosen)
+        return
+    plan = plan_restore(survey, states=states, chosen=chosen)
+    assert (plan.run, plan.token) == (run, "t1")
+    assert kinds(plan, "n2")[:3] == ["OpenRun", "NoteRestore", "WithdrawEarlier"] and "RestoreData" in kinds(plan, "n2")
+
+
+def test_a_name_that_has_moved_on_is_refused_with_both_snapshots() -> None:
+    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=False)
+    begun = restore_state("snapshot.db", note={**restore_state().note, "file": "monday.zip", "revision": 77})
+    with pytest.raises(Refused, match=r"friday.zip \(revision 99\).*monday.zip \(revision 77\)") as refused:
+        plan_restore(survey, states={"n1": begun}, chosen=replace(OTHER_SNAPSHOT, file="friday.zip"))
+    assert "n1:/x/snapshot.db" in refused.value.hint
+
+
+@pytest.mark.parametrize(("parts", "has_moved"), [("restored", False), ("original", True)])
+def test_a_resumed_restore_counts_its_losses_until_it_has_moved_data(parts, has_moved) -> None:
+    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=has_moved)
+    plan = plan_restore(survey, states=dict.fromkeys(("n1", "n2"), restore_state(parts)))
+    assert (plan.resumed, plan.has_moved_data) == (True, has_moved)
+
+
+@pytest.mark.parametrize(("original", "fits"), [(False, True), (True, False)])
+def test_a_resumed_restore_counts_its_copies_as_free_space_but_not_a_backup(original, fits) -> None:
+    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=original)
+    nodes = tuple(
+        replace(n, data=replace(n.data, free=70 << 20), keeps=(replace(n.run_dirs[0], bytes=65 << 20),))
+        for n in survey.nodes
+    )
+    with nullcontext() if fits else pytest.raises(Refused, match="MB are free"):
+        plan_restore(replace(survey, nodes=nodes), states=dict.fromkeys(("n1", "n2"), restore_state("snapshot.db")))

@@ -1,5 +1,6 @@
 """Which keys the writes that a recovery lacks have created, changed and deleted, and which of them may come back."""
 
+import json
 from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
@@ -176,6 +177,17 @@ def read_from_member(monkeypatch, tmp_path, payloads, live, *, v2_written=0):
 
 
 OLD = {b"/old": StoredKey(b"old", 1, 2, created=2)}
+BACKUP = "/registry/shop.test/backups/shop/orders"
+LOGIN, USER_ADD, USER_LIST, ROLE_DELETE = 1012, 1100, 1106, 1204
+
+
+def backup(phase):
+    """A custom resource of which only the status varies. `undelete` regards that as no change."""
+    return json.dumps({"apiVersion": "shop.test/v1", "kind": "Backup", "metadata": {}, "status": {"phase": phase}})
+
+
+def with_backup(phase):
+    return OLD | {BACKUP.encode(): StoredKey(backup(phase).encode(), 1, 2, created=2)}
 
 
 @pytest.mark.parametrize(
@@ -185,6 +197,10 @@ OLD = {b"/old": StoredKey(b"old", 1, 2, created=2)}
         ([put("/old")], OLD, DataLoss(changed=1)),
         ([put("/old")], {}, DataLoss(changed=1)),
         ([delete("/old")], OLD, DataLoss(deleted=1)),
+        ([put(BACKUP, backup("Completed"))], with_backup("New"), DataLoss(changed=1)),
+        ([put(BACKUP, backup("New"))], with_backup("New"), DataLoss()),
+        ([bytes_field(USER_ADD, b""), bytes_field(ROLE_DELETE, b"")], OLD, DataLoss(permissions=2)),
+        ([bytes_field(USER_LIST, b""), bytes_field(LOGIN, b"")], OLD, DataLoss()),
         ([GRANT, leased("/session")], OLD, DataLoss(created=1)),
         ([GRANT, leased("/registry/events/shop/a"), put("/registry/leases/kube-system/a")], OLD, DataLoss()),
     ],

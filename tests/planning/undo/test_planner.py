@@ -152,9 +152,15 @@ def test_members_that_must_not_run_are_fenced_even_if_their_data_was_not_moved()
         node.container = replace(node.container, state="running")
     _, plan = planned(fleet, RecoverOptions(survivor="n1"))
     assert plan is not None
+
+    def fenced_by_undo() -> list[str]:
+        stages = u.make_undo_plan(fleet.survey(), RUN).stages
+        return [step.node for part in stages for step in part.steps if isinstance(step, s.Fence)]
+
     fleet.do([step for step in plan.steps if isinstance(step, s.OpenRun)])
-    steps = [step for part in u.make_undo_plan(fleet.survey(), RUN).stages for step in part.steps]
-    assert [step.node for step in steps if isinstance(step, s.Fence)] == ["n2", "n3"]
+    assert fenced_by_undo() == [], "the run has stopped no member"
+    fleet.do([step for step in plan.steps if isinstance(step, s.Fence) and step.node == "n1"])
+    assert fenced_by_undo() == ["n2", "n3"]
 
 
 def test_undo_keeps_the_containers_of_another_run() -> None:

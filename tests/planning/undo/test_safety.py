@@ -423,6 +423,7 @@ def disk(
     """Return a host whose etcd is down, with data at this revision, commit index and last index."""
     mine = log(number, [(2, last or commit)], commit=commit)
     found = surveys.node(number, mine, db=database_at(revision), keeps=(keep,) if keep else ())
+    found = replace(found, containers=(surveys.container(state="running" if "status" in more else "exited"),))
     return replace(found, **more)  # type: ignore[arg-type]
 
 
@@ -606,6 +607,14 @@ def test_a_wal_without_entries_is_behind_any_wal_with_one(entries: int, first: s
     seen = survey(disk(1, 1, 0), disk(2, 1, 0), disk(3, 1, entries))
     found = decide_start_order(seen, RUN, seen.nodes)
     assert (found.first, list(found.not_these)) == (first, held)
+
+
+def test_running_members_are_ranked_against_a_backup_but_not_against_each_other() -> None:
+    early = [serves(1, 30), serves(2, 30)]
+    late = disk(3, 35, 25, status=serves(3, 35).status)
+    assert decide_start_order(survey(*early, late), RUN, [*early, late]).not_these == {}
+    backed_up = disk(3, 35, keep=its(original=True, kept=(part("original", 35, 25),)))
+    assert len(decide_start_order(survey(*early, backed_up), RUN, [*early, backed_up]).not_these) == 3
 
 
 def test_no_member_is_held_back_if_the_best_wal_lists_no_voters() -> None:

@@ -36,8 +36,9 @@ def held(unit: Supervisor) -> Supervisor:
 
 
 def host(*there: Container, number: int = 1, units: tuple[Supervisor, ...] = (), **more: Any) -> NodeFacts:
-    """Return a host whose data the run left in place, unless `more` says otherwise."""
-    return node(number, log(number, [(2, 9)]), containers=there, starters=units, keeps=(recorded_run(**more),))
+    """Return a host on which the run has staged a copy and left the data in place, unless `more` says otherwise."""
+    run_dir = recorded_run(**({"work": True} | more))
+    return node(number, log(number, [(2, 9)]), containers=there, starters=units, keeps=(run_dir,))
 
 
 def moved(*there: Container, commit: int = 9, **more: Any) -> NodeFacts:

@@ -1,0 +1,137 @@
+"""Ctrl-C in each command that changes a serving cluster, and then what the screen offers, while clients write.
+
+`tests/worlds/test_backing_out.py` tries every stage on mock hosts. This is a sample on real ones.
+"""
+
+import json
+import shlex
+import signal
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.lab.system import wait_until
+from tests.e2e.advice import quoted
+from tests.e2e.proxy import proxied
+from tests.e2e.snapshots import restored, saved
+from tests.e2e.tool import inventory
+from tests.e2e.work import Work
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+RESTORE = ("snapshot", "restore", "nightly", "--replace-living")
+STARTED = "docker inspect -f '{{.State.StartedAt}} {{.State.Status}} {{.HostConfig.RestartPolicy.Name}}' etcd"
+
+
+@pytest.fixture
+def busy(fleet, tmp_path):
+    """A cluster with a snapshot and clients. etcd3 answers the workstation later than the others."""
+    lab, tool = fleet(3, "3.5.16")
+    work = Work(lab)
+    work.acknowledged |= lab.client().fill("/work/old/", 50)
+    saved(tool, "nightly")
+    with work, proxied((lab.host("etcd3").address, 22), delay=0.1) as [late]:
+        work.wait_for_writes()
+        yield lab, replace(tool, inventory=inventory(lab, tmp_path, {}, {"etcd3": late})), work
+
+
+def interrupt(lab, tool, words, at):
+    """Press Ctrl-C once the event log has a step or a note that contains `at`. Return what the command printed."""
+    log = tool.state.with_name("events")
+    log.write_text("")
+    process = tool.start(*words, "--yes", lab.name, "--log", str(log))
+
+    def has_come():
+        events = [json.loads(line) for line in log.read_text().splitlines(keepends=True) if line.endswith("\n")]
+        return process.poll() is not None or any(at in each.get("step", each.get("text", "")) for each in events)
+
+    wait_until(has_come, at, 300, 0.02)
+    process.send_signal(signal.SIGINT)
+    __, said = process.communicate(timeout=300)
+    assert process.returncode == 130, said
+    return said
+
+
+def type_offered(lab, tool, said, command):
+    """Type the command that the interruption has offered."""
+    [line] = [
+        each for each in quoted(said.rpartition("fleetrecover: ")[2]) if each.startswith(f"fleetrecover {command}")
+    ]
+    ran = tool.run(*shlex.split(line)[1:], "--yes", lab.name)
+    assert ran.code == 0, ran.err
+    return ran
+
+
+def instances(lab):
+    return [lab.shell(host.name, STARTED) for host in lab.hosts]
+
+
+def test_the_undo_of_a_restore_that_stopped_no_member_stops_none(busy):
+    lab, tool, work = busy
+    before = instances(lab)
+    said = interrupt(lab, tool, RESTORE, "TrialBoot")
+    undone = type_offered(lab, tool, said, "undo")
+    assert "No member was stopped" in undone.out and undone.out.endswith("The cluster is available.\n")
+    assert instances(lab) == before
+    assert not [path for host in lab.hosts for path in host.path("/var/lib/etcd.fleetrecover").glob("r*/snapshot.db")]
+    work.assert_healthy(tool)
+
+
+@pytest.mark.parametrize("step", ["Fence", "KeepData"])
+def test_the_undo_of_a_restore_that_has_stopped_members_loses_no_write(busy, step):
+    lab, tool, work = busy
+    said = interrupt(lab, tool, RESTORE, step)
+    assert type_offered(lab, tool, said, "undo").out.endswith("The cluster is available.\n")
+    work.assert_healthy(tool)
+
+
+def test_another_snapshot_is_restored_after_a_restore_that_stopped_no_member(busy):
+    lab, tool, work = busy
+    interrupt(lab, tool, RESTORE, "TrialBoot")
+    with work.losing_writes():
+        saved(tool, "later")
+        assert restored(tool, lab, "later", "--replace-living")["outcome"] == "restored"
+    work.assert_healthy(tool)
+    assert not [
+        name for host in lab.hosts for name in lab.shell(host.name, "docker ps -a").split() if "quarantine" in name
+    ]
+
+
+def test_an_interrupted_undo_is_finished_by_the_command_that_it_offers(busy):
+    lab, tool, work = busy
+    old = dict(work.acknowledged)
+    with work.losing_writes():
+        restored(tool, lab, "nightly", "--replace-living")
+        said = interrupt(lab, tool, ("undo", "--last"), "PutDataBack")
+        assert type_offered(lab, tool, said, "undo").out.endswith("The cluster is available.\n")
+    assert lab.client().verify(old, "etcd1").is_intact
+    work.assert_healthy(tool)
+
+
+@pytest.mark.parametrize(("words", "step"), [(("recover",), "AddMember"), (("step", "fence"), "Fence")])
+def test_an_interrupted_repair_offers_no_undo_and_is_finished_by_recover(busy, words, step):
+    lab, tool, work = busy
+    lab.shell("etcd2", "docker stop -t 2 etcd && rm -r /var/lib/etcd/member")
+    said = interrupt(lab, tool, words, step)
+    assert "undo" not in said.rpartition("fleetrecover: ")[2]
+    work.wait_for_writes()
+    type_offered(lab, tool, said, "recover")
+    work.assert_healthy(tool)
+
+
+def test_an_interrupted_undelete_is_finished_by_the_same_command(busy):
+    lab, tool, work = busy
+    work.postpone_compaction()
+    client = lab.client()
+    keys = {f"/app/{number}": str(number % 10) * 600_000 for number in range(16)}  # a transaction for each
+    revision = max(client.put(key, value) for key, value in keys.items())
+    client.delete("/app/")
+    words, before = ("undelete", "--prefix", "/app/", "--at", str(revision)), instances(lab)
+    process = tool.start(*words, "--yes", lab.name)
+    wait_until(lambda: client.count("/app/") or process.poll() is not None, "the first keys", 300, 0.02)
+    process.send_signal(signal.SIGINT)
+    __, said = process.communicate(timeout=300)
+    assert process.returncode == 130 and "run the same command again" in " ".join(said.split()), said
+    again = tool.run(*words, "--yes", lab.name)
+    assert again.code == 0, again.err
+    assert client.verify(keys, "etcd1").is_intact and instances(lab) == before
+    work.assert_healthy(tool)
