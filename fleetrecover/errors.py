@@ -66,6 +66,7 @@ class FleetRecoverError(Exception):
         self.failures: Mapping[str, FleetRecoverError] = {}  # what has stopped the run on each host
         self.undoable = False  # whether the run's ending may offer `undo`
         self.guard = ""  # why the run did not continue without the hosts that have failed, as a sentence
+        self.reminder = ""  # what the operator must do whatever has failed; the ending prints it last
 
     def record_failures(self, failures: Mapping[str, FleetRecoverError], *, undoable: bool = False) -> Self:
         """Record the failures that have stopped a run, and return the error. Their advice replaces `hint` in the ending."""

@@ -357,6 +357,7 @@ class RunManifest:
     unverified: bool = field(default=False, kw_only=True)  # the survivor has a `database_doubt`
     removed: tuple[str, ...] = field(default=(), kw_only=True)  # hosts whose etcd had logged its removal
     missed: tuple[tuple[str, Proof], ...] = field(default=(), kw_only=True)  # a repair's earlier recoveries
+    undoes: str = field(default="", kw_only=True)  # the run for whose undo this one raises the revision
 
     def is_on_survivor(self, name: str) -> bool:
         """Return whether the host that stores this manifest is the survivor, even if it was since renamed to `name`."""

@@ -24,7 +24,7 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
 
     A restore that has stopped nothing is marked as undone instead.
     """
-    survey = mark_idle_restores_undone(survey)
+    survey = mark_idle_restores_undone(_mark_handed_over_undos_done(survey, options))
     over = {run.id for run in list_runs(survey) if run.is_over}
     run, options = find_open_run(survey), resolve_dead_arguments(survey, options)
     if run is not None and run.has_moved_data and run.kind == Remedy.RESET:
@@ -44,6 +44,20 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
             if manifest.kind == Remedy.REPAIR and manifest.run < run.run
         }
     return replace(survey, nodes=tuple(_mark_runs_finished(node, over) for node in survey.nodes))
+
+
+def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Survey:
+    """Return the survey with each undo marked as done that has put its data back, and waits for a recovery to raise it."""
+    waiting = {options.undoes, *(run.undoes for run in list_runs(survey) if run.active_run is not None)} - {""}
+    if not waiting:
+        return survey
+    nodes = []
+    for node in survey.nodes:
+        run_dirs = tuple(
+            replace(each, undone=True, undoing=False) if each.run in waiting else each for each in node.run_dirs
+        )
+        nodes.append(replace(node, keeps=run_dirs))
+    return replace(survey, nodes=tuple(nodes))
 
 
 def mark_idle_restores_undone(survey: Survey) -> Survey:

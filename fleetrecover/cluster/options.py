@@ -58,6 +58,10 @@ class RecoverOptions:
     forgetful: frozenset[str] = field(default=frozenset(), kw_only=True)  # the run saw them panic for lack of entries
     journaled_revision: int = field(default=0, kw_only=True)  # the highest that this workstation's earlier runs served
 
+    undoes: str = field(
+        default="", kw_only=True
+    )  # the run whose undo has asked for this recovery, to raise the revision
+
     # What was confirmed at the prompt. A plan that is made again after the fence keeps to it.
     confirmed_remedy: Remedy | None = field(default=None, kw_only=True)
     confirmed_bump: int = field(default=0, kw_only=True)

@@ -94,6 +94,7 @@ def has_run_changed_member(node: NodeFacts, run_dir: RunDir) -> bool:
         is_renamed_or_created = container.run == run_dir.run and container.created_for_role is not Role.QUARANTINE
         # A fence begins by disabling the restart policy.
         lost_policy = container.restart_policy == "no" and run_dir.policies.get(container.id, "no") != "no"
-        if is_renamed_or_created or lost_policy:
+        was_stopped = run_dir.began_stopping and container.id in run_dir.ran and not container.is_running
+        if is_renamed_or_created or lost_policy or was_stopped:
             return True
     return any(unit.held_by == run_dir.run and unit.was_active and not unit.active for unit in node.starters)

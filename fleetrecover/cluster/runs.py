@@ -65,6 +65,11 @@ class Run:
         return _latest_manifest(self.dirs).method if self.manifests else ""
 
     @property
+    def undoes(self) -> str:
+        """The run for whose undo this one raises the revision; empty for any other run."""
+        return next((manifest.undoes for manifest in self.manifests if manifest.undoes), "")
+
+    @property
     def state(self) -> RunState:
         """The run's state. An undo in progress on one node overrides what the others show."""
         if self.hosts_with_open_undo:
@@ -237,8 +242,13 @@ def find_run_id_on_nodes(survey: Survey, wanted: str) -> str:
             _("no node can be reached: {problems}; nothing was changed", problems=problems),
             hint=_("`fleetrecover diagnose` shows details"),
         )
-    runs = [run for run in list_runs(survey) if wanted != LAST or (run.manifests and not run.is_undone_anywhere)]
+    runs = [run for run in list_runs(survey) if wanted != LAST or _is_last_candidate(run)]
     return match_run_id(wanted, {run.id for run in runs}, where=NODES)
+
+
+def _is_last_candidate(run: Run) -> bool:
+    """Return whether LAST can mean the run. One that is part of an undo is no run of the operator's."""
+    return bool(run.manifests) and not run.is_undone_anywhere and not run.undoes
 
 
 def closed_run_ids(survey: Survey) -> tuple[str, ...]:

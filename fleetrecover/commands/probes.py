@@ -394,6 +394,7 @@ def parse_run_manifest(text: str) -> RunManifest:
             unverified=value.get("unverified") is True,
             removed=tuple(str(name) for name in value.get("removed", [])),
             missed=tuple((str(run), _proof_from_json(proof)) for run, proof in value.get("missed", [])),
+            undoes=str(value.get("undoes", "")),
             names_only=value.get("names_only") is True,
             method=RESEED if value.get("method") == RESEED else RESET,
             restored=_parse_restored_state(value.get("restored")),

@@ -209,8 +209,11 @@ def remove_run_subdirs(paths: RunPaths, *parts: str) -> Action:
     )
 
 
-STAGED_PARTS = ("trial", "trial.partial", "restored", "restored.partial", "unbumped", "unbumped.partial", "received")
-"""The parts of a run's directory that a restore makes from its snapshot before it stops anything."""
+def remove_staged_parts(paths: RunPaths, *, with_snapshot: bool = False) -> Action:
+    """Remove what a restore makes from its snapshot before it stops anything, and perhaps its copy of the snapshot."""
+    parts = ["trial", "trial.partial", "restored", "restored.partial", "unbumped", "unbumped.partial", "received"]
+    parts += ["snapshot.db"] if with_snapshot else []
+    return remove_run_subdirs(paths, *parts).with_outline(f"(cd {quote(paths.root)} && rm -rf {' '.join(parts)})")
 
 
 def inherit_snapshot(paths: RunPaths, earlier: RunPaths) -> Action:

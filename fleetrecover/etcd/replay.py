@@ -10,8 +10,9 @@ been compared with a member's database: see test_a_denied_write_makes_the_replay
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from enum import IntEnum
+from typing import NamedTuple
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf
@@ -19,7 +20,7 @@ from fleetrecover.etcd.bbolt import ALARMS
 from fleetrecover.etcd.entries import ENTRY_NORMAL
 from fleetrecover.etcd.history import KeyHistory, KeyWrite, to_signed_int64
 from fleetrecover.etcd.protobuf import Field, bytes_in_field, number_in_field
-from fleetrecover.etcd.requests import scan_wal_entries
+from fleetrecover.etcd.requests import AUTH_CHANGES, AuthChange, scan_wal_entries
 from fleetrecover.etcd.salvage import UnbrokenLog
 from fleetrecover.language import _
 
@@ -35,22 +36,6 @@ class _Request(IntEnum):
     LEASE_REVOKE = 9
     ALARM = 10
     HEADER = 100
-
-
-class _AuthChange(IntEnum):
-    """The fields of InternalRaftRequest that change users, roles or authentication."""
-
-    ENABLE = 1000
-    DISABLE = 1011
-    USER_ADD = 1100
-    USER_DELETE = 1101
-    USER_CHANGE_PASSWORD = 1103
-    USER_GRANT_ROLE = 1104
-    USER_REVOKE_ROLE = 1105
-    ROLE_ADD = 1200
-    ROLE_DELETE = 1201
-    ROLE_GRANT_PERMISSION = 1203
-    ROLE_REVOKE_PERMISSION = 1204
 
 
 class _Op(IntEnum):
@@ -111,7 +96,6 @@ _V2_REQUEST = b"\x08"
 """The first byte of a request to the v2 store."""
 
 _WRITES: dict[int, _Op] = {_Request.PUT: _Op.PUT, _Request.DELETE_RANGE: _Op.DELETE_RANGE, _Request.TXN: _Op.TXN}
-_AUTH_CHANGES = frozenset(_AuthChange)
 _RESULTS = (operator.eq, operator.gt, operator.lt, operator.ne)
 """The test for each value of Compare.result."""
 _TARGETS = (_Compare.VERSION, _Compare.CREATE_REVISION, _Compare.MOD_REVISION, _Compare.VALUE, _Compare.LEASE)
@@ -120,6 +104,14 @@ _MAX_TTL = 9_000_000_000
 _MAX_NESTING = 128
 
 _Message = dict[int, Field]
+
+
+class Bump(NamedTuple):
+    """A raise of the revision by `amount`, on data at `revision` whose WAL ended at `index`. No entry records it."""
+
+    index: int
+    revision: int
+    amount: int
 
 
 def require_wal_covers_index(wal: UnbrokenLog, index: int, end: int) -> None:
@@ -139,11 +131,12 @@ def replay_wal(
     *,
     until: int | None = None,
     version: tuple[int, ...] = (),
+    bumps: Sequence[Bump] = (),
 ) -> None:
     """Apply the entries after the history's base, up to the committed index `end`. Raises FormatError.
 
     It stops earlier at the revision `until`. `on_applied` is called with the index of each entry once it is applied.
-    `version` is that of the etcd that applied them.
+    `version` is that of the etcd that applied them, and `bumps` were made in between.
     """
     start = history.base.consistent_index
     require_wal_covers_index(wal, start, end)
@@ -151,6 +144,9 @@ def replay_wal(
     for index, request in _iter_wal_requests(wal, start, end):
         if history.last == until:
             return
+        for bump in bumps:
+            if index > bump.index and history.last == bump.revision:
+                history.last += bump.amount
         state.apply_request(request)
         on_applied(index)
 
@@ -203,7 +199,7 @@ class _State:
     def apply_request(self, request: _Message) -> None:
         permitted = not self.is_anonymous(request)
         for which, part in request.items():
-            if which in _AUTH_CHANGES and permitted:
+            if which in AUTH_CHANGES and permitted:
                 self.apply_auth_change(which)
             elif which == _Request.ALARM:
                 self.apply_alarm(_parse_fields_by_number(part.data))
@@ -222,8 +218,8 @@ class _State:
     def apply_auth_change(self, which: int) -> None:
         if self.history.users_changed is None:
             self.history.users_changed = self.history.last
-        if which in (_AuthChange.ENABLE, _AuthChange.DISABLE):
-            self.auth_enabled = which == _AuthChange.ENABLE
+        if which in (AuthChange.ENABLE, AuthChange.DISABLE):
+            self.auth_enabled = which == AuthChange.ENABLE
 
     def apply_alarm(self, request: _Message) -> None:
         kind = ALARMS.get(number_in_field(request, _Alarm.KIND), "")

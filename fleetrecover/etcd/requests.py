@@ -15,6 +15,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
 from contextlib import suppress
 from dataclasses import dataclass, field
+from enum import IntEnum
 from functools import cached_property
 from itertools import takewhile
 
@@ -34,14 +35,28 @@ _MAX_NESTING = 16
 _MAX_TTL = 9_000_000_000
 _ID_MILLISECONDS = 1 << 40
 _ACTIVATE, _READ_WRITE = 1, 2
-_AUTH_WRITES = frozenset({1000, 1011, 1100, 1102, 1103, 1104, 1105, 1200, 1201, 1203, 1204})
-"""The fields of InternalRaftRequest that enable or disable authentication, or write a user (11xx) or a role (12xx).
-
-The others of those ranges, such as a login or a listing of users, go through the log too but only read.
-"""
 
 _Span = tuple[bytes, bytes]
 """A key and a range end as etcd takes them: no end for one key, a zero byte for no limit."""
+
+
+class AuthChange(IntEnum):
+    """The fields of InternalRaftRequest that change users, roles or authentication."""
+
+    ENABLE = 1000
+    DISABLE = 1011
+    USER_ADD = 1100
+    USER_DELETE = 1101
+    USER_CHANGE_PASSWORD = 1103
+    USER_GRANT_ROLE = 1104
+    USER_REVOKE_ROLE = 1105
+    ROLE_ADD = 1200
+    ROLE_DELETE = 1201
+    ROLE_GRANT_PERMISSION = 1203
+    ROLE_REVOKE_PERMISSION = 1204
+
+
+AUTH_CHANGES = frozenset(AuthChange)
 
 
 def _is_key_in_range(key: bytes, span: _Span) -> bool:
@@ -453,9 +468,9 @@ def _parse_request(index: int, payload: bytes) -> Request:
                     protobuf.bytes_in_field(protobuf.parse_message(part.data, {2: BYTES}), 2),
                     _parse_varint_field(part.data, 3),
                 )
-            elif part.number == 1011:
+            elif part.number == AuthChange.DISABLE:
                 request.barrier = request.ends_auth = True
-            request.changes_auth |= part.number in _AUTH_WRITES
+            request.changes_auth |= part.number in AUTH_CHANGES
     except FormatError:
         return Request(index, barrier=True)
     return request

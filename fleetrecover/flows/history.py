@@ -21,6 +21,7 @@ from typing import IO
 from fleetrecover import limits
 from fleetrecover.apply.distributions import upload_missing_binaries
 from fleetrecover.apply.events import Events
+from fleetrecover.cluster.runs import list_runs
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import FormatError, InputError, Refused
@@ -35,7 +36,7 @@ from fleetrecover.etcd.clock import (
     parse_lease_renewal,
 )
 from fleetrecover.etcd.history import KeyHistory
-from fleetrecover.etcd.replay import replay_wal, require_wal_covers_index
+from fleetrecover.etcd.replay import Bump, replay_wal, require_wal_covers_index
 from fleetrecover.etcd.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.kubernetes.deletions import Deletion, list_deletions
@@ -427,6 +428,7 @@ class HistoryReader:
             on_entry_applied,
             until=until,
             version=parse_version_numbers(copy.keys.version, 2),
+            bumps=_list_bumps_of_undos(self.survey),
         )
         return reached
 
@@ -442,6 +444,16 @@ class HistoryReader:
             database = copy.keys.database or self._take_snapshot(copy.node, directory)
             with database.open("rb") as file:
                 return history.matches_database(snapshot.file_range_reader(file))
+
+
+def _list_bumps_of_undos(survey: Survey) -> list[Bump]:
+    """Return the bumps that undos have made. They kept every write, so the history goes on across them."""
+    bumps = set()
+    for run in list_runs(survey):
+        if run.undoes and not run.is_undone_anywhere:
+            proofs = [run_dir.reset_proof for __, run_dir in run.dirs if run_dir.reset_proof]
+            bumps.update(Bump(proof.last, proof.revision, proof.bump) for proof in proofs)
+    return sorted(bumps)
 
 
 @contextmanager

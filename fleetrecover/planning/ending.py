@@ -80,7 +80,18 @@ def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run:
     if error.undoable and is_recorded and can_undo(final_state.survey, run):
         back = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
         advice = join_paragraphs([_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, back])
-    return message, advice
+    return message, join_paragraphs([advice, error.reminder]) if error.reminder else advice
+
+
+def restart_clients_advice() -> str:
+    """Return what to restart after the revision has gone down. A kubelet would list from an old API server's cache."""
+    return format_numbered_steps(
+        _("The revision has gone down, so clients that watch miss writes without any error. In this order:"),
+        [
+            _("restart every kube-apiserver, and wait until it is ready"),
+            _("restart the kubelet on every node, workers included, and every other client that watches"),
+        ],
+    )
 
 
 def _describe_availability(survey: Survey) -> str:

@@ -9,7 +9,7 @@ from fleetrecover.cluster.host_names import inventory_fingerprint
 from fleetrecover.cluster.instances import container_with_proper_name, find_leftover_containers, original_restart_policy
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.removed_members import has_logged_removal
-from fleetrecover.cluster.runs import list_runs
+from fleetrecover.cluster.runs import list_runs, run_by_id
 from fleetrecover.facts import RESET, NodeFacts, Proof, RunManifest, Survey
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.plan import RevisionAction
@@ -48,6 +48,7 @@ def build_recovery_manifest(ctx: PlanContext, survivor: str | None) -> RunManife
         bump=ctx.revision_bump if decided else None,
         loss_start=start,
         loss_end=end,
+        undoes=ctx.options.undoes or run_by_id(ctx.survey, ctx.run).undoes,
         missed=_recoveries_missed_by_a_host(ctx.survey) if kind is Remedy.REPAIR else (),
     )
 

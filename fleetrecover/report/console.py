@@ -13,10 +13,10 @@ from fleetrecover.cluster.instances import describe_instance, own_container, own
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import find_supervised_instances
 from fleetrecover.diagnosis.advice import describe_missing_permission, permission_advice
-from fleetrecover.diagnosis.kubernetes import READY
+from fleetrecover.diagnosis.kubernetes import READY, KubernetesHealth
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.supervisors import other_etcd_unit_findings
-from fleetrecover.diagnosis.verification import Verification
+from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
@@ -428,8 +428,20 @@ def print_verification(out: Console, verification: Verification, *, verbose: boo
     print_wrapped(out, line, then="  ")
     shown = verification.checks if verbose else tuple(check for check in checks if check.status != "ok")
     print_verification_checks(out, replace(verification, checks=shown))
-    for check in checks:
-        if check.name == READY and check not in shown:
+    _print_ready_api_servers(out, [check for check in checks if check not in shown])
+
+
+def print_kubernetes_health(out: Console, health: KubernetesHealth) -> None:
+    """Print the API servers' checks that did not pass, and then which servers are ready."""
+    for check in health.checks:
+        if not check.ok:
+            _print_check(out, MARKS[check.status], check.name, check.detail, check.hint)
+    _print_ready_api_servers(out, [check for check in health.checks if check.ok])
+
+
+def _print_ready_api_servers(out: Console, passed: Sequence[CheckResult]) -> None:
+    for check in passed:
+        if check.name == READY:
             print_wrapped(out, _("Kubernetes: the API server is ready {on_hosts}", on_hosts=check.detail), then="  ")
 
 

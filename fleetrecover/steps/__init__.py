@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from fleetrecover.steps.base import ActionStep, Explained, OwnAffair, Stage, Step, build_stage, reunite_wal_actions
-from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RestoreAndBump
+from fleetrecover.steps.bump import BumpBooted, BumpSeed, IsolatedCopy, RaiseForUndo, RestoreAndBump
 from fleetrecover.steps.containers import (
     AwaitApiServer,
     AwaitQuorum,
@@ -106,6 +106,7 @@ __all__ = [
     "PutDataBack",
     "Quarantine",
     "RaiseCommit",
+    "RaiseForUndo",
     "Rejoin",
     "ReleaseUnit",
     "RemoveKept",

@@ -164,3 +164,19 @@ class RestoreAndBump(Step):
             _("the database has the new revision"),
             _("rm -rf {target} (made from the snapshot)", target=self.paths.path_of("restored")),
         )
+
+
+@dataclass(frozen=True)
+class RaiseForUndo(Step):
+    """Stands in the plan of an undo for the recovery that raises the revision. That is planned once the old data is back."""
+
+    words: ClassVar[str] = _("raise the revision on a copy, and start etcd")
+
+    def explain(self, rt: Runtime) -> Explained:
+        return Explained(
+            _("copy the old data, raise its revision, test it in isolation, and start etcd on the copy"),
+            (),
+            _("the copy fits, and no member's data is given up"),
+            _("every member has the same keys and the new revision"),
+            _("the old data is not changed, and etcd starts on it if this fails"),
+        )

@@ -119,7 +119,7 @@ class WithdrawEarlier(ActionStep):
         moved = (restore.inherit_snapshot(self.paths, self.earlier),) if self.takes_snapshot else ()
         return (
             actions.inherit_stopped_dependents(self.paths, self.earlier),
-            restore.remove_run_subdirs(self.earlier, *restore.STAGED_PARTS),
+            restore.remove_staged_parts(self.earlier),
             *moved,
             actions.mark_run_state(self.earlier, "undone"),
         )
@@ -141,8 +141,7 @@ class RemoveStaged(ActionStep):
     with_snapshot: bool
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        snapshot = ("snapshot.db",) if self.with_snapshot else ()
-        return (restore.remove_run_subdirs(self.paths, *restore.STAGED_PARTS, *snapshot),)
+        return (restore.remove_staged_parts(self.paths, with_snapshot=self.with_snapshot),)
 
     def explain(self, rt: Runtime) -> Explained:
         return self.explain_actions(self.words, _("the run has stopped no member"), rt=rt)

@@ -11,7 +11,7 @@ from itertools import pairwise
 
 ELECTION_TIMEOUTS = 4
 """An election begins within two timeouts, and a split vote repeats it."""
-_WORDS_FOR_A_FALL = r"revision goes (?:back )?down|revision may be lower|not raised: it may fall"
+_WORDS_FOR_A_FALL = r"revision (?:goes|has gone) (?:back )?down|revision may be lower|not raised: it may fall"
 _NOT_CHOSEN = r"left out another etcd on this host: .*?, with its data in \S+|`[^`]*` recovers that one"
 _HOSTS = r"etcd\d(?:, etcd\d)*"
 

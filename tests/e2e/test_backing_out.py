@@ -96,15 +96,18 @@ def test_another_snapshot_is_restored_after_a_restore_that_stopped_no_member(bus
     ]
 
 
-def test_an_interrupted_undo_is_finished_by_the_command_that_it_offers(busy):
+@pytest.mark.parametrize("step", ["PutDataBack", "AdoptSeed"])
+def test_an_interrupted_undo_is_finished_by_the_command_that_it_offers(busy, step):
+    """The watcher, which has seen the restored cluster's revisions, must go on seeing writes."""
     lab, tool, work = busy
     old = dict(work.acknowledged)
     with work.losing_writes():
         restored(tool, lab, "nightly", "--replace-living")
-        said = interrupt(lab, tool, ("undo", "--last"), "PutDataBack")
+        said = interrupt(lab, tool, ("undo", "--last"), step)
         assert type_offered(lab, tool, said, "undo").out.endswith("The cluster is available.\n")
     assert lab.client().verify(old, "etcd1").is_intact
     work.assert_healthy(tool)
+    assert tool.run("undo", "--last", "--yes", lab.name).code == 3, "no run is left to undo"
 
 
 @pytest.mark.parametrize(("words", "step"), [(("recover",), "AddMember"), (("step", "fence"), "Fence")])

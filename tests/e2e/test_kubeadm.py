@@ -57,10 +57,14 @@ def test_three_members_are_restored_after_an_interruption_and_undone(fleet: Flee
     assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "after"}
     assert manifests(lab) == before
 
+    seen = lab.client().revision()
     undone = tool.run("undo", done["run"], "--yes", lab.name)
     said = " ".join(undone.err.split())
     assert undone.code == 0, undone.err
-    assert "the revision goes back down" in said and "Downtime:" in said and "no quorum" not in said.split("[1/")[0]
+    assert lab.client().revision() > seen
+    assert (
+        "the revision is raised on a copy" in said and "Downtime:" in said and "no quorum" not in said.split("[1/")[0]
+    )
     lab.wait_healthy()
     workload.deploy_workload(lab, "again")  # An API server that had not been restarted would never see it.
     assert workload.list_objects_in_etcd(lab, "deployments") == {"before", "later", "again"}

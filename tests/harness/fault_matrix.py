@@ -164,6 +164,20 @@ def break_after_snapshot(lab: Lab) -> dict[str, str]:
     return acknowledged
 
 
+def restore_serving_cluster(lab: Lab) -> dict[str, str]:
+    """Restore a snapshot onto a cluster that serves; returns what that cluster had, and its undo must bring back."""
+    for name in HOSTS:
+        lab.shell(name, "rm -rf /opt/rke/etcd-snapshots/*")
+    acknowledged = patiently(lambda: lab.client().fill("/before/", 120))
+    code, said = run(lab, Fault(lab.name), "snapshot", "save", SNAPSHOT)
+    acknowledged |= patiently(lambda: lab.client().fill(LATER, 20, 100))
+    if code == 0:
+        code, said = run(lab, Fault(lab.name), "snapshot", "restore", SNAPSHOT, "--replace-living", "--yes", lab.name)
+    if code != 0:
+        raise SystemExit(f"the snapshot could not be saved and restored, {code}:\n{said}")
+    return acknowledged
+
+
 def flip_bits(wal: Path) -> None:
     """Damage a value in the middle of a WAL, as a failing disk does: etcd refuses it, for its checksum is wrong.
 
@@ -190,6 +204,7 @@ class Trickle:
 
     def __init__(self, lab: Lab) -> None:
         self.acknowledged: dict[str, str] = {}
+        self.revisions: dict[str, int] = {}
         self._client = lab.client(timeout=2.0)
         self._stop = threading.Event()
         self._thread = threading.Thread(target=self._work, daemon=True)
@@ -208,7 +223,7 @@ class Trickle:
             key = f"/during/{count:06d}"
             count += 1
             try:
-                self._client.put(key, f"value of {key}", SURVIVOR)
+                self.revisions[key] = self._client.put(key, f"value of {key}", SURVIVOR)
             except EtcdFailed:
                 self._stop.wait(0.3)
                 continue
@@ -249,6 +264,7 @@ JOBS = {
     "recover": Job(("recover", "--method", "reset"), break_cluster),
     "restore": Job(("snapshot", "restore", SNAPSHOT), break_after_snapshot),
     "reseed": Job(("recover", "--method", "reseed"), break_keeping_etcd),
+    "raise": Job(("undo", "--last"), restore_serving_cluster),
 }
 
 
@@ -392,6 +408,50 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
     return finding if finding.good else replace(finding, note=f"first: {first[1]}\nlast: {said}")
 
 
+def try_raise(lab: Lab, cell: Cell) -> Finding | None:
+    """Break the undo of a restore, and run it again. The revision must end above the restored one, or a screen must say so."""
+    begun = time.monotonic()
+    acknowledged = begin(lab, cell.job, cell.shape)
+    [restore] = runs_on(lab, SURVIVOR)
+    words, seen = ("undo", restore.name, "--yes", lab.name), lab.client().revision()
+    original = hash_tree(restore / "original/member")
+    with tempfile.TemporaryDirectory() as directory, Trickle(lab) as trickle:
+        struck = Path(directory) / "struck"
+        fault = Fault(
+            lab.name,
+            point=cell.point,
+            kind=cell.kind,
+            target=cell.target,
+            moment=cell.moment,
+            delay=cell.delay,
+            mend_after=None if cell.lasting or cell.kind == "kill" else 4.0,
+            struck_file=str(struck),
+        )
+        ran = [run(lab, fault, *words)]
+        if not struck.exists():
+            return None
+        for name in HOSTS:
+            mend(lab, name, cell.shape)
+        if ran[0][0] != 0:
+            ran.append(run(lab, Fault(lab.name, elsewhere=cell.elsewhere), *words))
+    # The undo gives up what the restored cluster took, and nothing that was written after it.
+    restored = range(seen, seen + 1_000_000)
+    acknowledged |= {
+        key: value for key, value in trickle.acknowledged.items() if trickle.revisions[key] not in restored
+    }
+    codes, said = tuple(code for code, _ in ran), " ".join(" ".join(text for _, text in ran).split())
+    converged = codes[-1] == 0
+    lost = count_lost(lab, acknowledged) if converged else 0
+    is_raised = converged and patiently(lab.client().revision) >= restored.stop
+    backups = [hash_tree(path / "original/member") for path in runs_on(lab, SURVIVOR) if (path / "original").is_dir()]
+    left = () if is_raised or "restart the kubelet on every node" in said else ("the revision fell without a word",)
+    checked, problems = run(lab, Fault(lab.name), "verify")
+    left += (f"verify: {checked}: {problems[-300:]}",) if checked else ()
+    seconds = round(time.monotonic() - begun, 1)
+    finding = Finding(codes, converged, len(acknowledged), lost, not is_raised or backups == [original], left, seconds)
+    return finding if finding.good else replace(finding, note=said)
+
+
 def try_undo(lab: Lab, cell: Cell) -> Finding:
     """Kill the controller at a command, then `undo`: containers, names, policies, states and data are as they were."""
     begun = time.monotonic()
@@ -502,7 +562,7 @@ def run_cells(
     """Make a lab, run a random choice of cells on it, write each down as it ends."""
     random_ = random.Random(f"{seed} {etcd}")
     Lab.clear(lab_name)
-    lab = Lab.up(lab_name, nodes=3, etcd=etcd, kubernetes=job == "restore", runtime=SHAPES[shape].runtime)
+    lab = Lab.up(lab_name, nodes=3, etcd=etcd, kubernetes=job in ("restore", "raise"), runtime=SHAPES[shape].runtime)
     found: list[Finding] = []
     try:
         met = points(lab, job, shape)
@@ -517,7 +577,7 @@ def run_cells(
             # the scene itself may fail (on a busy machine leaders change while it is written): again, from the start
             for _ in range(SCENES):
                 try:
-                    finding = try_undo(lab, cell) if cell.then == "undo" else try_cell(lab, cell)
+                    finding = {"undo": try_undo, "raise": try_raise}.get(cell.then, try_cell)(lab, cell)
                     break
                 except (FleetRecoverError, EtcdFailed) as error:
                     print(f"     the lab failed, and the cell starts again: {error}", flush=True)
@@ -584,8 +644,8 @@ def table(rows: Sequence[dict[str, Any]]) -> str:
     bad = [row for row in rows if not row["good"]]
     shaped = {shape: [row for row in rows if row.get("shape", "docker") == shape] for shape in SHAPES}
     of_job = {job: [row for row in shaped["docker"] if row.get("job", "recover") == job] for job in JOBS}
-    found, restored, reseeded = ([row for row in of_job[job] if row.get("then", job) != "undo"] for job in JOBS)
-    undone, taken_back, unseeded = ([row for row in of_job[job] if row.get("then", job) == "undo"] for job in JOBS)
+    found, restored, reseeded, raised = ([row for row in of_job[job] if row.get("then", job) != "undo"] for job in JOBS)
+    undone, taken_back, unseeded, _ = ([row for row in of_job[job] if row.get("then", job) == "undo"] for job in JOBS)
     lines = [
         "# The fault matrix",
         "",
@@ -618,6 +678,15 @@ def table(rows: Sequence[dict[str, Any]]) -> str:
             lines += [f"### {title}", "", *_rows(reseeded, of), ""]
     if unseeded:
         lines += ["### `recover --method reseed` killed, then `undo`", "", UNDONE, "", *_rows(unseeded, _step_word), ""]
+    if raised:
+        lines += [
+            "## `undo` of a restore, which raises the revision",
+            "",
+            _summary(raised),
+            "",
+            *_rows(raised, _step_word),
+            "",
+        ]
     for shape in [shape for shape, of in shaped.items() if of and shape != "docker"]:
         lines += [f"## `--shape {shape}`", "", *SHAPED, "", _summary(shaped[shape]), ""]
         lines += [*_rows(shaped[shape], lambda row: f"{_fault_word(row)}, {row['etcd']}, {row.get('job')}"), ""]
@@ -724,15 +793,18 @@ def main() -> None:
     parser.add_argument("--undo", action="store_true", help="kill at every command, then `undo` instead of `recover`")
     parser.add_argument("--restore", action="store_true", help="break `snapshot restore` instead of `recover`")
     parser.add_argument("--reseed", action="store_true", help="break `recover --method reseed` instead of `recover`")
+    parser.add_argument("--raising", action="store_true", help="break the `undo` of a restore onto a serving cluster")
     parser.add_argument("--shape", choices=list(SHAPES), default="docker", help="what runs etcd on the hosts")
     parser.add_argument("--only", default="", help="only cells whose words contain this, or one of these: A,B")
     parser.add_argument("--results", type=Path, default=RESULTS)
     parser.add_argument("--table", action="store_true", help="only write the table anew")
     chosen = parser.parse_args()
-    if chosen.shape != "docker" and (chosen.undo or chosen.restore):
+    if chosen.shape != "docker" and (chosen.undo or chosen.restore or chosen.raising):
         parser.error("--shape is for recover, with or without --reseed")
     if not chosen.table:
         versions = chosen.etcd or ["3.4.23", "3.5.30", "3.3.25"]
+        options = {"restore": chosen.restore, "reseed": chosen.reseed, "raise": chosen.raising}
+        job = next((name for name, is_given in options.items() if is_given), "recover")
         print(f"seed {chosen.seed}", flush=True)
         with ThreadPoolExecutor(max_workers=chosen.jobs) as pool:
             work = [
@@ -745,7 +817,7 @@ def main() -> None:
                     chosen.results,
                     only=chosen.only,
                     undo=chosen.undo,
-                    job="restore" if chosen.restore else "reseed" if chosen.reseed else "recover",
+                    job=job,
                     shape=chosen.shape,
                 )
                 for n, version in enumerate(versions)

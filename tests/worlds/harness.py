@@ -94,6 +94,7 @@ class Answer:
     survey: Survey | None = None
     refusal: FleetRecoverError | None = None
     is_available: bool | None = None  # what the last line of an undo says
+    lowered_revision: bool = False  # whether an undo says to restart the clients
 
     @property
     def choices(self) -> list[Choice]:
@@ -473,7 +474,7 @@ def _undo(world: World, command: Command, answer: Answer) -> None:
         build_environment(world, answer), command.run or "", AcceptedLoss(unknown=command.whatever)
     )
     answer.message = "; ".join([done.outcome, *getattr(done, "notes", ())])
-    answer.is_available = done.is_available
+    answer.is_available, answer.lowered_revision = done.is_available, done.lowered_revision
 
 
 def _restore(world: World, _command: Command, answer: Answer) -> None:

@@ -6,6 +6,7 @@ The operator then types what the screen offers: the undo, or the same command ag
 from __future__ import annotations
 
 import itertools
+import re
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
@@ -13,8 +14,8 @@ import pytest
 
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.util.run_names import LAST
-from tests.worlds import oracle
-from tests.worlds.builders import product, serving, wiped  # noqa: F401
+from tests.worlds import hosts, oracle
+from tests.worlds.builders import off, on, product, serving, wiped  # noqa: F401
 from tests.worlds.disks import ADD, Disk, Entry
 from tests.worlds.harness import Answer, Clock, Command, type_in
 from tests.worlds.world import Hazard, World
@@ -72,6 +73,10 @@ def interruptions(start: World, commands: Sequence[Command]) -> Iterator[tuple[W
             yield world, replace(command, run=world.last_run) if command.verb == "undo" else command
 
 
+def revision_of(world: World) -> int:
+    return min(host.disk.revision for host in oracle.serving(world))
+
+
 def judge(before: World, world: World, command: Command) -> Answer:
     """Type the command, and check the rules that hold for either way out."""
     answer = type_in(world, command)
@@ -83,15 +88,19 @@ def judge(before: World, world: World, command: Command) -> Answer:
     assert all(host.has_api_server for host in world.hosts), story
     if command.verb == "undo" and not answer.message.startswith("nothing"):
         assert answer.is_available, story
+        assert revision_of(world) >= revision_of(before), story
     return answer
 
 
-CASES = [(3, "n1"), *(pytest.param(*each, marks=pytest.mark.slow) for each in ((3, "n2"), (3, "n3"), (5, "n4")))]
-
-
 @pytest.mark.long
-@pytest.mark.parametrize(("size", "late"), CASES)
-@pytest.mark.parametrize("job", JOBS)
+@pytest.mark.parametrize(
+    ("job", "size", "late"),
+    [
+        pytest.param(job, size, late, marks=() if late == "n1" and job != "undo" else pytest.mark.slow)
+        for job in JOBS
+        for size, late in ((3, "n1"), (3, "n3"), (5, "n4"))
+    ],
+)
 def test_a_cluster_that_served_before_a_command_serves_after_either_way_out(job: str, size: int, late: str) -> None:
     prepare, commands = JOBS[job]
     start = busy_cluster(size, late)
@@ -214,3 +223,82 @@ def test_a_rebuild_reads_an_empty_side_again_once_it_has_stopped_it(writes: bool
     assert (answer.plans[0].remedy, answer.code) == (Remedy.RESET, code), answer.message
     if writes:
         assert "a client wrote to n1" in answer.message and world.host("n1").disk.cluster == 0xE1
+
+
+def restored_cluster() -> tuple[World, frozenset[int], int]:
+    """Return a cluster after a restore, the writes that it had before, and the revision that its clients have seen since."""
+    world = busy_cluster(3, "n1")
+    old = frozenset(world.acknowledged)
+    with_restore(world)
+    return world, old, revision_of(world)
+
+
+def test_the_undo_of_a_restore_raises_the_revision_on_a_copy() -> None:
+    world, old, seen = restored_cluster()
+    backups = [host.kept[world.last_run].parts["original"] for host in world.hosts]
+    answer = type_in(world, UNDO)
+    assert (answer.code, answer.lowered_revision) == (0, False), answer.message
+    assert revision_of(world) > seen and all(old <= host.disk.writes for host in world.hosts)
+    assert [host.kept[max(host.kept)].parts["original"] for host in world.hosts] == backups
+    assert type_in(world, Command("verify")).code == 0
+    assert type_in(world, Command("undo", run=max(world.hosts[0].kept))).message == "nothing"
+
+
+def test_without_space_for_a_copy_the_undo_starts_the_old_data_and_says_so(monkeypatch) -> None:
+    world, old, seen = restored_cluster()
+    monkeypatch.setattr(hosts, "FREE", 10**6)
+    answer = type_in(world, UNDO)
+    assert (answer.code, answer.lowered_revision) == (0, True) and "could not be raised" in answer.message
+    assert revision_of(world) < seen and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3
+
+
+def test_with_a_host_away_the_last_lines_of_the_undo_say_what_to_restart() -> None:
+    world, old, _ = restored_cluster()
+    off(world, "n3")
+    answer = type_in(world, UNDO)
+    assert answer.code == 21 and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 2
+    assert re.search(r"kube-apiserver.*kubelet on every node[^:]*$", answer.refusal.hint, re.DOTALL)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("kind", "name"), [("fail", "n1"), ("power", "n1"), ("power", "n3")])
+def test_a_host_that_fails_at_any_point_of_the_undo_costs_no_write_and_blinds_no_client_in_silence(kind, name) -> None:
+    start, old, seen = restored_cluster()
+    run = start.last_run
+    for count in itertools.count(1):
+        world = start.copy()
+        world.hazard = Hazard(count, kind, name)
+        answers = [type_in(world, UNDO)]
+        if world.hazard is not None:
+            break
+        on(world, name)
+        if answers[0].code:
+            answers.append(type_in(world, Command("undo", run=run)))
+        story = f"{count}: {[(each.code, each.message) for each in answers]}"
+        assert answers[-1].code == 0, story
+        assert [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3, story
+        assert all(host.has_api_server for host in world.hosts), story
+        was_told = any(each.lowered_revision or "kubelet" in str(each.hints) for each in answers)
+        assert revision_of(world) > seen or was_told, story
+    assert count > 30
+
+
+def test_an_earlier_restore_is_undone_after_an_undo_that_raised_the_revision() -> None:
+    world, old, _ = restored_cluster()
+    with_restore(world)
+    assert type_in(world, UNDO).code == 0
+    seen = revision_of(world)
+    answer = type_in(world, UNDO)
+    assert (answer.code, answer.lowered_revision) == (0, False), answer.message
+    assert revision_of(world) > seen and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3
+
+
+def test_the_undo_of_a_recovery_raises_the_revision_if_a_returned_member_would_give_it_a_quorum() -> None:
+    world = serving(3, writes=5)
+    off(world, "n2", "n3")
+    assert type_in(world, Command("recover", frozenset({"n2", "n3"}))).code == 10
+    seen, alone = revision_of(world), world.copy()
+    assert type_in(alone, UNDO).code == 21 and not oracle.serving(alone)
+    on(world, "n2", "n3")
+    answer = type_in(world, UNDO)
+    assert answer.code == 0 and (revision_of(world) > seen or answer.lowered_revision), answer.message

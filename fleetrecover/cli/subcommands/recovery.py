@@ -479,6 +479,7 @@ def step(
 
     def confirm(survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
         nonlocal result_text, is_last
+        settings.waits.undoable = plan.undoable
         chosen, __ = find_ready_task_steps(plan, task, host)
         result_text = describe_next_command(plan, chosen, settings.fab_options or "")
         is_last = does_task_complete_plan(plan, chosen)

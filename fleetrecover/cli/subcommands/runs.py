@@ -56,6 +56,8 @@ def undo(
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
     from fleetrecover.flows.undo.flow import undo_run
+    from fleetrecover.planning.ending import restart_clients_advice
+    from fleetrecover.report.console import print_kubernetes_health
     from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.run_names import LAST
 
@@ -68,6 +70,9 @@ def undo(
         return
     for line in _describe_undo_result(done):
         print_wrapped(settings.out, line)
+    print_kubernetes_health(settings.out, done.kubernetes)
+    if done.lowered_revision and done.is_available:
+        print_wrapped(settings.out, restart_clients_advice())
 
 
 def _describe_undo_result(done: UndoReport) -> list[str]:
@@ -293,6 +298,8 @@ def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
         for run in plan.later:
             print_wrapped(to, _("Run {run} continued it after a failure, and is undone first.", run=run))
         print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
+        for note in plan.notes:
+            print_wrapped(to, _("Note: {note}", note=note))
         for warning in plan.warnings:
             print_wrapped(to, _("WARNING: {warning}", warning=warning), style="bold red")
         print_plan_losses(to, plan.lost_objects if settings.verbose else None)
@@ -341,6 +348,7 @@ def _undo_report_document(undo_report: Any) -> dict[str, Any]:
         "written_since": undo_report.written_since,
         "notes": list(undo_report.notes),
         "available": undo_report.is_available,
+        "lowered_revision": undo_report.lowered_revision,
         **losses_field(undo_report.losses),
         "steps": [
             {"step": o.step, "node": o.node, "seconds": o.seconds, "detail": o.detail, "ok": o.ok}

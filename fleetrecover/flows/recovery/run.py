@@ -18,7 +18,7 @@ from fleetrecover.cluster.members import live_members, voting_members
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
-from fleetrecover.diagnosis.kubernetes import delayed_components_advice
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth, delayed_components_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.symptoms import INCURABLE
 from fleetrecover.diagnosis.verification import (
@@ -474,7 +474,11 @@ class RecoveryRun:
             self._left_out.mark_run_finished_on_hosts(survey)
 
         # The exit code and the next command come from the conclusion of `diagnose`, so that the two never disagree.
-        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock, starter=self._control_plane)
+        kubernetes = KubernetesHealth()
+        if not self.options.undoes:  # an undo has stopped the API servers, and starts them afterwards
+            kubernetes = await_and_check_kubernetes(
+                self.env, latest_survey, self.env.clock, starter=self._control_plane
+            )
         delays = delayed_components_advice(latest_survey, {**self._control_plane.failed, **kubernetes.delayed})
         conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
@@ -484,7 +488,7 @@ class RecoveryRun:
         # `clean` refuses until every host is a member.
         cleaning = (
             self._compare_backups_for_clean(survey, latest_survey)
-            if outcome == "recovered" and not absent_hosts
+            if outcome == "recovered" and not absent_hosts and not self.options.undoes
             else ""
         )
         return RecoveryReport(

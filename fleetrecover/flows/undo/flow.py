@@ -6,8 +6,10 @@ It uses the loop in `session.py`, and can be interrupted and repeated. `cleanup.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
+from itertools import takewhile
 from typing import Any
 
 from fleetrecover import limits
@@ -18,6 +20,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id, run_paths
 from fleetrecover.commands.restore import RestoreState, read_restore_progress
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.diagnosis.rules.reachability import Again
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import (
@@ -31,7 +34,9 @@ from fleetrecover.errors import (
     Unreachable,
 )
 from fleetrecover.facts import RESTORE, Survey
+from fleetrecover.flows.last_checks import await_and_check_kubernetes
 from fleetrecover.flows.losses import compute_undo_losses
+from fleetrecover.flows.recovery.observe import RecoverEnvironment
 from fleetrecover.flows.session import (
     Environment,
     Flow,
@@ -42,15 +47,17 @@ from fleetrecover.flows.session import (
     raise_held_if_run_is_active,
     run_flow,
 )
+from fleetrecover.flows.undo.revision import may_have_served, raise_revision_for_undo
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.planning.ending import FinalState, reconnect_advice
+from fleetrecover.planning.ending import FinalState, reconnect_advice, restart_clients_advice
 from fleetrecover.planning.undo import planner as u
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     CleanPlan,
 )
+from fleetrecover.planning.undo.revision import RAISE, find_raising_run, list_raising_runs_to_undo
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal, find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
@@ -90,6 +97,8 @@ class UndoReport:
     losses: Losses | None = None
     changed_members: bool = field(default=True, kw_only=True)  # as `UndoPlan.changes_members`
     is_available: bool | None = field(default=None, kw_only=True)  # at the end of an undo; None if that was not checked
+    lowered_revision: bool = field(default=False, kw_only=True)  # clients that watch have to be restarted
+    kubernetes: KubernetesHealth = field(default_factory=KubernetesHealth, kw_only=True)
 
 
 def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
@@ -97,7 +106,13 @@ def build_dry_run_report(plan: u.UndoPlan | CleanPlan) -> UndoReport:
     if isinstance(plan, CleanPlan):
         return UndoReport(plan.run, "dry-run", tuple(plan.frees), plan.freed_bytes, None, notes=plan.notes)
     return UndoReport(
-        plan.run, "dry-run", plan.nodes, 0, plan.written_since, notes=tuple(plan.warnings), losses=plan.lost_objects
+        plan.run,
+        "dry-run",
+        plan.nodes,
+        0,
+        plan.written_since,
+        notes=(*plan.warnings, *plan.notes),
+        losses=plan.lost_objects,
     )
 
 
@@ -112,6 +127,10 @@ def undo_run(env: UndoEnvironment, run_name: str, accepted_loss: AcceptedLoss | 
 def _resolve_run_to_undo(survey: Survey, run_name: str) -> str:
     """Return the first run of the command that `run_name` belongs to. Half of that command's undo would leave no quorum."""
     run = resolve_run_on_nodes(survey, run_name)
+    undone = run_by_id(survey, run).undoes
+    if undone and not run_by_id(survey, undone).dirs:  # `clean` has removed that run
+        raise Refused.with_nothing_changed(_("run {run} is part of the undo of run {undone}", run=run, undone=undone))
+    run = undone or run
     first = find_original_run(survey.fleet.cluster, run)
     return first if _is_run_in_effect(survey, first) else run
 
@@ -119,6 +138,14 @@ def _resolve_run_to_undo(survey: Survey, run_name: str) -> str:
 def _is_run_in_effect(survey: Survey, run: str) -> bool:
     """Return whether a node has backups of the run that no undo has restored."""
     return any(not run_dir.undone for __, run_dir in run_by_id(survey, run).dirs)
+
+
+def _list_later_runs(survey: Survey, run: str) -> list[str]:
+    """Return the runs that are undone together with this one and before it, latest first."""
+    later = set(list_continuation_runs(survey.fleet.cluster, run))
+    if _is_run_in_effect(survey, run):  # otherwise there is nothing to make way for
+        later.update(list_raising_runs_to_undo(survey, run))
+    return sorted((each for each in later if _is_run_in_effect(survey, each)), reverse=True)
 
 
 @dataclass(frozen=True)
@@ -136,10 +163,9 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         refuse_missing_permissions(survey.nodes)
         with raise_held_if_run_is_active(self.env, survey):
             run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
-            later = [
-                each for each in list_continuation_runs(survey.fleet.cluster, run) if _is_run_in_effect(survey, each)
-            ]
-            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, later)
+            survey, plan = _read_backups_and_plan_undo(
+                self.env, survey, run, _list_later_runs(survey, run), may_raise=True
+            )
             if not plan.stages and agreed is None:
                 return NothingToDo(_build_already_undone_report(survey, plan))
             _refuse_unknown_write_loss(plan, self.accepted)
@@ -171,20 +197,59 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
             outcomes += self.undo_later_run(survey, later, handle)
             survey = take_survey(env.fleet, env.transport)
         if seen.plan.later:
-            survey, plan = self.plan_next_undo(survey, seen.run)
+            survey, plan = self.plan_next_undo(survey, seen.run, may_raise=seen.plan.raises_revision)
+        lowers_revision, notes = seen.plan.lowers_revision or plan.lowers_revision, []
+        if plan.raises_revision:
+            problem = self.raise_revision(survey, plan, handle, outcomes)
+            survey, plan = self.plan_next_undo(take_survey(env.fleet, env.transport), seen.run)
+            lowers_revision = bool(problem)
+            notes += [_("the revision could not be raised: {problem}", problem=problem)] if problem else []
         driver = build_undo_driver(env, survey, handle.token, handle.journal)
         failed = driver.run_stages_despite_failures(plan.stages)
-        report = _verify_undo_and_report(env, plan, driver, failed)
-        if seen.plan.changes_members and not report.is_available:
-            report = replace(report, is_available=_await_quorum(env, plan))
+        with _advise_restarts_on_error(is_needed=lowers_revision):
+            report = _verify_undo_and_report(env, plan, driver, failed)
+        if seen.plan.changes_members:
+            report = _await_cluster(env, plan, report)
         return replace(
             report,
+            notes=(*report.notes, *notes),
+            lowered_revision=lowers_revision,
             nodes=seen.plan.nodes,
             changed_members=seen.plan.changes_members,
             written_since=seen.plan.written_since,
             outcomes=(*outcomes, *report.outcomes),
             losses=seen.losses,
         )
+
+    def raise_revision(self, survey: Survey, plan: u.UndoPlan, handle: RunHandle, outcomes: list[StepResult]) -> str:
+        """Run the plan up to and including its stage RAISE. Return why that has failed and left nothing behind, or ""."""
+        env = self.env
+        driver = build_undo_driver(env, survey, handle.token, handle.journal)
+        failed = driver.run_stages_despite_failures(list(takewhile(lambda stage: stage.name != RAISE, plan.stages)))
+        outcomes += driver.outcomes
+        if failed:
+            return join_host_messages({name: error.message for name, error in failed.items()})
+        recovery = RecoverEnvironment(env.fleet, env.transport, env.events, _refuse_prompt, env.sleep, env.clock)
+        try:
+            raise_revision_for_undo(recovery, plan.run, handle, outcomes)
+        except (Refused, Undetermined, InputError, StoppedPartWay, CheckFailed) as error:
+            survey = take_survey(env.fleet, env.transport)
+            raising = find_raising_run(survey, plan.run)
+            if raising is not None and may_have_served(raising):
+                raise self.stop_after_start(survey, plan, handle, error) from error
+            if raising is not None:
+                outcomes += self.undo_later_run(survey, raising.id, handle)
+            return error.problem
+        return ""
+
+    def stop_after_start(
+        self, survey: Survey, plan: u.UndoPlan, handle: RunHandle, error: FleetRecoverError
+    ) -> StoppedPartWay:
+        """Return the error for a recovery that failed after clients could write. If they can, Kubernetes is started first."""
+        dependents = [stage for stage in plan.stages if stage.name == "neighbours" and survey.healthy_nodes]
+        build_undo_driver(self.env, survey, handle.token, handle.journal).run_stages_despite_failures(dependents)
+        message = _("the old data is back with a raised revision; still to do: {rest}", rest=error.problem)
+        return StoppedPartWay(message, hint=error.hint).record_failures(error.failures)
 
     def undo_later_run(self, survey: Survey, run: str, handle: RunHandle) -> tuple[StepResult, ...]:
         """Undo a run that continued the wanted one. An unreachable host does not stop the next undo, which reports it."""
@@ -194,14 +259,14 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         ) as journal:
             driver = build_undo_driver(self.env, survey, handle.token, handle.journal)
             failed = driver.run_stages_despite_failures(u.suffix_stage_names_with_run(plan))
-            report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed)
+            report = _verify_undo_and_report(self.env, replace(plan, away={}), driver, failed, only=plan.nodes)
             journal.write("end", **self.build_end_record(report))
         return report.outcomes
 
-    def plan_next_undo(self, survey: Survey, run: str) -> tuple[Survey, u.UndoPlan]:
+    def plan_next_undo(self, survey: Survey, run: str, *, may_raise: bool = False) -> tuple[Survey, u.UndoPlan]:
         """Plan the undo of one of several runs. Raises StoppedPartWay for a refusal, because nodes may have changed."""
         try:
-            survey, plan = _read_backups_and_plan_undo(self.env, survey, run)
+            survey, plan = _read_backups_and_plan_undo(self.env, survey, run, may_raise=may_raise)
             _refuse_unknown_write_loss(replace(plan, agreed=True), self.accepted)
         except (Refused, Undetermined) as error:
             raise StoppedPartWay(
@@ -215,6 +280,21 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
     def survey_after_stop(self, env: Environment) -> FinalState:
         survey = take_survey(env.fleet, env.transport)
         return FinalState(survey=survey, if_gone=_hosts_gone_advice(u.unresponsive_hosts(survey)))
+
+
+def _refuse_prompt(*__: object) -> None:
+    raise Refused(_("an undo replaces no member"))
+
+
+@contextmanager
+def _advise_restarts_on_error(*, is_needed: bool) -> Iterator[None]:
+    """Add the restarts to the error of an undo that lacks a host. The other members may serve all the same."""
+    try:
+        yield
+    except (StoppedPartWay, CheckFailed) as error:
+        if is_needed:
+            error.reminder = restart_clients_advice()
+        raise
 
 
 def resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
@@ -237,7 +317,7 @@ def resolve_run_on_nodes(survey: Survey, run_name: str) -> str:
 
 
 def _read_backups_and_plan_undo(
-    env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = ()
+    env: UndoEnvironment, survey: Survey, run: str, later: Sequence[str] = (), *, may_raise: bool
 ) -> tuple[Survey, u.UndoPlan]:
     """Read the backups, and a restore's progress. Return the survey with them, and the plan of the undo."""
     for each in (*later, run):
@@ -259,7 +339,7 @@ def _read_backups_and_plan_undo(
                     _("{message}; nothing was changed", message=found.message), hint=_("run the same command again")
                 ) from found
             states[name] = found
-    return survey, u.make_undo_plan(survey, run, states, later_runs=later)
+    return survey, u.make_undo_plan(survey, run, states, later_runs=later, may_raise=may_raise)
 
 
 def _refuse_unknown_write_loss(plan: u.UndoPlan, accepted_loss: AcceptedLoss) -> None:
@@ -306,8 +386,9 @@ def _is_same_undo_plan(agreed: u.UndoPlan, fresh: u.UndoPlan) -> bool:
     """Return whether the fresh plan is still the one that was confirmed."""
     more = (fresh.written_since or 0) > (agreed.written_since or 0) + SLACK
     known = fresh.written_since is not None or agreed.written_since is None
-    has_same_members = set(fresh.held_back) == set(agreed.held_back) and fresh.changes_members <= agreed.changes_members
-    return fresh.nodes == agreed.nodes and has_same_members and known and not more
+    has_same_hosts = fresh.nodes == agreed.nodes and set(fresh.held_back) == set(agreed.held_back)
+    is_same_kind = (fresh.changes_members, fresh.raises_revision) == (agreed.changes_members, agreed.raises_revision)
+    return has_same_hosts and is_same_kind and known and not more
 
 
 def _hosts_gone_advice(silent: Sequence[str]) -> str:
@@ -329,8 +410,14 @@ def _build_already_undone_report(survey: Survey, plan: u.UndoPlan) -> UndoReport
 
 
 def _verify_undo_and_report(
-    env: UndoEnvironment, plan: u.UndoPlan, driver: Driver, failed: dict[str, FleetRecoverError]
+    env: UndoEnvironment,
+    plan: u.UndoPlan,
+    driver: Driver,
+    failed: dict[str, FleetRecoverError],
+    *,
+    only: Sequence[str] | None = None,
 ) -> UndoReport:
+    """Check the result, on the hosts `only` if the undo of an earlier run may have changed the others since."""
     away = dict(plan.away) | {name: error.message for name, error in failed.items()}
     if away:
         raise StoppedPartWay(
@@ -342,7 +429,8 @@ def _verify_undo_and_report(
             ),
         ).record_failures({name: Unreachable(name, why) for name, why in plan.away.items()} | failed)
     survey = take_survey(env.fleet, env.transport, logs=False)
-    wrong = u.describe_undo_leftovers(survey, plan.run, plan.held_back) if plan.changes_members else []
+    checked = replace(survey, nodes=tuple(node for node in survey.nodes if only is None or node.name in only))
+    wrong = u.describe_undo_leftovers(checked, plan.run, plan.held_back) if plan.changes_members else []
     if wrong:
         raise CheckFailed(
             _(
@@ -369,14 +457,17 @@ def _verify_undo_and_report(
     )
 
 
-def _await_quorum(env: UndoEnvironment, plan: u.UndoPlan) -> bool:
-    """Return whether the members that the undo has started elect a leader. Raises CheckFailed if they had one before the run."""
+def _await_cluster(env: UndoEnvironment, plan: u.UndoPlan, report: UndoReport) -> UndoReport:
+    """Wait for a leader and then for the API servers, and add both to the report.
+
+    Raises CheckFailed if there is no leader, although there was one before the run.
+    """
     patience = limits.HEALTHY if plan.was_available else limits.UNDO_ELECTION
     deadline = env.clock() + patience
     for __ in range(int(patience / limits.POLL)):
         survey = take_survey(env.fleet, env.transport, logs=False)
         if survey.healthy_nodes:
-            return True
+            return replace(report, is_available=True, kubernetes=await_and_check_kubernetes(env, survey, env.clock))
         running = [node for node in survey.nodes if node.running_containers]
         if (not plan.was_available and len(running) < quorum(len(survey.nodes))) or env.clock() > deadline:
             break
@@ -386,7 +477,7 @@ def _await_quorum(env: UndoEnvironment, plan: u.UndoPlan) -> bool:
             _("run {run} is undone, but the cluster has no quorum, although it had one before the run", run=plan.run),
             hint=_("`{diagnose}` shows what to do first", diagnose=Rerun(("diagnose",))),
         )
-    return False
+    return replace(report, is_available=False)
 
 
 def build_undo_driver(env: UndoEnvironment, survey: Survey, token: str, journal: Journal) -> Driver:

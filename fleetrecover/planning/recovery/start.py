@@ -135,6 +135,8 @@ def with_dependent_restart_stages(ctx: PlanContext, stages: list[Stage | None]) 
 
 def plan_control_plane_start(ctx: PlanContext) -> Stage | None:
     """Return the stage that ends the control plane's restart delay, and name it in the plan's notes."""
+    if ctx.options.undoes:  # the undo restarts the control plane afterwards
+        return None
     serving = ctx.survey.healthy_nodes
     # A resumed run may have ended the outage just before it was interrupted.
     ends_outage = ctx.remedy in (Remedy.RESET, Remedy.START) or ctx.open_run is not None or raised_alarm_kinds(serving)

@@ -91,6 +91,13 @@ class RestoreInputs:
     """The path that was given as --like."""
     without_tool: Mapping[str, str] = field(default_factory=dict, kw_only=True)
     """Why the snapshot cannot be restored with a host's image, by host."""
+    withdrawn_note: Mapping[str, Any] = field(default_factory=dict, kw_only=True)
+    """The record of an open restore that has stopped no member, and that this one replaces."""
+
+    @property
+    def inherits_snapshot(self) -> bool:
+        """Whether the restore that this one replaces has the same snapshot, so that its copies can be used."""
+        return self.withdrawn_note.get("sha256") == self.chosen.sha256
 
 
 @dataclass(frozen=True)

@@ -122,7 +122,7 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
                 wal=data.wal,
             ),
         )
-    free = data.free + _count_staged_bytes(ctx, node) if data else None
+    free = data.free + _count_staged_bytes(ctx, job, node) if data else None
     if free is not None and free < need:
         raise Refused(
             _(
@@ -139,16 +139,18 @@ def _require_space(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> None:
         )
 
 
-def _count_staged_bytes(ctx: PlanContext, node: NodeFacts) -> int:
+def _count_staged_bytes(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> int:
     """Return the size of the snapshot and its copies that this run will reuse or replace on the node.
 
-    A directory with a backup does not count, because the backup stays.
+    A directory with a backup does not count, because the backup stays. So does an earlier run's copy of another snapshot.
     """
-    return sum(
+    kept = 0 if job.inputs.inherits_snapshot else int(job.inputs.withdrawn_note.get("size") or 0)
+    staged = sum(
         run_dir.bytes - run_dir.wal_bytes
         for run_dir in node.run_dirs
         if (run_dir.run == ctx.run or run_dir.is_withdrawn) and not has_run_changed_member(node, run_dir)
     )
+    return max(0, staged - kept)
 
 
 def member_definition(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> tuple[Definition, tuple[str, ...]]:

@@ -134,7 +134,7 @@ def _withdraw_outdated_restore(survey: Survey, inputs: RestoreInputs) -> tuple[S
     if is_same_snapshot and _does_record_fit_hosts(survey, run, note, inputs.dead):
         return survey, inputs
     survey = mark_run_withdrawn(survey, run.id)
-    return survey, replace(inputs, open_run=find_open_run(survey), states={})
+    return survey, replace(inputs, open_run=find_open_run(survey), states={}, withdrawn_note=note)
 
 
 def _does_record_fit_hosts(survey: Survey, run: Run, note: Mapping[str, Any], dead: Collection[str]) -> bool:

@@ -211,7 +211,7 @@ def _open_run_on_target_steps(
 ) -> list[Step]:
     """Record the run and the restore note on a target, unless both are there, and undo an earlier idle restore."""
     # This comes last: until the earlier run is marked as undone, a repeated command still finds its snapshot.
-    withdrawing = _withdraw_earlier_steps(ctx, node)
+    withdrawing = _withdraw_earlier_steps(ctx, job, node)
     run_dir = node.run_dir(ctx.run)
     if (
         run_dir is not None
@@ -223,7 +223,7 @@ def _open_run_on_target_steps(
     return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note=note), *withdrawing]
 
 
-def _withdraw_earlier_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
+def _withdraw_earlier_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
     """Remove the isolated container and the files of an earlier restore that has stopped no member."""
     withdrawn = {run_dir.run for run_dir in node.run_dirs if run_dir.is_withdrawn}
     steps: list[Step] = [
@@ -231,7 +231,7 @@ def _withdraw_earlier_steps(ctx: PlanContext, node: NodeFacts) -> list[Step]:
         for each in node.containers
         if each.created_by_run is not None and each.created_by_run in withdrawn
     ]
-    return [*steps, *plan_withdraw_idle_restores(ctx, node, takes_snapshot=True)]
+    return [*steps, *plan_withdraw_idle_restores(ctx, node, takes_snapshot=job.inputs.inherits_snapshot)]
 
 
 def _open_run_on_non_target_steps(
@@ -241,7 +241,7 @@ def _open_run_on_non_target_steps(
     run_dir = node.run_dir(ctx.run)
     is_recorded = run_dir is not None and run_dir.manifest is not None and run_dir.containers
     opening = [] if is_recorded else [_open_run_step(ctx, job, node, note)]
-    return [*opening, *_withdraw_earlier_steps(ctx, node)]
+    return [*opening, *_withdraw_earlier_steps(ctx, job, node)]
 
 
 def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:

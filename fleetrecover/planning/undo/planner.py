@@ -17,7 +17,7 @@ from fleetrecover.cluster.instances import describe_instance, instance_noun_for
 from fleetrecover.cluster.lineage import estimate_undo_loss_and_gain
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
-from fleetrecover.cluster.runs import run_by_id, run_kind_of
+from fleetrecover.cluster.runs import Run, run_by_id, run_kind_of
 from fleetrecover.cluster.supervisors import (
     dependent_names_of,
     describe_why_unit_unblockable,
@@ -31,6 +31,7 @@ from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, ngettext
 from fleetrecover.limits import SHORT_GRACE
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
+from fleetrecover.planning.undo.revision import RAISE, can_raise_revision, find_raising_run, would_serve_after_undo
 from fleetrecover.planning.undo.safety import (
     describe_last_copy_risk,
     measure_restore_undo,
@@ -49,6 +50,7 @@ from fleetrecover.steps import (
     MarkUndone,
     PutContainerBack,
     PutDataBack,
+    RaiseForUndo,
     RemoveOurs,
     RemoveStaged,
     Stage,
@@ -99,6 +101,9 @@ class UndoPlan:
     lowers_term: bool = field(default=False, kw_only=True)  # the run had raised it
     later: tuple[str, ...] = field(default=(), kw_only=True)
     changes_members: bool = field(default=True, kw_only=True)  # False if the run had stopped none and moved no data
+    raises_revision: bool = field(
+        default=False, kw_only=True
+    )  # it has the stage RAISE, so the revision does not go down
 
     @property
     def discards_unknown_writes(self) -> bool:
@@ -114,18 +119,11 @@ class UndoPlan:
     def warnings(self) -> tuple[str, ...]:
         """What the operator must know before confirming."""
         details = self._describe_lost_writes()
-        if self.gains and self.stages:
-            details.append(
-                _(
-                    "the backup is {revisions} ahead of the live cluster, so the undo recovers those writes",
-                    revisions=_format_revision_count(self.gains),
-                )
-            )
         if self.lowers_revision and self.stages:
             details.append(
                 _(
-                    "the revision goes back down, and watchers then miss writes without any error. Restart the kubelets "
-                    "and every other client that watches. Those listed under [kubernetes] restart are restarted for you"
+                    "the revision goes back down, and watchers then miss writes without any error. Once the cluster is "
+                    "available, restart the API servers first, then the kubelets and every other client that watches"
                 )
             )
         if self.lowers_term and self.stages:
@@ -148,6 +146,26 @@ class UndoPlan:
             for (node, name), why in self.held_back.items()
         ]
         return (*details, *self.lost_container_warnings)
+
+    @property
+    def notes(self) -> tuple[str, ...]:
+        """What the operator gains by confirming."""
+        notes = []
+        if self.gains and self.stages:
+            notes.append(
+                _(
+                    "the backup is {revisions} ahead of the live cluster, so the undo recovers those writes",
+                    revisions=_format_revision_count(self.gains),
+                )
+            )
+        if self.raises_revision:
+            notes.append(
+                _(
+                    "the revision is raised on a copy, so that clients reload their data. If the copy does not fit, etcd "
+                    "starts on the old revision, and the last lines say what to restart"
+                )
+            )
+        return tuple(notes)
 
     def _describe_lost_writes(self) -> list[str]:
         details = []
@@ -196,7 +214,16 @@ def _build_undo_stages(
     survey: Survey, run: str, kind: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder
 ) -> list[Stage | None]:
     """Return the stages for the nodes in `nodes_to_undo`; None for a stage with nothing to do."""
-    first, rest = _restore_containers_lanes(survey, nodes_to_undo, run, start_order)
+    return [
+        *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
+        *_start_members_stages(survey, run, nodes_to_undo, start_order),
+        *_closing_stages(survey, run, nodes_to_undo),
+    ]
+
+
+def _put_data_back_stages(
+    survey: Survey, run: str, kind: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder
+) -> list[Stage | None]:
     stopping = [
         [
             BeginUndo(n.name, *run_paths_and_data_dir(n, run)),
@@ -213,9 +240,27 @@ def _build_undo_stages(
             _("Restore the original data"),
             [_restore_original_data_steps(survey, n, run) for n in nodes_to_undo],
         ),
+    ]
+
+
+def _start_members_stages(
+    survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder
+) -> list[Stage | None]:
+    first, rest = _restore_containers_lanes(survey, nodes_to_undo, run, start_order)
+    return [
         build_stage("containers", _("Restore the original containers"), first),
         build_stage("containers-rest", _("Start the remaining members"), rest),
         *_unblock_units_stages(survey, run, nodes_to_undo, start_order),
+    ]
+
+
+def _raise_stage(run: str, nodes_to_undo: Sequence[NodeFacts]) -> Stage | None:
+    lanes = [[RaiseForUndo(node.name, *run_paths_and_data_dir(node, run))] for node in nodes_to_undo]
+    return build_stage(RAISE, _("Raise the revision and start etcd"), lanes)
+
+
+def _closing_stages(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> list[Stage | None]:
+    return [
         build_stage(
             "neighbours",
             _("Start etcd's dependents"),
@@ -231,10 +276,8 @@ def _build_undo_stages(
 
 def plan_restart_after_fence(survey: Survey, run: str, hosts: Collection[str]) -> list[Stage]:
     """Return the stages that start these hosts' members again. The run has stopped them, and has not moved their data."""
-    nodes, order = [survey.node(name) for name in hosts], StartOrder()
-    lanes = [_restore_containers_steps(survey, node, run, order) for node in nodes]
-    containers = build_stage("containers", _("Restore the original containers"), lanes)
-    return [stage for stage in (containers, *_unblock_units_stages(survey, run, nodes, order)) if stage is not None]
+    nodes = [survey.node(name) for name in hosts]
+    return list(filter(None, _start_members_stages(survey, run, nodes, StartOrder())))
 
 
 def unresponsive_hosts(survey: Survey) -> tuple[str, ...]:
@@ -245,13 +288,19 @@ def unresponsive_hosts(survey: Survey) -> tuple[str, ...]:
 
 
 def make_undo_plan(
-    survey: Survey, run: str, states: Mapping[str, RestoreState] | None = None, *, later_runs: Sequence[str] = ()
+    survey: Survey,
+    run: str,
+    states: Mapping[str, RestoreState] | None = None,
+    *,
+    later_runs: Sequence[str] = (),
+    may_raise: bool = False,
 ) -> UndoPlan:
     """Return the plan. `states` is what a restore has left on each node. Raises Refused if undoing the run would do harm.
 
     With `later_runs`, the plan is a preview of all their undos and this one, and describes the state after the last.
+    With `may_raise`, it can have the stage RAISE, which only the flow can run.
     """
-    plan = _plan_single_undo(survey, _simulate_undone_runs(survey, later_runs), run, states or {})
+    plan = _plan_single_undo(survey, _simulate_undone_runs(survey, later_runs), run, states or {}, may_raise=may_raise)
     for position in reversed(range(len(later_runs))):
         before = _plan_single_undo(
             survey, _simulate_undone_runs(survey, later_runs[:position]), later_runs[position], {}
@@ -296,21 +345,25 @@ def _chain_undo_plans(before: UndoPlan, last: UndoPlan) -> UndoPlan:
         written_since=written_since,
         gone=tuple(dict.fromkeys((*last.gone, *before.gone))),
         agreed=before.agreed or last.agreed,
-        held_back={**stays_stopped, **last.held_back},
+        held_back={} if last.raises_revision else {**stays_stopped, **last.held_back},
         serves_on=before.serves_on and last.serves_on,
         hides=before.hides or last.hides,
         instead=before.instead or last.instead,
-        lowers_revision=before.lowers_revision or last.lowers_revision,
+        lowers_revision=(before.lowers_revision or last.lowers_revision) and not last.raises_revision,
         lowers_term=before.lowers_term or last.lowers_term,
         changes_members=before.changes_members or last.changes_members,
     )
 
 
-def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState]) -> UndoPlan:
+def _plan_single_undo(
+    now: Survey, survey: Survey, run: str, states: Mapping[str, RestoreState], *, may_raise: bool = False
+) -> UndoPlan:
     """Plan the undo of one run. It starts from `survey`, and its losses are measured against `now`."""
     kept = {node.name: run_dir for node in survey.nodes if (run_dir := node.run_dir(run)) is not None}
     kind = run_kind_of(kept.values())
     nodes_to_undo = _hosts_to_undo(survey, kept)
+    if (raising := find_raising_run(survey, run)) is not None:
+        return _plan_undo_after_handover(survey, run, kept, nodes_to_undo, raising)
     _refuse_harmful_undo(survey, run, kind, nodes_to_undo, kept)
     if run_by_id(survey, run).has_only_prepared:
         return _plan_undo_of_preparation(survey, run, kept, nodes_to_undo)
@@ -323,7 +376,7 @@ def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str
     else:
         change = estimate_undo_loss_and_gain(now, run, kind, _hosts_to_undo(now, kept))
     installed = [state.note for state in states.values() if state.is_installed and state.note]
-    return UndoPlan(
+    plan = UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
         survivor=_recorded_survivor(kept, kind),
@@ -346,7 +399,49 @@ def _plan_single_undo(now: Survey, survey: Survey, run: str, states: Mapping[str
         lost_objects=None,
         later=(),
         changes_members=True,
+        raises_revision=False,
         **describe_last_copy_risk(survey, run),
+    )
+    # Without a bump, the revision still goes down by the writes since the run.
+    is_revision_lower = plan.lowers_revision or (kind != Remedy.REPAIR and plan.written_since != 0)
+    if not is_revision_lower or not would_serve_after_undo(
+        survey, run, nodes_to_undo, start_order, was_available=plan.was_available
+    ):
+        return plan
+    if not may_raise or not can_raise_revision(survey, run):
+        return replace(plan, lowers_revision=True)
+    stages = [
+        *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
+        _raise_stage(run, nodes_to_undo),
+        *_closing_stages(survey, run, nodes_to_undo),
+    ]
+    # The recovery starts every member, also one that would have been held back.
+    return replace(
+        plan,
+        stages=tuple(filter(None, stages)),
+        held_back={},
+        was_available=True,
+        lowers_revision=False,
+        raises_revision=True,
+    )
+
+
+def _plan_undo_after_handover(
+    survey: Survey, run: str, run_dirs: Mapping[str, RunDir], nodes_to_undo: Sequence[NodeFacts], raising: Run
+) -> UndoPlan:
+    """Plan the rest of an undo whose data the run `raising` has taken over. The members on its hosts are left to that run."""
+    others = [node for node in nodes_to_undo if node.run_dir(raising.id) is None]
+    start_order = decide_start_order(survey, run, others)
+    if raising.is_over:
+        stages = _start_members_stages(survey, run, others, start_order)
+    else:
+        stages = [_raise_stage(run, nodes_to_undo)]
+    return replace(
+        _build_plan_without_loss(survey, run, run_dirs, [*stages, *_closing_stages(survey, run, nodes_to_undo)]),
+        agreed=True,
+        held_back=_why_instances_stay_stopped(others, run, start_order) if raising.is_over else {},
+        was_available=True,
+        raises_revision=not raising.is_over,
     )
 
 
@@ -368,21 +463,27 @@ def _plan_undo_of_preparation(
         if kind == RESTORE:  # While the cluster is down, the run may have the last copy of its snapshot.
             lane.append(RemoveStaged(node.name, paths, data, with_snapshot=bool(survey.healthy_nodes)))
         lanes.append([*lane, MarkUndone(node.name, paths, data)])
-    stage = build_stage("files", _("Remove the run's files"), lanes)
+    plan = _build_plan_without_loss(survey, run, run_dirs, [build_stage("files", _("Remove the run's files"), lanes)])
+    return replace(plan, serves_on=True, changes_members=False)
+
+
+def _build_plan_without_loss(
+    survey: Survey, run: str, run_dirs: Mapping[str, RunDir], stages: Sequence[Stage | None]
+) -> UndoPlan:
+    """Return the plan for stages that move no data."""
+    kind = run_kind_of(run_dirs.values())
     return UndoPlan(
         run=run,
         cluster=survey.fleet.cluster,
         survivor=_recorded_survivor(run_dirs, kind),
-        stages=(stage,) if stage is not None else (),
+        stages=tuple(filter(None, stages)),
         finished=False,
         written_since=0,
         away=_inaccessible_hosts(survey),
         gone=(),
         kind=kind,
-        serves_on=True,
         serving=bool(survey.healthy_nodes),
         silent=unresponsive_hosts(survey),
-        changes_members=False,
     )
 
 
@@ -711,9 +812,10 @@ def describe_undo_leftovers(survey: Survey, run: str, held_back: Collection[tupl
     Containers in `held_back` are expected to have no restart policy, so that nothing starts them.
     """
     wrong: list[str] = []
+    raising = find_raising_run(survey, run)  # it has verified its own hosts
     for node in survey.nodes:
         run_dir = node.run_dir(run)
-        if run_dir is None or not node.is_accessible:
+        if run_dir is None or not node.is_accessible or (raising is not None and node.run_dir(raising.id)):
             continue
         wrong += [
             _(

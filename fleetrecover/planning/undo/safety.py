@@ -9,6 +9,7 @@ import posixpath
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
+from fleetrecover.cluster.bumps import count_skipped_revisions
 from fleetrecover.cluster.interrupted import seeded_nodes
 from fleetrecover.cluster.lineage import UndoChange, compare_backups_with_cluster, has_cluster_lost_backed_up_data
 from fleetrecover.cluster.options import Remedy
@@ -207,4 +208,8 @@ def _count_revisions_since_restore(
             return None
         served += found
         begun.append(int(state.note.get("revision") or 0) + int(state.note.get("bump") or 0))
-    return max(0, max(served) - max(begun)) if served else 0
+    if not served:
+        return 0
+    cluster = next((status.cluster_id for status in survey.healthy_statuses), None)
+    skipped = count_skipped_revisions(survey.nodes, cluster, max(begun), max(served))
+    return max(0, max(served) - max(begun) - skipped)

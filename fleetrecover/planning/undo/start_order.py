@@ -20,6 +20,7 @@ class StartOrder:
 
     first: str | None = None
     not_these: Mapping[str, str] = field(default_factory=dict)
+    voters: int = field(default=0, kw_only=True, compare=False)  # in the data of `first`; 0 if unknown
 
 
 def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts]) -> StartOrder:
@@ -37,7 +38,7 @@ def decide_start_order(survey: Survey, run: str, nodes_to_undo: Sequence[NodeFac
         reason = _reason_against_start(node.name, ranking)
         if reason is not None:
             stopped[node.name] = reason
-    return StartOrder(ranking.best, stopped)
+    return StartOrder(ranking.best, stopped, voters=len(ranking.readable[ranking.best].voters))
 
 
 @dataclass(frozen=True)

@@ -590,6 +590,7 @@ def test_another_snapshot_replaces_an_open_restore_only_until_that_has_changed_a
     plan = plan_restore(survey, states=states, chosen=chosen)
     assert (plan.run, plan.token) == (run, "t1")
     assert kinds(plan, "n2")[:3] == ["OpenRun", "NoteRestore", "WithdrawEarlier"] and "RestoreData" in kinds(plan, "n2")
+    assert not any(step.takes_snapshot for step in plan.steps if isinstance(step, s.WithdrawEarlier))
 
 
 def test_a_name_that_has_moved_on_is_refused_with_both_snapshots() -> None:

@@ -11,7 +11,7 @@ from fleetrecover._legacy.replicas import has_served_since_recovery
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.commands.history import StoredKey
-from fleetrecover.etcd.replay import replay_wal
+from fleetrecover.etcd.replay import Bump, replay_wal
 from fleetrecover.etcd.requests import Grants
 from fleetrecover.etcd.salvage import LogFiles, read_unbroken_log
 from fleetrecover.flows import lost_writes
@@ -178,7 +178,7 @@ def read_from_member(monkeypatch, tmp_path, payloads, live, *, v2_written=0):
 
 OLD = {b"/old": StoredKey(b"old", 1, 2, created=2)}
 BACKUP = "/registry/shop.test/backups/shop/orders"
-LOGIN, USER_ADD, USER_LIST, ROLE_DELETE = 1012, 1100, 1106, 1204
+LOGIN, USER_ADD, USER_DELETE, USER_GET = 1012, 1100, 1101, 1102
 
 
 def backup(phase):
@@ -199,8 +199,8 @@ def with_backup(phase):
         ([delete("/old")], OLD, DataLoss(deleted=1)),
         ([put(BACKUP, backup("Completed"))], with_backup("New"), DataLoss(changed=1)),
         ([put(BACKUP, backup("New"))], with_backup("New"), DataLoss()),
-        ([bytes_field(USER_ADD, b""), bytes_field(ROLE_DELETE, b"")], OLD, DataLoss(permissions=2)),
-        ([bytes_field(USER_LIST, b""), bytes_field(LOGIN, b"")], OLD, DataLoss()),
+        ([bytes_field(USER_ADD, b""), bytes_field(USER_DELETE, b"")], OLD, DataLoss(permissions=2)),
+        ([bytes_field(USER_GET, b""), bytes_field(LOGIN, b"")], OLD, DataLoss()),
         ([GRANT, leased("/session")], OLD, DataLoss(created=1)),
         ([GRANT, leased("/registry/events/shop/a"), put("/registry/leases/kube-system/a")], OLD, DataLoss()),
     ],
@@ -262,3 +262,9 @@ def test_a_long_list_of_keys_can_be_shown_as_a_few_and_a_count():
     [warning] = lost_writes_warnings(replace(LOST, deleted=tuple(b"/%d" % number for number in range(40))), [])
     assert warning.endswith("/39")
     assert warning.fields["names"].describe(in_full=False).endswith("/4 and 35 more")
+
+
+def test_a_replay_goes_on_across_a_recorded_bump():
+    wal, history = wal_with(put("/a"), put("/b"), put("/c")), Story().history
+    replay_wal(history, wal, wal.log.entries.last, lambda index: None, bumps=[Bump(index=5, revision=3, amount=1000)])
+    assert [history.get(key).revision for key in (b"/a", b"/b", b"/c")] == [2, 3, 1004]

@@ -1,0 +1,69 @@
+"""Decide whether an undo has to raise the revision.
+
+Clients that watch keys resume at the last revision that they saw. If the cluster comes back below it, they miss every
+write until it has caught up, and get no error. The undo therefore hands the old data to a recovery of its own, which
+raises the revision on a copy, and keeps the old data as its backup.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from fleetrecover.cluster.members import quorum
+from fleetrecover.cluster.run_data import has_data_for_undo_to_move
+from fleetrecover.cluster.runs import Run, list_runs, run_by_id
+from fleetrecover.cluster.supervisors import units_starting_etcd
+from fleetrecover.facts import RESTORE, NodeFacts, Survey
+from fleetrecover.planning.undo.start_order import StartOrder
+
+RAISE = "raise"
+"""The name of the stage that stands for the recovery in the plan of an undo."""
+
+
+def find_raising_run(survey: Survey, run: str) -> Run | None:
+    """Return the recovery that raises the revision for the undo of `run`, unless it has been rolled back anywhere."""
+    for each in list_runs(survey):
+        if each.undoes == run and not each.is_undone_anywhere and not each.hosts_with_open_undo:
+            return each
+    return None
+
+
+def list_raising_runs_to_undo(survey: Survey, run: str) -> list[str]:
+    """Return the recoveries of undos that must be rolled back before `run`: those of later runs, and its own if that failed."""
+    own = find_raising_run(survey, run)
+    return [each.id for each in list_runs(survey) if each.undoes and each.id > run and each is not own]
+
+
+def would_serve_after_undo(
+    survey: Survey, run: str, nodes_to_undo: Sequence[NodeFacts], start_order: StartOrder, *, was_available: bool | None
+) -> bool:
+    """Return whether a quorum would serve the old data. `was_available` is what a restore has recorded."""
+    started = [
+        node for node in nodes_to_undo if _ran_before(survey, node, run) and node.name not in start_order.not_these
+    ]
+    others = [node for node in survey.nodes if node.run_dir(run) is None and node.has_member_data]
+    returned = [node for node in others if node.running_containers]
+    # The members that ran before had no quorum then, unless the run was a restore onto an available cluster.
+    may_have_quorum = bool(returned) or (run_by_id(survey, run).kind == RESTORE and was_available is not False)
+    return may_have_quorum and len(started) + len(returned) >= quorum(start_order.voters or len(survey.nodes))
+
+
+def _ran_before(survey: Survey, node: NodeFacts, run: str) -> bool:
+    run_dir = node.run_dir(run)
+    by_unit = any(unit.was_active_before_run for unit, __ in units_starting_etcd(survey, node).values())
+    return by_unit or (run_dir is not None and bool(run_dir.ran))
+
+
+def can_raise_revision(survey: Survey, run: str) -> bool:
+    """Return whether a recovery may follow the undo's first stages. Whether its copies fit shows only in its own plan."""
+    # A member that is not fenced could form a quorum with the old revision.
+    if not all(node.is_accessible for node in survey.nodes):
+        return False
+    undone = run_by_id(survey, run)
+    was_tried = undone.is_undone_anywhere or any(each.undoes == run for each in list_runs(survey))
+    # An earlier attempt has started the old data already, and raising it now would take a second outage.
+    has_started = any(
+        run_dir.undoing and node.running_containers and not has_data_for_undo_to_move(node, run_dir)
+        for node, run_dir in undone.dirs
+    )
+    return not was_tried and not has_started
