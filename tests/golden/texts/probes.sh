@@ -88,7 +88,10 @@ host_process() {
     if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
   done
 }
-if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kube-apiserver.yaml ]; then echo api-server=yes; fi
+is_restarting() {
+[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
+}
+if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kube-apiserver.yaml ] || is_restarting kube-apiserver; then echo api-server=yes; fi
 
 === missing_programs
 programs: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -154,8 +157,65 @@ sync -d "$1" 2>/dev/null || dd if=/dev/null conv=fsync 2>/dev/null 1<"$1" || [ !
 FR_NAME=kube-controller-manager FR_MARK=/var/lib/fleetrecover-paused FR_SECONDS=120
 … controller-manager.sh
 [ ! -s "$FR_MARK" ] || is_running || describe_pause
-FR_MANIFEST=/etc/kubernetes/manifests/kube-apiserver.yaml FR_RKE=/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml FR_KUBECONFIGS='/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml /etc/kubernetes/controller-manager.conf /etc/kubernetes/admin.conf' FR_LISTS='apis/coordination.k8s.io/v1/leases api/v1/configmaps apis/apps/v1/deployments' FR_SECONDS=10
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+is_restarting() {
+[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
+}
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+FR_NEW_KUBELET=60
+… restart-delay.sh
+list_delayed kube-apiserver kube-controller-manager kube-scheduler
+FR_STARTUP=300 FR_MANIFEST=/etc/kubernetes/manifests/kube-apiserver.yaml FR_RKE=/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml FR_KUBECONFIGS='/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml /etc/kubernetes/controller-manager.conf /etc/kubernetes/admin.conf' FR_LISTS='apis/coordination.k8s.io/v1/leases api/v1/configmaps apis/apps/v1/deployments' FR_SECONDS=10
 … api-server.sh
+
+=== delayed_components
+delayed: at most 40.0 s, 65536 bytes, exit codes 0
+shown: find which of kube-apiserver, kube-controller-manager, kube-scheduler wait for their next start
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+is_restarting() {
+[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
+}
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+FR_NEW_KUBELET=60
+… restart-delay.sh
+list_delayed kube-apiserver kube-controller-manager kube-scheduler
+
+=== start_delayed
+start-delayed: at most 90.0 s, 8388608 bytes, exit codes 0
+shown: systemctl restart kubelet   (on RKE: docker restart NAME)
+set -eu
+umask 077
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+is_restarting() {
+[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
+}
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+FR_NEW_KUBELET=60
+… restart-delay.sh
+
+start_delayed kube-apiserver kube-controller-manager kube-scheduler
+undo: -
 
 === controller_manager
 controller-manager: at most 40.0 s, 8388608 bytes, exit codes 0
