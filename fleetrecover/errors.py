@@ -25,6 +25,7 @@
     ├── OddAnswer         its output could not be parsed; also a FormatError
     └── OutcomeUnknown    it may have run: timed out, or the connection dropped; check the node first
         ├── SudoHangs     `sudo -n` timed out without starting the command
+        ├── ScriptTimedOut the node responds, and has ended the command at its time limit
         └── TooMuch       its output exceeded the size or time limit: see bounds.py
 
 A RemoteError that escapes before anything was changed means that the state is unknown: 12. One that escapes
@@ -235,6 +236,10 @@ class SudoHangs(OutcomeUnknown):
     """`sudo -n` neither failed nor started the command before the timeout."""
 
     kind = "sudo"
+
+
+class ScriptTimedOut(OutcomeUnknown):
+    """The node itself ended a command at its time limit. The node responds."""
 
 
 class TooMuch(OutcomeUnknown):

@@ -41,6 +41,8 @@ UNREAD, UNMOUNTED = "unread", "unmounted"
 """Problem kinds: a file whose read failed or timed out, and data on a disk that is not there. Neither says what is stored."""
 UNKNOWN_DATA_DIR = "unknown-data-dir"
 """Problem kind and finding code: no directory was read, because the settings of the host's etcd could not be read."""
+TOO_SLOW, TOO_LARGE = "timed-out", "too-much"
+"""The kinds of a `cli_problem` that do not show the runtime to be down: its answer came too late, or was over its limit."""
 AWAITS_QUORUM = "awaits-quorum"
 """The kind of a `status_problem`: etcd was started without a quorum, and serves no client."""
 
@@ -437,6 +439,8 @@ class RunDir:
     began_stopping: bool = field(
         default=False, kw_only=True
     )  # it has reached the stage that stops etcd and its dependents
+    elsewhere_free: int | None = field(default=None, kw_only=True)  # bytes, while the original is in the work directory
+    elsewhere_original: int = field(default=0, kw_only=True)  # the bytes of that original
 
     @property
     def manifest(self) -> RunManifest | None:
@@ -523,6 +527,7 @@ class DataDir:
     absent: AbsentDisk | None = field(default=None, kw_only=True)  # the other fields then describe what lies below it
     unused_mount: AbsentDisk | None = field(default=None, kw_only=True)  # absent too, but optional or given up
     hiding_mount: str = field(default="", kw_only=True)  # mounted over the files that the running etcd uses
+    foreign_wal_root: str = field(default="", kw_only=True)  # the WAL's backup directory, if a link or another user's
 
     @property
     def backup_root(self) -> str:
@@ -533,6 +538,17 @@ class DataDir:
     def can_reflink(self) -> bool:
         """Whether the filesystem type may support reflinks, which copy a file without using space."""
         return self.filesystem in ("btrfs", "xfs", "bcachefs")
+
+
+@dataclass(frozen=True, kw_only=True)
+class DataUser:
+    """A container or process that uses a node's etcd data, so that the data cannot be moved."""
+
+    id: str  # the start of the container's id, or the PID
+    name: str  # of the container, or of the process's program
+    path: str  # the container's mount that leads to the data, or the directory as the process sees it
+    is_container: bool
+    is_etcd: bool
 
 
 @dataclass(frozen=True)
@@ -807,6 +823,8 @@ class NodeFacts:
     other_etcd: str = field(default="", kw_only=True)  # the path at which a future service finds another etcd version
     unidentified: tuple[Container, ...] = field(default=(), kw_only=True)  # may be its member; never queried or changed
     is_secondary: bool = field(default=False, kw_only=True)  # its instance called `etcd` is another cluster's
+    taken_name: str = field(default="", kw_only=True)  # the instance's name, if a container that is no etcd has it
+    data_users: tuple[DataUser, ...] = field(default=(), kw_only=True)  # those that the fence would not stop
     check: DataCheck | None = None
     pair: DataPair | None = None  # where it is set, `log` and `db` are those of the pair and not of the files in place
 
@@ -871,6 +889,11 @@ class NodeFacts:
     def is_accessible(self) -> bool:
         """Whether etcd can be stopped on this node: the SSH login worked and the runtime's CLI responds."""
         return self.reachable and self.cli_version is not None
+
+    @property
+    def is_answer_over_limit(self) -> bool:
+        """Whether its instances are unknown only because the answer took too long or was too large."""
+        return self.cli_problem is not None and self.cli_problem.kind in (TOO_SLOW, TOO_LARGE)
 
     def run_dir(self, run: str) -> RunDir | None:
         """Return the directory of that run, if the node has one."""

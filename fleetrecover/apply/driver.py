@@ -28,6 +28,7 @@ from fleetrecover.cluster.instances import container_with_proper_name, own_conta
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import actions, codes, evidence, probes, units
 from fleetrecover.commands.base import LOST_HOLD, MAY_RUN_STILL, TIMED_OUT, Action, Probe, parse_blocking_action
+from fleetrecover.commands.data_users import parse_data_users
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import (
@@ -37,6 +38,7 @@ from fleetrecover.errors import (
     Held,
     OutcomeUnknown,
     RemoteError,
+    ScriptTimedOut,
     StoppedPartWay,
     Unreachable,
 )
@@ -348,7 +350,7 @@ class Driver:
         def send_command() -> Result:
             result = self.transport.batch(self.host(step.node), [command])[0]
             if result.exit_code == TIMED_OUT:
-                raise OutcomeUnknown(
+                raise ScriptTimedOut(
                     step.node,
                     _(
                         "{command} did not finish on the node within {timeout:.0f} s",
@@ -488,7 +490,7 @@ class Driver:
             with open_content() as content:
                 result = self.transport.upload(self.host(step.node), command, content, on_progress)
             if result.exit_code in MAY_RUN_STILL:
-                raise OutcomeUnknown(step.node, _("{command} timed out", command=command.name), hint=WAIT_LONGER)
+                raise ScriptTimedOut(step.node, _("{command} timed out", command=command.name), hint=WAIT_LONGER)
             return result
 
         return self.require_command_success(step, command, self.retry_until_reachable(upload_once))
@@ -550,6 +552,8 @@ def _failed_script_advice(step: s.Step, exit_code: int, output: str) -> str | No
         first = _("free space on that filesystem of {node}", node=step.node)
     elif "Read-only file system" in output:
         first = _("find out why that filesystem of {node} is read-only, and remount it", node=step.node)
+    elif exit_code == codes.STILL_RUNNING and (users := parse_data_users(output)):
+        first = _("stop {names} on {node}", names=", ".join(user.name for user in users), node=step.node)
     elif exit_code in (codes.STILL_RUNNING, codes.OCCUPIED, codes.NAME_TAKEN):
         first = _("stop whatever starts etcd on {node} (Rancher, RKE, a kubelet, cron)", node=step.node)
     elif exit_code in (codes.DIFFERS, codes.MISWRITTEN):

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from fleetrecover import limits
 from fleetrecover.cluster.declared_dead import Contact, classify_ssh_contact, find_host_sighting, is_member_alive
 from fleetrecover.commands.evidence import read_local_addresses
-from fleetrecover.errors import RemoteError, Unreachable
+from fleetrecover.errors import RemoteError, ScriptTimedOut, Unreachable
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Transport
@@ -68,11 +68,14 @@ class LostHosts:
 
 
 def _describe_lost_host(error: RemoteError, *, serving: bool | None, seconds_left: float, expendable: bool) -> str:
-    lost = _("{host} does not respond ({reason}).", host=error.host, reason=error.reason)
     if serving is None:
         cluster = _("It is unknown whether the cluster takes writes.")
     else:
         cluster = _("The cluster takes writes.") if serving else _("The cluster takes no writes.")
+    if isinstance(error, ScriptTimedOut):  # `--dead` is refused for a host that responds
+        slow = _("{host} responds, but {reason}.", host=error.host, reason=error.reason)
+        return join_text(" ", (slow, cluster, _("Trying again for up to {seconds:.0f} s.", seconds=seconds_left)))
+    lost = _("{host} does not respond ({reason}).", host=error.host, reason=error.reason)
     if expendable:
         waiting = _(
             "Waiting up to {seconds:.0f} s, then continuing without {host}.", seconds=seconds_left, host=error.host

@@ -7,7 +7,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from fleetrecover.cluster.certificates import list_tls_file_faults, san_matches_host
+from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of, lacks_etcd_binaries
+from fleetrecover.cluster.histories import GIVEN_UP
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands import node_programs
 from fleetrecover.commands.paths import runs_root_for_absent_disk
@@ -131,6 +133,20 @@ def find_unread_absent_disk(survey: Survey, node: NodeFacts) -> AbsentDisk | Non
     # A disk that is mounted by hand is missing after each reboot, and etcd then starts on whatever is below it.
     committed = max(other.log.commit for other in survey.nodes if other.log is not None)
     return disk if node.log.last.index < committed else None
+
+
+def has_unread_data(node: NodeFacts) -> bool:
+    """Return whether a host responds, and may have a WAL that was not read, whatever the cause."""
+    if not node.reachable:
+        return ssh_responds(node)
+    if node.log is not None:
+        return False
+    # Without the host's instance, the directory that was read is only a guess.
+    if not node.is_accessible or node.unidentified:
+        return True
+    if node.data is not None and node.data.forbidden:
+        return True
+    return node.log_problem is not None and node.log_problem.kind not in ("missing", "corrupt", GIVEN_UP)
 
 
 def cannot_run_etcd(node: NodeFacts) -> bool:

@@ -84,9 +84,13 @@ class Action:
         shown: str = "",
         ends_alone: bool = False,
     ) -> Action:
-        """Build an Action from script lines that stop at the first failure. `shown` defaults to the lines."""
+        """Build an Action from script lines that stop at the first failure. `shown` defaults to the lines.
+
+        Of an item that begins with a comment, such as a long function, only that comment is shown.
+        """
         script = "\n".join(["set -eu", "umask 077", *lines, ""])
-        return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(lines)), undo, ends_alone)
+        brief = (line.partition("\n")[0] if line.lstrip().startswith("# ") else line for line in lines)
+        return cls(Command(name, script, timeout=timeout, shown=shown or "\n".join(brief)), undo, ends_alone)
 
     def with_outline(self, *commands: str) -> Action:
         """Return a copy with this outline."""

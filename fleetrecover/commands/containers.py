@@ -16,6 +16,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.commands.data_users import refuse_containers_on_data
 from fleetrecover.commands.environment import HELPER_LABEL, ONE_THREAD
 from fleetrecover.commands.inspect import parse_inspect_output
 from fleetrecover.commands.paths import RunPaths
@@ -53,6 +54,11 @@ def _extract_inspect_json(result: Result) -> str:
 
 _RANCHER = "-e /rancher: -e ' \"entrypoint.sh'"
 """Matches Rancher's single container by its image, or by its command if the tag has moved."""
+_IDS_WITHOUT_WORKLOADS = (
+    r"$1 ~ /^[0-9a-f]+$/ && ($0 !~ /io\.kubernetes\.pod\.uid[=:][0-9a-f]+-/"
+    r' || $3 == ENVIRON["NAME"] || index($3, ENVIRON["NAME"] ".") == 1) { print $1 }'
+)
+"""Leaves out the containers of workload pods, whose UID has dashes, unless the inventory names such a container."""
 
 
 def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any], ...]]:
@@ -67,11 +73,12 @@ def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any
         f"export {ONE_THREAD}\n"
         f"listed=$({quote(cli)} ps -a --no-trunc --format {template}) || exit 1\n"
         f"ids=$(printf '%s\\n' \"$listed\" | grep -i -F -e etcd -e {quote(name)} -e {RUN_LABEL} {_RANCHER}"
-        " | sed -n 's/^\\([0-9a-f][0-9a-f]*\\) .*/\\1/p')\n"
+        f" | NAME={quote(name)} awk {quote(_IDS_WITHOUT_WORKLOADS)})\n"
         f"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
         f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
         # After the documents, list the containers that have processes.
-        "runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u) || :\n"
+        'runs=$(grep -hsF "$ids" /proc/[0-9]*/cgroup'
+        " | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :\n"
         f"printf '%s\\n' \"{RUNS}$runs\"\n"
         'exit "$code"\n'
     )
@@ -319,42 +326,9 @@ def fence_container(
 def refuse_data_in_use(cli: str, data: str, wal: str = "") -> list[str]:
     """Return lines that exit with STILL_RUNNING if a running container may write below `data` or `wal`.
 
-    That is a container with a bind mount on, below or above the directory, following symbolic links. A mount above it
-    does not count if it is read-only or the container is clearly not an etcd, because many agents mount the whole host.
-    If a container exits during the check, the list is read again. If the containers cannot be inspected, the lines
-    refuse.
+    `data_users.refuse_containers_on_data` says which containers count. One that cannot be inspected does.
     """
-    cli = quote(cli)
-    which = "is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}"
-    template = which + "{{range .Mounts}}{{println .RW .Source}}{{end}}"
-    return [
-        f"data=$(readlink -f {quote(data)} 2>/dev/null) || data={quote(data)}",
-        *([f"wal={quote(wal)}"] if wal else []),
-        "for _ in 1 2 3; do",
-        f"  running=$({cli} ps -q --no-trunc)",
-        "  said=",
-        '  [ -n "$running" ] || break',
-        f"  if said=$({cli} inspect --type container -f {quote(template)} $running 2>/dev/null); then break; fi",
-        "  said=is=etcd",
-        "done",
-        f'[ "$said" != is=etcd ] || exit {STILL_RUNNING}',
-        "other=0",
-        "printf '%s\\n' \"$said\" | while read -r rw source; do",
-        "  case $rw in",
-        "    true|false) ;;",
-        "    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;",
-        '    *) source="$rw${source:+ $source}"; rw=true ;;',
-        "  esac",
-        '  [ -n "$source" ] || continue',
-        '  real=$(readlink -f "$source" 2>/dev/null) || real=$source',
-        "  real=${real%/}",
-        '  case $real/ in "$data"/*) echo "$source"; break ;; esac',
-        *(['  case $real/ in "$wal"/*) echo "$source"; break ;; esac'] if wal else []),
-        '  [ "$rw" = true ] && [ "$other" = 0 ] || continue',
-        '  case $data/ in "$real"/*) echo "$source"; break ;; esac',
-        *(['  case $wal/ in "$real"/*) echo "$source"; break ;; esac'] if wal else []),
-        f"done | grep -q . && exit {STILL_RUNNING} || true",
-    ]
+    return refuse_containers_on_data(cli, data, wal)
 
 
 def skip_if_container_exists(cli: str, name: str, create_action: Action) -> Action:

@@ -13,7 +13,7 @@ from ipaddress import IPv6Address
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.probes import WalFile, list_member_files_script
-from fleetrecover.commands.shell import quote
+from fleetrecover.commands.shell import load_node_script, quote
 from fleetrecover.facts import LastWrite, PeerPort
 from fleetrecover.model import Command, Result
 from fleetrecover.util.parsing import clamp_timestamp, parse_bounded_int
@@ -251,17 +251,20 @@ def find_other_databases(data: str, mounts: Sequence[str]) -> Probe[tuple[WalFil
     """Find etcd databases in and beside the data directory `data`, and in `mounts`.
 
     Those of runs are skipped. So are those that an etcd has locked: a database in use was not left behind.
+    Network mounts are not searched, unless the data is on them.
     """
     script = (
-        f"d={quote(data.rstrip('/'))}\n"
+        f"{load_node_script('local-paths.sh')}d={quote(data.rstrip('/'))}\n"
+        'find_remote_mounts "$(readlink -f "$d")"\n'
         f'for o in "$d" "$d"?* "${{d%/*}}"/*etcd* {" ".join(map(quote, mounts))}; do\n'
-        '  for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do\n'
+        '  resolve "$o" || continue\n'
+        '  for inner in "$o" "$o"/*; do for f in "$inner"/snap/db "$inner"/member/snap/db; do\n'
         "    case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac\n"
-        '    [ -f "$f" ] && [ -r "$f" ] || continue\n'
+        '    resolve "$f" && [ -f "$f" ] && [ -r "$f" ] || continue\n'
         '    if command -v flock >/dev/null; then flock -n -s 0 <"$f" || continue\n'
         '    elif grep -qs ":$(stat -L -c %i "$f") " /proc/locks; then continue; fi\n'
         '    stat -L -c "%s %n" "$f"\n'
-        "  done\n"
+        "  done; done\n"
         "done\n"
     )
 

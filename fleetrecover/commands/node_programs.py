@@ -56,7 +56,6 @@ PROGRAMS: tuple[Program, ...] = (
         cat=_build_output_test("echo a | cat"),
         cut=_build_output_test("echo ab | cut -c 1"),
         date='[ "$(date +%s)" -ge 0 ]',
-        df='[ -n "$(df -k /)" ]',
         dirname=_build_output_test("dirname a/b"),
         du='[ -n "$(du -sk /dev/null)" ]',
         env="env true",

@@ -24,6 +24,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands import wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.commands.data_users import refuse_processes_on_data
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.pod_scripts import (
     CRICTL,
@@ -38,7 +39,15 @@ from fleetrecover.commands.pod_scripts import (
     QUERIES,
     THEIRS,
 )
-from fleetrecover.commands.shell import flush_path, join, load_node_script, printf, quote
+from fleetrecover.commands.shell import (
+    define_shell_function,
+    flush_path,
+    flush_tree,
+    join,
+    load_node_script,
+    printf,
+    quote,
+)
 from fleetrecover.etcd.symptoms import REMOVED
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL
 from fleetrecover.language import _
@@ -64,12 +73,25 @@ _START_POD = limits.START_REBUILT + _SLOW_START
 _READ_FUNCTIONS = rf"""{DIRECTORIES}{ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
 manifest_id() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
 """
-_CHANGE = _READ_FUNCTIONS + load_node_script(
-    "pod-changes.sh", FR_KUBELET=KUBELET, FR_GRACE=limits.STOP_GRACE, FR_TAKE_OVER=_TAKE_OVER, FR_SLOW_START=_SLOW_START
+_FLUSH = define_shell_function(
+    "flush_manifests", 'for directory in "$manifests" "$fenced_dir"; do\n' + flush_tree('"$directory"') + "\ndone"
+)
+"""A plain `sync` would wait for every filesystem of the host, and so for a pod's dead volume."""
+_CHANGE = (
+    _READ_FUNCTIONS
+    + _FLUSH
+    + load_node_script(
+        "pod-changes.sh",
+        FR_KUBELET=KUBELET,
+        FR_GRACE=limits.STOP_GRACE,
+        FR_TAKE_OVER=_TAKE_OVER,
+        FR_SLOW_START=_SLOW_START,
+    )
 )
 
 _MOVE_TO_TARGET = (
-    f'if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit {NAME_TAKEN}; mv "$manifest" "$target"; sync; fi'
+    f'if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit {NAME_TAKEN};'
+    ' mv "$manifest" "$target"; flush_manifests; fi'
 )
 _THERE = f"{MANIFESTS}/{{}}"
 _ASIDE = f"{MANIFESTS}.fleetrecover/{{}}"
@@ -222,23 +244,9 @@ def build_pod_exec_argv(name: str, environment: Sequence[tuple[str, str]], words
 def refuse_etcd_using_data(data: str, wal: str = "") -> list[str]:
     """Return lines that exit with STILL_RUNNING if any etcd process on the node uses the directory `data` or `wal`.
 
-    They read /proc instead of asking a runtime, and compare inodes, because a pod can see a directory under another path.
-    An etcd counts if its `--data-dir=` names the directory, or if it has the database or a WAL segment open.
+    An etcd counts if its `--data-dir=` names the directory, or if it has a file open there.
     """
-    files = quote(f"{data}/member/snap/db") + (f" {quote(wal)}/*.wal" if wal else "")
-    return [
-        f"data_id=$(stat -L -c %d:%i {quote(data)} 2>/dev/null) || data_id=none",
-        "for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do",
-        "  process=${process%/comm}",
-        '  data_flag=$(tr "\\000" "\\n" 2>/dev/null <"$process/cmdline" | sed -n "s/^--*data-dir=//p" | tail -n 1)',
-        '  if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then',
-        f"    exit {STILL_RUNNING}",
-        "  fi",
-        f"  for data_file in {files}; do",
-        f'    for opened in "$process"/fd/*; do [ ! "$opened" -ef "$data_file" ] || exit {STILL_RUNNING}; done',
-        "  done",
-        "done",
-    ]
+    return refuse_processes_on_data(data, wal, only_etcd=True)
 
 
 def record_manifests(paths: RunPaths, ids: Sequence[str], data: str) -> Action:
@@ -348,7 +356,7 @@ def write_manifest(name: str, text: str, shown: str) -> Action:
             f'[ ! -e "$target" ] || exit {NAME_TAKEN}',
             f'{{ {printf(text.encode())}; }} >"$fenced_dir/new"',
             'mv "$fenced_dir/new" "$target"',
-            "sync",
+            "flush_manifests",
             "start_pod",
         ],
         timeout=_START_POD,
@@ -564,7 +572,7 @@ def transfer_to_kubelet(name: str) -> Action:
             '  mkdir -p "$manifests"',
             f'  mv "$fenced_dir"/{file} "$manifests"/{file}',
             f'  rm -f "$fenced_dir"/{quote(name + ".log")}',
-            "  sync",
+            "  flush_manifests",
             "fi",
             "start_pod",
         ],

@@ -129,7 +129,7 @@ def list_data_dir(
     `wal` is the separate WAL directory, if any. `is_member` tells the member's process from others by its peer URLs.
     """
     listing = load_node_script("data-listing.sh", p=path, wal=wal, spare=runs_root_for_absent_disk(path))
-    script = define_shell_function("login_facts", WHO) + FREE_KIB + listing
+    script = define_shell_function("login_facts", WHO) + FREE_KIB + load_node_script("local-paths.sh") + listing
     return Probe(
         Command("data-listing", script, timeout=limits.LISTING, most=bounds.LISTING),
         lambda result: parse_data_listing(path, result.text, is_member=is_member),
@@ -232,7 +232,16 @@ def _add_run_dir_value(run_dir: dict[str, Any], key: str, value: str) -> bool:
     """Add a value to a run directory. Return False if the key describes the data directory instead."""
     if key in ("discarded", "withdrawn"):
         run_dir[key].append(value)
-    elif key in ("pin", *_PROOFS, "keepsize", "before", "elsewhere", "elsewheresize"):
+    elif key in (
+        "pin",
+        *_PROOFS,
+        "keepsize",
+        "before",
+        "elsewhere",
+        "elsewheresize",
+        "elsewherefree",
+        "elsewhereoriginal",
+    ):
         run_dir[key] = value
     elif key == "part":
         run_dir["parts"].add(value)
@@ -276,6 +285,7 @@ def _parse_data_dir(path: str, real: str, single: Mapping[str, str], several: Ma
         forbidden=single.get("forbidden", ""),
         unwritable=_find_unwritable_dir(single, mount, real),
         foreign=single.get("foreign", ""),
+        foreign_wal_root=single.get("walforeign", ""),
         no_engine=single.get("no-engine", ""),
         absent=_parse_absent_disk(single),
     )
@@ -357,6 +367,8 @@ def _parse_run_dir(found: Mapping[str, Any]) -> RunDir:
         discarded=tuple(found["discarded"]),
         withdrawn=tuple(found["withdrawn"]),
         elsewhere=_validate_work_dir_link(found.get("elsewhere"), posixpath.basename(path)),
+        elsewhere_free=int(_parse_number(found["elsewherefree"])) * 1024 if found.get("elsewherefree") else None,
+        elsewhere_original=int(_parse_number(found.get("elsewhereoriginal", "0"))) * 1024,
         elsewhere_bytes=int(_parse_number(str(found.get("elsewheresize", "0")))) * 1024,
         problem=problem,
     )

@@ -25,6 +25,7 @@ from fleetrecover import limits
 from fleetrecover.commands import pods, wal_dir
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
+from fleetrecover.commands.data_users import refuse_processes_on_data
 from fleetrecover.commands.distributions import ETCDCTL_BY_CURL
 from fleetrecover.commands.paths import RUN_DROP_IN, RunPaths
 from fleetrecover.commands.restore import Dependent
@@ -157,16 +158,7 @@ def refuse_open_data_files(data: str, wal: str) -> list[str]:
 
     Deleted files count too, because the process may write there again.
     """
-    lines = []
-    for path in (data, wal) if wal else (data,):
-        lines += [
-            f"data=$(readlink -f {quote(path)} 2>/dev/null) || data={quote(path)}",
-            "pattern=$(printf '%s' \"$data\" | sed 's/[][*?\\\\]/\\\\&/g')",
-            'if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then',
-            f"  exit {STILL_RUNNING}",
-            "fi",
-        ]
-    return lines
+    return refuse_processes_on_data(data, wal, only_etcd=False)
 
 
 # --- services that depend on etcd ---

@@ -1,8 +1,7 @@
-"""Check free disk space in POSIX sh, and free space in etcd's database. Only this module reads `df`.
+"""Check free disk space in POSIX sh, and free space in etcd's database.
 
-With -P, each filesystem has one line: name, three sizes, percentage used, mount point. The name and mount point may
-contain blanks, so fields cannot be counted from either end. The free space is the last of the three numbers before the
-percentage.
+`df` is not used. To name the mount point of a path, busybox's asks every mount before it, and so does GNU's on a btrfs
+subvolume. One of them may be a volume whose server is off.
 """
 
 from __future__ import annotations
@@ -14,19 +13,15 @@ from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import define_shell_function, quote
 from fleetrecover.model import Command
 
-# the line's fields from the left: the first three numbers in a row with a percentage (or a dash) behind them
-_AVAILABLE = (
-    "awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ &&"
-    " $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'"
-)
+_AVAILABLE = r"""awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }'"""
 
 
 def read_free_kib(where: str) -> str:
     """Return a command that prints the free KiB on the filesystem of `where`, a quoted shell word.
 
-    It prints nothing if `df` gives no such line. A check must then fail, not pass.
+    It prints nothing if `stat` fails. A check must then fail, not pass.
     """
-    return f"df -Pk {where} | {_AVAILABLE}"
+    return f"stat -f -c '%a %S' {where} | {_AVAILABLE}"
 
 
 FREE_KIB = define_shell_function("free_kib", read_free_kib('"$1"'))

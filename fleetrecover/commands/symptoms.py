@@ -125,9 +125,8 @@ def find_what_stops_etcd() -> Probe[tuple[str, ...]]:
                 found.append(statements[kind])
         return tuple(found)
 
-    return Probe(
-        Command("stoppers", load_node_script("stoppers.sh", FR_SECONDS=int(WINDOW)), timeout=limits.PEEK), parse
-    )
+    script = load_node_script("local-paths.sh") + load_node_script("stoppers.sh", FR_SECONDS=int(WINDOW))
+    return Probe(Command("stoppers", script, timeout=limits.PEEK), parse)
 
 
 def read_last_unit_exit(unit: str) -> Probe[tuple[int, str]]:

@@ -23,9 +23,9 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.suggestions import RECOVER, OnHost, Rerun, recover_command_with_survivor, render_advice
 from fleetrecover.errors import Refused
-from fleetrecover.facts import Container, DataDir, NodeFacts, Sighting, Supervisor, Survey
+from fleetrecover.facts import TOO_SLOW, Container, DataDir, NodeFacts, Problem, Sighting, Supervisor, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext
-from fleetrecover.model import Fleet, Host
+from fleetrecover.model import WAIT_LONGER, Fleet, Host
 from fleetrecover.runtime import manual, manual_commands_of, runtime_name_of, runtime_of, uses_systemd_unit
 
 _ANY = "0.0.0.0"
@@ -307,12 +307,26 @@ def runtime_down_advice(survey: Survey, node: NodeFacts) -> str:
             unit=unit.name,
             by_unit=systemd_inventory_advice(node, unit),
         )
+    if node.cli_problem is not None and node.is_answer_over_limit:
+        return format_text("{}: {}", node.name, _over_limit_advice(survey, node, node.cli_problem))
     error_text = (node.cli_problem.message if node.cli_problem else "").lower()
     manual_commands = runtime_of(survey.fleet, node.host).hand
     return format_text(
         "{}: {}",
         node.name,
         manual_commands.when_mute(error_text, lambda command: format_ssh_line(survey.fleet, node.host, command)),
+    )
+
+
+def _over_limit_advice(survey: Survey, node: NodeFacts, problem: Problem) -> str:
+    """Return the advice for a runtime that may well be running, so that starting it would change nothing."""
+    listing = format_ssh_line(survey.fleet, node.host, runtime_of(survey.fleet, node.host).hand.list())
+    if problem.kind == TOO_SLOW:
+        return _("check whether `{listing}` hangs; {advice}", listing=listing, advice=WAIT_LONGER)
+    return _(
+        'look in `{listing}` for old containers with "etcd" in their name, and remove those that are no members. If '
+        "there are few, check what the login's shell prints",
+        listing=listing,
     )
 
 

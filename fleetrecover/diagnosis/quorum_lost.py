@@ -16,6 +16,7 @@ from fleetrecover.cluster.interrupted import (
     was_survivor_lost_after_undo,
 )
 from fleetrecover.cluster.members import ClusterMember, quorum, voting_members
+from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.placement import can_elect_leader, find_misplaced_members
 from fleetrecover.cluster.replica import By, Replica, find_rebootstrapped_hosts, have_diverged
@@ -63,6 +64,7 @@ from fleetrecover.diagnosis.rules.reachability import (
     validate_dead_and_survivor,
 )
 from fleetrecover.diagnosis.rules.replicas import (
+    WAL_UNREAD,
     ahead_of_run_finding,
     ahead_of_survivor_finding,
     node_with_newest_database,
@@ -351,6 +353,7 @@ def _diagnose_without_survivor(
     if not choice.contradiction and not isinstance(other, Choice):
         cause = explain_no_survivor_by_damage(survey, cause)
     unlocated = next((each for each in found if each.code in (IN_CONTAINER, UNKNOWN_DATA_DIR)), None)
+    unlocated = unlocated or _unread_hosts_finding(survey, found, other)
     if unlocated is not None and not choice.contradiction:
         cause = unlocated
     named = survey.node(options.survivor) if options.survivor is not None else None
@@ -360,6 +363,21 @@ def _diagnose_without_survivor(
         )
     nobody = build_blocked_diagnosis(cause, known, None, found, run)
     return nobody if choice.contradiction else replace(nobody, verdict=Verdict.QUORUM_LOST)
+
+
+def _unread_hosts_finding(survey: Survey, found: Sequence[Finding], other: Choice | NoChoice | None) -> Finding | None:
+    """Return the cause that comes before "no survivor": a reachable host whose data is unread may have the survivor's."""
+    unread = [node.name for node in survey.nodes if has_unread_data(node)]
+    if not unread or isinstance(other, Choice):
+        return None
+    errors = (each for each in found if each.node in unread and each.severity is Severity.ERROR and each.advice)
+    return next(errors, None) or WAL_UNREAD.build_finding(
+        unread[0],
+        len(unread),
+        names=", ".join(unread),
+        problems=_("no directory that is known to be etcd's was read"),
+        advice=_("`fleetrecover survey` shows what was found there"),
+    )
 
 
 def _describe_quorum_loss(voters: int, run: ActiveRun | None) -> str:

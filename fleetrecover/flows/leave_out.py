@@ -14,7 +14,14 @@ from fleetrecover import __version__
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.start import failed_on_recreated_containers
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.errors import FleetRecoverError, OutcomeUnknown, RemoteError, Unreachable, strip_host_prefix
+from fleetrecover.errors import (
+    FleetRecoverError,
+    OutcomeUnknown,
+    RemoteError,
+    ScriptTimedOut,
+    Unreachable,
+    strip_host_prefix,
+)
 from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment, open_run_journal
 from fleetrecover.language import _, ngettext
@@ -166,7 +173,8 @@ def regroup_errors_by_causing_host(failures: Failures) -> dict[str, FleetRecover
 
 def is_failure_resolved(survey: Survey, host: str, error: FleetRecoverError) -> bool:
     """Return whether the cause of a failure is gone: the host responds again, or its unit is stopped by now."""
-    is_back = isinstance(error, Unreachable | OutcomeUnknown) and survey.node(host).is_accessible
+    was_lost = isinstance(error, Unreachable | OutcomeUnknown) and not isinstance(error, ScriptTimedOut)
+    is_back = was_lost and survey.node(host).is_accessible
     return is_back or failed_on_recreated_containers({host: error})
 
 

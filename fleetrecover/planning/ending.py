@@ -42,6 +42,7 @@ from fleetrecover.errors import (
     OutcomeUnknown,
     Refused,
     RemoteError,
+    ScriptTimedOut,
     SudoFailed,
     Undetermined,
     Unreachable,
@@ -128,7 +129,7 @@ def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run
         steps += hints
         if final_state.refusal is not None:
             continue
-        if isinstance(failure, (*_NO_ACCESS, OutcomeUnknown)):
+        if isinstance(failure, (*_NO_ACCESS, OutcomeUnknown)) and not isinstance(failure, ScriptTimedOut):
             steps.append(_("{host} responds again: run the same command again to resume", host=host))
         elif not hints:
             steps.append(_find_cause_advice(host, run))

@@ -11,13 +11,20 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.supervisors import find_supervised_instances
 from fleetrecover.diagnosis.advice import format_stop_etcd_line, node_permission_advice
 from fleetrecover.diagnosis.finding import Finding, Severity
-from fleetrecover.diagnosis.rules.disks import data_hidden_by_mount_findings
+from fleetrecover.diagnosis.rules.disks import (
+    data_hidden_by_mount_findings,
+    data_move_findings,
+    data_user_finding,
+    mounted_member_findings,
+    work_dir_undo_findings,
+)
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.rules.instances import (
     DATA_UNWRITABLE,
     ambiguous_instance_findings,
     data_inside_container_findings,
     data_permission_findings,
+    taken_name_findings,
     unknown_data_dir_findings,
     wrapper_script_findings,
     wrong_runtime_findings,
@@ -57,7 +64,24 @@ def blocking_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
         if mine:  # a run is recorded beside the data, even on a host whose etcd it leaves alone
             for each in (*unknown_data_dir_findings(survey, node), *_unwritable_data_findings(survey, node)):
                 return each
-    return None
+    return foreseen_refusal_finding(survey, steps)
+
+
+def foreseen_refusal_finding(survey: Survey, steps: Sequence[s.Step]) -> Finding | None:
+    """Return the first finding for which the script of one of these steps would refuse, after etcd has been stopped."""
+    return next((each for step in steps for each in _step_refusal_findings(survey, step)), None)
+
+
+def _step_refusal_findings(survey: Survey, step: s.Step) -> Iterator[Finding]:
+    if isinstance(step, s.KeepData | s.KeepElsewhere | s.PutDataBack):
+        node = survey.node(step.node)
+        if node.has_member_data or isinstance(step, s.PutDataBack):
+            yield from data_move_findings(survey, node)
+            yield from mounted_member_findings(node)
+        if isinstance(step, s.PutDataBack):
+            yield from work_dir_undo_findings(node, step.paths.run)
+    elif isinstance(step, s.StartOriginal | StartRebuilt | StartNew | Join | s.GiveNameBack | s.PutContainerBack):
+        yield from taken_name_findings(survey, survey.node(step.node))
 
 
 def _forbidding_findings(survey: Survey, node: NodeFacts, unblocked_units: frozenset[str]) -> Iterator[Finding]:
@@ -68,6 +92,8 @@ def _forbidding_findings(survey: Survey, node: NodeFacts, unblocked_units: froze
             yield stop_supervisor_finding(survey, node, container, manager)
     yield from (each for each in other_etcd_unit_findings(survey, node) if each.severity is Severity.ERROR)
     yield from ambiguous_instance_findings(survey, node)
+    # The fence does not stop this etcd, and it could go on serving as the host's member even if the host is left out.
+    yield from (data_user_finding(survey, node, user) for user in node.data_users if user.is_etcd)
     yield from data_permission_findings(survey, node)
     yield from data_inside_container_findings(survey, node)
     yield from data_hidden_by_mount_findings(survey, node)

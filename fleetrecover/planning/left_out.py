@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 
 from fleetrecover.cluster.members import quorum, voting_members
+from fleetrecover.diagnosis.rules.disks import data_move_findings
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import format_numbered_steps, join_paragraphs
@@ -25,6 +26,8 @@ def plan_left_out_backups(ctx: PlanContext) -> dict[str, list[Step]]:
         if node.name not in ctx.left_out or not node.has_member_data:
             continue
         if node.data is None or node.data.absent is not None or why_data_is_unmovable(ctx, node):
+            continue
+        if any(data_move_findings(ctx.survey, node)):
             continue
         run_dir = ctx.run_dir(node)
         # `undo` returns the original, so data that has appeared since the run began must not take that name.

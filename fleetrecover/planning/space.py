@@ -176,7 +176,7 @@ def work_dir_backup_step(
             ),
             hint=_(
                 "`{on_host}` shows where there is more space",
-                on_host=format_ssh_line(ctx.survey.fleet, node.host, "df -h"),
+                on_host=format_ssh_line(ctx.survey.fleet, node.host, "df -hl"),
             ),
         )
     return KeepElsewhere(

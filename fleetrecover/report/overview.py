@@ -12,7 +12,7 @@ from fleetrecover.cluster.histories import find_recoveries_that_lost_writes
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.facts import UNMOUNTED, NodeFacts, Survey
+from fleetrecover.facts import TOO_LARGE, TOO_SLOW, UNMOUNTED, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pad_text
 from fleetrecover.planning.conclusion import find_blocking_cause
 from fleetrecover.report.data_loss import describe_data_loss, is_rebuilt_from_survivor
@@ -139,11 +139,17 @@ def _describe_etcd_state(survey: Survey, node: NodeFacts) -> str:
         role = "leader" if node.status.is_leader else "learner" if node.status.is_learner else "follower"
         return _("running, {role}", role=role) if node.is_healthy else _("running, no leader")
     if node.cli_version is None:
-        return _("runtime not responding")
+        return describe_unknown_runtime(node)
     own = own_container(survey, node)
     if own is None:
         return _("missing")
     return {"running": _("running, not responding"), "restarting": _("crash-looping")}.get(own.state, own.state)
+
+
+def describe_unknown_runtime(node: NodeFacts) -> str:
+    """Return a row's words for a reachable host whose instances could not be listed."""
+    kind = node.cli_problem.kind if node.cli_problem is not None else ""
+    return {TOO_SLOW: _("listing timed out"), TOO_LARGE: _("answer too large")}.get(kind, _("runtime not responding"))
 
 
 def _build_data_cells(node: NodeFacts) -> tuple[str, str, str, str]:

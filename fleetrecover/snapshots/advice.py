@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
+from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.finding import Finding, Severity, sort_by_severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
@@ -58,8 +59,10 @@ def add_snapshot_finding(load_catalogue: Callable[[], Catalogue], survey: Survey
         diagnosis.open_run.has_moved_data or describe_open_restore(diagnosis.open_run)
     ):
         return diagnosis
-    if not has_readable_wal(survey) and any(node.data is not None and node.data.forbidden for node in survey.nodes):
-        return diagnosis  # the WALs may be intact, and a restore would discard their writes
+    # Its WAL may be intact, and a restore would discard its writes. test_no_restore_is_advised_while_data_is_unread
+    is_data_unread = any(has_unread_data(node) for node in survey.nodes)
+    if is_data_unread and not has_readable_wal(survey):
+        return diagnosis
     try:
         found = load_catalogue()
     except FleetRecoverError as error:
@@ -74,6 +77,8 @@ def add_snapshot_finding(load_catalogue: Callable[[], Catalogue], survey: Survey
             finding = SNAPSHOTS_UNREADABLE.build_finding(None, problem=problem, advice="")
     if finding is None:
         return diagnosis
+    if is_data_unread:  # a snapshot that is ahead of the survivor is still named
+        finding = replace(finding, advice="")
     return replace(diagnosis, findings=sort_by_severity([*diagnosis.findings, finding]))
 
 

@@ -38,7 +38,9 @@ from fleetrecover.survey.causes import cause_probes_to_prefetch, collect_failure
 from fleetrecover.survey.etcd_users import collect_etcd_users
 from fleetrecover.survey.node import (
     cert_port_supervisor_probes,
+    collect_data_users,
     collect_host_environment,
+    data_users_probes,
     infer_data_and_wal_dirs,
     probes_to_prefetch,
     read_instances,
@@ -312,6 +314,7 @@ def _read_all_nodes(
                 *cause_probes_to_prefetch(fleet, node),
                 *filter(None, [notable_log_lines_probe(fleet, node)]),
                 *prerequisite_probes(fleet, host, own_container_in_fleet(fleet, node)).values(),
+                *data_users_probes(fleet, node, places),
                 *cache.prefetcher.extra_probes,
             )
             reader.prefetch([*soon, *probes_to_prefetch(fleet, reader, node, places)])
@@ -320,7 +323,7 @@ def _read_all_nodes(
                 fleet, reader, collect_prerequisites(fleet, reader, seen, own_container_in_fleet(fleet, node))
             )
             seen = drop_foreign_supervisors(fleet, reader, seen, identities[host.name])
-            seen = collect_symptoms(fleet, reader, seen)
+            seen = collect_data_users(fleet, reader, collect_symptoms(fleet, reader, seen), places)
         else:
             reader.prefetch(probes_to_prefetch(fleet, reader, node, places))
             seen = read_own_member(None)

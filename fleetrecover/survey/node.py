@@ -13,16 +13,19 @@ from fleetrecover.cluster.obstacles import can_ignore_absent_mount, has_run_with
 from fleetrecover.cluster.replica import Replica
 from fleetrecover.cluster.run_data import find_backup_to_read
 from fleetrecover.commands import evidence, node_programs, probes
-from fleetrecover.commands.base import Probe
+from fleetrecover.commands.base import TIMED_OUT, Probe
+from fleetrecover.commands.data_users import find_data_users
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.facts import (
     FORBIDDEN,
     IN_CONTAINER,
+    TOO_SLOW,
     UNKNOWN_DATA_DIR,
     UNMOUNTED,
     UNREAD,
     Container,
     DataDir,
+    DataUser,
     NodeFacts,
     Problem,
     mark_permanent_containers,
@@ -81,8 +84,11 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
     if found is None or containers is None:
         # Its containers are unknown and so cannot be stopped: mark the node as inaccessible.
         engine, engine_problem = None, engine_problem or listing_problem or odd
+    if engine_problem is not None and TIMED_OUT in (results[1].exit_code, results[2].exit_code):
+        engine_problem = replace(engine_problem, kind=TOO_SLOW)
     wanted = configured_instance_name(fleet, reader.host)
     has_usual_name = is_same_or_renamed(wanted, DEFAULT_NAME)
+    others = set(rt.names(listed)) - {each.name for each in containers or ()}
     return NodeFacts(
         host=reader.host,
         reachable=True,
@@ -97,6 +103,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
         images=frozenset(i for c in containers or () for i in (c.image, c.image_id)),
         helpers=rt.helpers(listed) if has_usual_name else (),  # RKE's helpers belong to its container `etcd`
         is_secondary=not has_usual_name and _has_other_etcd(rt.names(listed), containers or (), wanted),
+        taken_name=wanted if wanted in others and uses_container_cli(fleet, reader.host) else "",
         api_server=who is not None and who.api_server,
         utc_offset=who.utc_offset if who else 0,
         missing_programs=lacking or (),
@@ -306,3 +313,32 @@ def collect_host_environment(
         starters=starting or (),
         starters_problem=unknown,
     )
+
+
+def data_users_probes(
+    fleet: Fleet, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
+) -> tuple[Probe[tuple[DataUser, ...]], ...]:
+    """Return the probe that runs the guard of a data move ahead of it; none on a host where no run can move data."""
+    if data_and_wal_dirs is None or not node.is_accessible:
+        return ()
+    return (find_data_users(runtime_of(fleet, node.host).quiet(*data_and_wal_dirs)),)
+
+
+def collect_data_users(
+    fleet: Fleet, reader: NodeReader, node: NodeFacts, data_and_wal_dirs: tuple[str, str] | None
+) -> NodeFacts:
+    """Add the containers and processes that would still use the data after the fence."""
+    for probe in data_users_probes(fleet, node, data_and_wal_dirs):
+        users, problem = reader.try_parse(probe, reader.run_batch([probe])[0])
+        others = tuple(user for user in users or () if not _is_own_instance(fleet, node, user))
+        node = replace(node, data_users=others, unknown=node.unknown + probe_failure_entries(probe, problem))
+    return node
+
+
+def _is_own_instance(fleet: Fleet, node: NodeFacts, user: DataUser) -> bool:
+    """A unit that recreates a crashing container gives it a new id each time, and may have done so since the listing."""
+    if not user.is_container:
+        return False
+    if user.name == configured_instance_name(fleet, node.host):
+        return True
+    return any(each.id.startswith(user.id) or each.name == user.name for each in node.containers)

@@ -296,6 +296,8 @@ def _describe_runtime_search(surveys: Sequence[Survey]) -> Iterator[str]:
             )
         elif etcd != EtcdSettings(runtime=etcd.runtime):
             continue  # a unit or container that turned out not to be an etcd
+        elif node.cli_problem is not None and node.is_answer_over_limit:
+            yield _("{runtime}: unknown ({problem})", runtime=etcd.runtime, problem=node.cli_problem.message)
         elif node.cli_problem is not None and node.data is not None and not node.data.who.endswith(ROOT):
             yield _(
                 "{runtime}: this account may not use `{cli}`, or it is missing", runtime=etcd.runtime, cli=runtime.cli

@@ -7,10 +7,11 @@ import pytest
 
 from fleetrecover import steps as s
 from fleetrecover.apply.instances import describe_instance_and_log
+from fleetrecover.apply.unreachable_hosts import LostHosts
 from fleetrecover.apply.waiting import poll_with_progress, wait_healthy
 from fleetrecover.commands import activity
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.errors import Unreachable
+from fleetrecover.errors import ScriptTimedOut, Unreachable
 from fleetrecover.model import SshSettings
 from fleetrecover.remote import WaitTimeout
 from tests.apply import test_waiting
@@ -126,3 +127,15 @@ def test_no_etcd_is_started_if_a_dead_host_responds_again(bench, responds):
     outcome = bench.driver.run_step(s.StartOriginal("etcd1", RunPaths("/k", "r1"), "/d", "id", "etcd", "always"))
     assert started == ([] if responds else ["etcd1"])
     assert ("etcd2: it was declared dead, but responds" in str(outcome.error)) is responds
+
+
+@pytest.mark.parametrize("expendable", [True, False])
+def test_a_host_whose_script_timed_out_is_not_called_silent(expendable):
+    notes = []
+    waiting = LostHosts(300, lambda: next(moments), notes.append, lambda _: False, lambda _: expendable)
+    moments = iter([0, 1])
+    error = ScriptTimedOut("etcd1", "keep-data did not finish on the node within 60 s")
+    assert waiting.should_wait_longer(error) and waiting.should_wait_longer(error)
+    [note] = notes
+    assert note.startswith("etcd1 responds, but keep-data did not finish")
+    assert "--dead" not in note

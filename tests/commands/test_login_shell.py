@@ -119,8 +119,8 @@ OFFERS = {
     ),
     "another image": (
         "echo 1901",
-        f"case $* in version*) echo 20.10;; ps*) echo c1;; images*) echo {IMAGE};; *container*) echo gone;;"
-        " *gone*) exit 1;; esac",
+        f"case $* in version*) echo 20.10;; ps*) echo gone;; images*) echo {IMAGE};; *gone*) exit 1;;"
+        f" inspect*) echo {IMAGE};; esac",
         RootAccess(image=IMAGE, nsenter="/usr/bin/nsenter"),
     ),
     "no image": ("echo 1901", "case $1 in version) echo 20.10;; esac", "`docker` has no image"),

@@ -1,4 +1,4 @@
-"""Free space is read right whatever the filesystem and its mount point are called, and a check that cannot read it fails."""
+"""Free space is read right whatever the filesystem's size, and a check that cannot read it fails."""
 
 from __future__ import annotations
 
@@ -18,42 +18,39 @@ from fleetrecover.model import Command
 from fleetrecover.runtime.containers import Containers
 from tests.commands.shells import program, run
 
-HEAD = "Filesystem 1024-blocks Used Available Capacity Mounted on"
-LINES = {
-    "/dev/sda1 1000000 400000 600000 45% /": 600000,
-    "/dev/sda1 1000000 400000 600000 45% /mnt/my disk": 600000,
-    "/dev/sda1 1000000 400000 600000 45% /mnt/12 13 14 15% x": 600000,
-    "//server/some share 1000000 400000 600000 45% /mnt/a b c": 600000,
-    "tmpfs 0 0 0 - /mnt/a b": 0,
-    "/dev/sda1 1000000 1050000 -50000 106% /mnt/a b": 0,
-}
 SH = ["sh"]
 
 
-def df(tmp_path: Path, line: str) -> Path:
-    return program(tmp_path / "bin", "df", f"echo '{HEAD}'\necho '{line}'")
+def statfs(tmp_path: Path, line: str) -> Path:
+    """A `stat` that prints this line for a filesystem's free blocks and their size."""
+    return program(
+        tmp_path / "bin", "stat", f'[ "$1 $3" != "-f %a %S" ] || exec echo "{line}"\nexec {shutil.which("stat")} "$@"'
+    )
 
 
-@pytest.mark.parametrize("line", LINES)
-def test_free_space_is_parsed_with_every_awk(tmp_path: Path, line: str) -> None:
-    said = run(SH, Command("x", read_free_kib("/d")), df(tmp_path, line))
-    assert int(said.stdout) == LINES[line]
+@pytest.mark.parametrize(
+    ("line", "kib"),
+    [("150000 4096", 600000), ("3 512", 1), ("0 4096", 0), ("-50000 4096", 0), ("25000000000 4096", 100_000_000_000)],
+)
+def test_free_space_is_parsed_with_every_awk(tmp_path: Path, line: str, kib: int) -> None:
+    said = run(SH, Command("x", read_free_kib("/d")), statfs(tmp_path, line))
+    assert int(said.stdout) == kib
     if not shutil.which("busybox"):
         pytest.skip("busybox is not installed")
     busybox = program(tmp_path / "bin", "awk", 'exec busybox awk "$@"')
-    assert int(run(SH, Command("x", read_free_kib("/d")), busybox).stdout) == LINES[line]
+    assert int(run(SH, Command("x", read_free_kib("/d")), busybox).stdout) == kib
 
 
-@pytest.mark.parametrize("line", ["", "df: /d: Stale file handle", "a b c d"])
-def test_the_space_check_fails_if_df_is_unreadable(tmp_path: Path, line: str) -> None:
+@pytest.mark.parametrize("line", ["", "stat: /d: Stale file handle", "? ?"])
+def test_the_space_check_fails_if_the_answer_is_unreadable(tmp_path: Path, line: str) -> None:
     script = "\n".join(["set -eu", *check_free_kib("/d", "1", "exit 69"), "exit 0", ""])
-    assert run(SH, Command("x", script), df(tmp_path, line)).returncode == 69
+    assert run(SH, Command("x", script), statfs(tmp_path, line)).returncode == 69
 
 
 def test_the_space_check_passes_at_exactly_the_required_size(tmp_path: Path) -> None:
     for need, code in (("600000", 0), ("600001", 69)):
         script = "\n".join(["set -eu", *check_free_kib("/d", need, "exit 69"), "exit 0", ""])
-        assert run(SH, Command("x", script), df(tmp_path, next(iter(LINES)))).returncode == code
+        assert run(SH, Command("x", script), statfs(tmp_path, "150000 4096")).returncode == code
 
 
 def test_required_space_includes_a_margin_of_one_mebibyte() -> None:
@@ -63,7 +60,7 @@ def test_required_space_includes_a_margin_of_one_mebibyte() -> None:
 @pytest.mark.parametrize(("free", "code"), [(1_957_220, NO_SPACE), (1_957_221, 0)])
 def test_a_snapshot_is_saved_where_it_fits_twice(tmp_path: Path, free: int, code: int) -> None:
     """1 GB: for a moment it is there twice, and 4 MiB are left beside it."""
-    tools = df(tmp_path, f"/dev/sda1 9000000 400000 {free} 45% /")
+    tools = statfs(tmp_path, f"{free} 1024")
     program(tools, "docker", 'for last; do :; done\n[ "$1" != cp ] || : >"$last"')
     work = tmp_path / "snapshots" / "x"
     ctl = Etcdctl(Containers(), "etcd", "https://127.0.0.1:2379")
@@ -72,9 +69,10 @@ def test_a_snapshot_is_saved_where_it_fits_twice(tmp_path: Path, free: int, code
     assert (b"1957221 KiB needed" in done.stderr) is (code != 0)
 
 
-def test_every_script_reads_free_space_on_a_mount_point_with_a_blank_in_its_name(tmp_path: Path) -> None:
-    """A mount point with a blank: the listings tell it, the writes refuse."""
-    tools = df(tmp_path, "/dev/sda1 1000000 999990 10 100% /mnt/my disk")
+def test_every_script_reads_free_space_without_df(tmp_path: Path) -> None:
+    """The listings tell it, and the writes refuse. `df` may wait for another mount."""
+    tools = statfs(tmp_path, "10 1024")
+    program(tools, "df", "exit 1")
     data = tmp_path / "etcd"
     paths = RunPaths(f"{data}.fleetrecover", "r1")
     (data / "member").mkdir(parents=True)
@@ -101,8 +99,8 @@ def test_every_script_reads_free_space_on_a_mount_point_with_a_blank_in_its_name
         assert b"10 KiB free" in done.stderr
 
 
-def test_only_one_module_parses_df() -> None:
+def test_only_one_module_reads_free_space() -> None:
     """One function knows how its line is read."""
     root = Path(actions.__file__).parent
-    found = subprocess.run(["grep", "-l", "df -P", "-r", str(root), "--include=*.py"], capture_output=True, check=True)
+    found = subprocess.run(["grep", "-l", "%a %S", "-r", str(root), "--include=*.py"], capture_output=True, check=True)
     assert [Path(name).name for name in found.stdout.decode().split()] == ["space.py"]

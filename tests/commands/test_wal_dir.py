@@ -413,7 +413,7 @@ def test_a_trial_copies_the_separate_wal_and_leaves_the_original(place: Place) -
 def test_a_full_wal_filesystem_stops_the_installation(place: Place) -> None:
     """It is looked at on its own filesystem, before anything is put there."""
     place.copied()
-    program(place.tools, "df", "echo h; echo none 100 100 0 100% /")
+    program(place.tools, "stat", f'[ "$1" != -f ] || exec echo 0 4096\nexec {shutil.which("stat")} "$@"')
     assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.NO_SPACE
     assert not place.wal.exists() and (Path(place.paths.path_of("reset")) / "member" / "wal" / "2.wal").exists()
 

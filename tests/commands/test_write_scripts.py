@@ -82,6 +82,7 @@ def test_data_is_not_moved_from_under_a_running_etcd(
         ("etcd-two", "true", "/etcd img /etcd"),
         (".", "false", "/etcd img /etcd"),
         (".", "true", "/hyperkube kubelet img /kubelet"),
+        ("..", "true", '"/bin/sh" ["--node=etcd1"] etcd-tools:1'),
     ],
 )
 def test_unrelated_containers_do_not_block_the_move(

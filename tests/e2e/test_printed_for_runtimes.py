@@ -80,7 +80,7 @@ def test_a_crash_looping_container_shows_its_log_and_a_missing_one_the_list(cont
     assert "CONTAINER ID" in list_instances(tool)
 
 
-@types("df -h")
+@types("df -hl")
 def test_a_work_directory_that_is_too_small_gets_the_list_of_filesystems(container):
     lab, tool = container
     lab.shell("etcd1", "docker stop etcd")

@@ -78,6 +78,9 @@ if [ -n "$w" ]; then
   for o in "$w"/*.wal; do may "$o"; done
   above=${w%/*}; while [ ! -d "$above" ]; do above=$(dirname "$above"); done
   if [ ! -w "$above/" ] && [ ! -d "$w.fleetrecover" ]; then echo "walunwritable=$above"; fi
+  if [ -L "$w.fleetrecover" ] || { [ -e "$w.fleetrecover" ] && ! ours "$w.fleetrecover"; }; then
+    echo "walforeign=$w.fleetrecover"
+  fi
   echo "walfree=$(free_kib "$above")"
   apart "$above" "$near" || echo walshared=1
   W=$(octal "$w")
@@ -103,8 +106,8 @@ is_attached() {
   esac
   if [ -e "$1" ]; then echo 1; else echo 0; fi
 }
-# What is on a disk that is not there is unknown. Only a mount point that shares a name with the path is resolved, because
-# another may be a network share that hangs. An automount that has not mounted shows only as autofs.
+# What is on a disk that is not there is unknown. Only a mount point that shares a name with the path is resolved.
+# An automount that has not mounted shows only as autofs.
 absent_disk() {
   link=$1
   while [ ! -e "$link" ] && [ ! -L "$link" ]; do link=${link%/*}; link=${link:-/}; done
@@ -119,7 +122,7 @@ absent_disk() {
       FILENAME ~ /mount$/ { device = "-"; point = $0; if (!sub(/^Where *= */, "", point)) next }
       { sub(/\/+$/, "", point); name = point; sub(/.*\//, "", name) }
       point ~ /^\// && index(ENVIRON["PATHS"], "/" name "/") { print boot, device, point }' "$source" | while read -r boot device point; do
-      resolved=$(readlink -f "$point") || resolved=$point
+      resolve "$point" || true
       case "//$1/ //$2/ //$target/" in *"//$point/"* | *"//$resolved/"*) ;; *) continue ;; esac
       M=$(octal "$resolved") awk '$5 == ENVIRON["M"] && !/ - autofs / { found = 1 } END { exit !found }' /proc/self/mountinfo &&
         continue
@@ -140,6 +143,8 @@ open_databases() {
   printf 'mounted-at=%s\n' "$(line "$point")"
   device=$(stat -L -c %d "$r/member/snap/db" 2>/dev/null) || device=$(stat -c %d "$near")
   for pid in $(pgrep -x etcd); do
+    # a workload's etcd, whose pod has a UID with dashes, may have its database on a volume that hangs
+    if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$pid/cgroup"; then continue; fi
     urls=$(cat "/proc/$pid/cmdline" "/proc/$pid/environ" 2>/dev/null | tr '\000' '\n' |
       sed -n -e '/^--*initial-advertise-peer-urls$/{n;p;}' -e 's/^--*initial-advertise-peer-urls=//p' \
         -e 's/^ETCD_INITIAL_ADVERTISE_PEER_URLS=//p' | head -n 1)
@@ -151,6 +156,7 @@ open_databases() {
     done
   done
 }
+find_remote_mounts "$r" "$w"
 open_databases
 absent_disk "$p" "$r"
 [ -z "$wal" ] || absent_disk "$wal" "$w"
@@ -158,7 +164,7 @@ absent_disk "$p" "$r"
 [ -w "$near" ] || echo "unwritable=$near"
 if [ ! -d "$r.fleetrecover" ] && [ "$near" = "$r" ] && [ ! -w "${r%/*}/" ]; then echo "unwritable=${r%/*}/"; fi
 free=$(free_kib "$near")
-[ -n "$free" ] || [ ! -x "$near" ] || { echo "df does not give the free space of $near" >&2; exit 1; }
+[ -n "$free" ] || [ ! -x "$near" ] || { echo "stat does not give the free space of $near" >&2; exit 1; }
 echo "free=$free"
 printf 'fs=%s\n' "$(stat -f -c %T "$near" 2>/dev/null)"
 for o in member member/wal member/snap; do
@@ -169,7 +175,7 @@ if [ -d "$r" ]; then
   stat -c 'owner=%u:%g
 mode=%a' "$r"; stat -c 'label=%C' "$r" 2>/dev/null || true
   for o in "$r"/* "$r"/.[!.]*; do
-    [ -e "$o" ] || continue
+    if resolve "$o" && [ ! -e "$o" ]; then continue; fi
     if [ -n "$w" ] && { [ "$o" = "$w" ] || [ "$o" = "$w.fleetrecover" ]; }; then continue; fi
     case "${o##*/}" in member) ;; .fleetrecover) ;; *) printf 'other=%s\n' "$(line "${o##*/}")" ;; esac
   done
@@ -235,6 +241,10 @@ for root in "$r.fleetrecover" "$r/.fleetrecover" "$spare"; do
         away=$(readlink "$k/$part")
         printf 'elsewhere=%s\n' "$(line "$away")"
         total elsewheresize "${away%/*}"
+        if [ "$part" = original ] && [ -d "$away/member" ]; then
+          echo "elsewherefree=$(free_kib "$away")"
+          total elsewhereoriginal "$away/member"
+        fi
       fi
     done
     total keepsize "$k"

@@ -5,9 +5,9 @@ if ! said=$("$cli" version --format '{{.Server.Version}}' 2>&1); then
 fi
 "$cli" container prune -f --filter "label=$FR_LABEL" --filter until=1h >/dev/null 2>&1 || true
 nsenter=$(command -v nsenter) || { echo problem=nsenter; exit 0; }
-used=$("$cli" ps -q --no-trunc | while read -r c; do "$cli" inspect --type container -f '{{.Image}}' "$c" 2>/dev/null; done)
+used=$("$cli" ps --no-trunc --format '{{.Image}}')
 for image in $used $("$cli" images -q --no-trunc); do
-  if "$cli" inspect --type image -f '{{.Id}}' "$image" >/dev/null 2>&1; then
+  if image=$("$cli" inspect --type image -f '{{.Id}}' "$image" 2>/dev/null); then
     printf 'nsenter=%s\nimage=%s\n' "$nsenter" "$image"
     exit 0
   fi

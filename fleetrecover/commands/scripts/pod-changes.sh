@@ -31,7 +31,7 @@ stop_kubelet_etcd() {
     done
     if [ -z "$(kubelet_etcd_pids)" ]; then return 0; fi
   fi
-  if kubelet_runs; then : >"$fenced_dir/$FR_KUBELET"; sync; systemctl stop kubelet; fi
+  if kubelet_runs; then : >"$fenced_dir/$FR_KUBELET"; flush_manifests; systemctl stop kubelet; fi
   kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   if [ -e "$fenced_dir/$FR_KUBELET" ]; then resume_kubelet; fi
   [ -z "$(kubelet_etcd_pids)" ]

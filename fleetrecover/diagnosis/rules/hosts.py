@@ -15,12 +15,14 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
 from fleetrecover.diagnosis.installers import kubeadm_join_findings, rke_rebuild_findings
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.certificates import certificate_findings, tls_file_findings
+from fleetrecover.diagnosis.rules.disks import backup_obstacle_findings
 from fleetrecover.diagnosis.rules.elections import cut_off_findings
 from fleetrecover.diagnosis.rules.instances import (
     broken_launcher_findings,
     crash_findings,
     restart_policy_findings,
     stray_container_findings,
+    taken_name_findings,
 )
 from fleetrecover.diagnosis.rules.prerequisites import (
     incomplete_installation_findings,
@@ -207,6 +209,8 @@ def host_obstacle_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | No
         *peer_trust_findings(survey, node, peer),
         *missing_tool_findings(survey, node),
         *cut_off_findings(survey, node, peer),
+        *backup_obstacle_findings(survey, node),
+        *taken_name_findings(survey, node),
     ]
 
 
@@ -275,6 +279,7 @@ NODE_RULES = (
     _unusable_host_findings,
     reset_host_findings,
     _disk_space_findings,
+    backup_obstacle_findings,
     _near_quota_findings,
     _peer_port_findings,
     stray_container_findings,

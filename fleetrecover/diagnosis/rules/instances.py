@@ -95,6 +95,8 @@ RUNTIME_DOWN = FindingType(
     headline=True,
 )
 
+_ANSWER_OVER_LIMIT = RUNTIME_DOWN.with_wording(N_("{node} responds, but its etcd could not be looked up: {problem}"))
+
 _LAUNCHER_FAILS = RUNTIME_DOWN.with_wording(
     N_("{node}: {unit} does not start: {error}"), N_("fix that error, then run `{start}` and `{recover}`")
 )
@@ -127,7 +129,27 @@ def runtime_down_finding(survey: Survey, node: NodeFacts) -> Finding:
     cli = runtime_of(survey.fleet, node.host).cli
     if runtime_name_of(survey.fleet, node.host) == "static-pod" and node.launcher is not None:
         cli = node.launcher.unit  # the kubelet's engine, for which `ctr` may not be the client
-    return RUNTIME_DOWN.build_finding(node.name, cli=cli, problem=problem, advice=runtime_down_advice(survey, node))
+    finding_type = _ANSWER_OVER_LIMIT if node.is_answer_over_limit else RUNTIME_DOWN
+    return finding_type.build_finding(node.name, cli=cli, problem=problem, advice=runtime_down_advice(survey, node))
+
+
+_NAME_TAKEN = FindingType(
+    "name-taken",
+    Severity.ERROR,
+    N_("{node}: the container {name} is not recognized as an etcd, and has the name that the member needs"),
+    N_("run `{rename}`, then run {again}"),
+    check="engine",
+    degrades=False,
+    waits=True,
+)
+
+
+def taken_name_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
+    """Report a container that would keep the member from getting its name, which a run finds out only at the start."""
+    name = node.taken_name
+    if name and node.is_accessible and name == own_instance_name(survey, node):
+        rename = manual.rename_instances_command(runtime_of(survey.fleet, node.host).hand, (name, f"other-{name}"))
+        yield _NAME_TAKEN.build_finding(node.name, name=name, rename=OnHost(survey.fleet, node.host, rename))
 
 
 NO_INSTANCE = FindingType(

@@ -22,6 +22,7 @@ from fleetrecover.cluster.declared_dead import (
 from fleetrecover.cluster.histories import is_data_given_up
 from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import ClusterMember, map_members_to_hosts, voting_members
+from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.advice import (
     add_to_inventory_advice,
@@ -329,6 +330,8 @@ def describe_why_inaccessible(survey: Survey, node: NodeFacts) -> str:
     """Return why we cannot stop etcd on a node, without the node's name."""
     if node.reachable:
         reason = strip_host_prefix(node.name, node.cli_problem.message) if node.cli_problem else _("no answer")
+        if node.is_answer_over_limit:
+            return _("SSH works, but its etcd could not be looked up: {details}", details=reason)
         return _(
             "SSH works, but `{cli}` is not responding: {details}",
             cli=runtime_of(survey.fleet, node.host).cli,
@@ -366,7 +369,7 @@ class Again:
 def _silent_voters_advice(survey: Survey, names: str, again: Again, words: Sequence[str], *, has_hosts: bool) -> str:
     """Return the advice for voters that no host answers for. `words` are their arguments of `--dead`."""
     command = again.format_with_dead(words)
-    if not any(node.log is not None for node in survey.nodes):
+    if not any(node.log is not None or has_unread_data(node) for node in survey.nodes):
         if restore_latest_backup_advice(survey):
             return _(
                 "make {names} reachable. If powered off, {command} shows how to restore the older "
@@ -621,7 +624,7 @@ def _describe_signs_of_life(survey: Survey, node: NodeFacts, options: RecoverOpt
             node=node.name,
             message=_problem_message(node, node.problem),
         )
-    if node.cli_version is None:
+    if node.cli_version is None and not node.is_answer_over_limit:
         manual_commands = runtime_of(survey.fleet, node.host).hand
         return _(
             "{node} responds to SSH, but its {engine} is not responding: {message}",

@@ -1,0 +1,46 @@
+# Prints the running containers of $cli that use the data. A mount above the data is not enough: many agents mount /.
+list_running() { "$cli" ps --no-trunc --format '{{.ID}} {{.Names}}'; }
+running=$(list_running) || exit 1
+[ -n "$running" ] || exit 0
+report() { printf '%s %s (%.12s) uses it at %s\n' "$1" "$(printf '%s\n' "$running" | sed -n "s/^$id //p")" "$id" "$2"; }
+# A container that waits for its restart has no process, so its definition has to tell.
+judge_by_definition() {
+  if ! said=$("$cli" inspect --type container -f "$FR_TEMPLATE" "$id" 2>/dev/null </dev/null); then
+    still=$(list_running </dev/null) || exit 1
+    case $still in *"$id"*) report container '(unknown, because `inspect` fails)' ;; esac
+    return
+  fi
+  find_remote_mounts "$FR_DATA" "$FR_WAL"
+  printf '%s\n' "$said" | while read -r writable source; do
+    case $writable in
+      is=*) case "$writable $source " in *[/\"=-]etcd[\"\ :@]*) kind='etcd container' ;; *) kind=container ;; esac; continue ;;
+      true | false) ;;
+      *) continue ;;
+    esac
+    [ -n "$source" ] || continue
+    resolve "$source"
+    for place in "$FR_DATA" ${FR_WAL:+"$FR_WAL"}; do
+      case $resolved/ in "$place"/*) report container "$source" ;; esac
+      case $place/ in "$resolved"/?*) [ "$writable $kind" != 'true etcd container' ] || report container "$source" ;; esac
+    done
+  done
+}
+mounts=$({ printf '%s\n' "$running"; grep -s -m 1 -E '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup /dev/null; } | awk '
+  !/^\/proc\// { listed[$1]; print 0, $1; next }
+  {
+    count = split($0, part, "/")
+    for (i = 5; i <= count; i++) { gsub(/^docker-|^libpod-|\.scope$/, "", part[i]); if (part[i] in listed) print part[3], part[i] }
+  }' | list_mounts_of_data) || exit 1
+printf '%s\n' "$mounts" | while IFS=$tab read -r pid id how point inside; do
+  case $how in unknown) judge_by_definition; continue ;; '' | ro) continue ;; esac
+  # The container through which a login of the group `docker` is root has the host's own mounts.
+  [ ! "/proc/$pid/ns/mnt" -ef /proc/self/ns/mnt ] || continue
+  [ "$point" = / ] || point=${point%/}
+  read_program "$pid"
+  # An etcd without a database is starting, and may be about to open this one.
+  if [ "$program" = etcd ] && { has_file_open "$pid" "$inside" || ! open_files "$pid" | grep -q /member/snap/db; }; then
+    [ ! -e "/proc/$pid/fd" ] || report 'etcd container' "$point"
+  elif [ "$how" = bound ] || has_file_open "$pid" "$inside"; then
+    report container "$point"
+  fi
+done
