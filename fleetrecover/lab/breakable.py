@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.lab import host, system
+from fleetrecover.lab import host, system, worker
 from fleetrecover.lab.hosts import Hosts
 from fleetrecover.lab.kinds import KINDS, host_kind_of
 from fleetrecover.lab.layout import HostSpec
@@ -27,7 +27,11 @@ class Breakable(Hosts):
         """Boot these hosts again: same disk, same keys; containers with restart=always come back."""
         with self._hold_lock():
             host.ensure_bridge(self._state)
-            self._run_on_hosts(lambda spec: host.boot_host(self._state, spec), names)
+            self._run_on_hosts(self._boot_with_pods, names)
+
+    def _boot_with_pods(self, spec: HostSpec) -> None:
+        host.boot_host(self._state, spec)
+        worker.restart_pods(self, spec)
 
     def cut(self, name: str) -> None:
         """Disconnect the host from the network. It stays disconnected across a reboot."""
@@ -118,6 +122,7 @@ class Breakable(Hosts):
         """Start the daemon; it starts the containers with restart=always."""
         with self._hold_lock():
             KINDS["docker"].revive(self, self._find_host_spec(name))
+            worker.restart_pods(self, self._find_host_spec(name))
 
     def fill_disk(self, name: str) -> None:
         """Leave no free byte on the host's disk."""

@@ -10,7 +10,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 from fleetrecover.errors import InputError, Refused
-from fleetrecover.lab import control_plane, files, host, image, kinds, layout, packages, pki, rke, system
+from fleetrecover.lab import control_plane, files, host, image, kinds, layout, packages, pki, rke, system, worker
 from fleetrecover.lab.breakable import Breakable
 from fleetrecover.lab.client import Client
 from fleetrecover.lab.host import HostIdentity
@@ -312,6 +312,8 @@ class Lab(Breakable):
             spec.name, rke.TOOLS, image.build_busybox_image(), (*image.BUSYBOX_CHANGES, *rke.TOOLS_CHANGES)
         )
         self.shell(spec.name, shlex.join(rke.build_snapshot_container_argv(spec)))
+        if spec.runtime == "docker":
+            worker.make_worker(self, spec)
         if self._state.kubernetes:
             self.import_image(spec.name, rke.HYPERKUBE, image.build_busybox_image(), image.BUSYBOX_CHANGES)
             for name in rke.KUBERNETES:

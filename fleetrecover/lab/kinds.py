@@ -155,8 +155,9 @@ class Docker:
         lab.shell(spec.name, "docker rm --force etcd")
 
     def clear(self, lab: HostAccess, spec: HostSpec) -> None:
-        """Remove every container on the host."""
-        lab.shell(spec.name, 'ids=$(docker ps --all --quiet); [ -z "$ids" ] || docker rm --force --volumes $ids')
+        """Remove every container on the host, except a worker's own pods, which would only be made again."""
+        listed = "docker ps --all --format '{{.ID}} {{.Names}}' | awk '$2 !~ /^k8s_main_/ { print $1 }'"
+        lab.shell(spec.name, f'ids=$({listed}); [ -z "$ids" ] || docker rm --force --volumes $ids')
 
     def state(self, lab: HostAccess, name: str) -> str:
         """Return the container's state as Docker reports it."""

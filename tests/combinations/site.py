@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from fleetrecover.lab import Lab, rke
+from fleetrecover.lab.worker import make_worker
 from tests.combinations import rows
 from tests.combinations.rows import Row
 from tests.e2e.advice import ACCOUNT, PASSWORD, add_account
@@ -69,6 +70,8 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
         lab = Lab.up(f"life-{os.getpid()}", row.members, row.etcd, election=ELECTION, runtime=row.runtime)
         stack.callback(lab.down)
         (lab.directory / OWNER).write_text(process(os.getpid()))
+        for spec in lab.state.hosts:
+            make_worker(lab, spec)
         _share_processor(lab)
         bystander = stack.enter_context(Bystander(lab, directory)) if rows.BYSTANDER in row.twists else None
         desk = directory / "desk"

@@ -66,6 +66,7 @@ class Before:
     stored: Mapping[str, set[str]] = field(default_factory=dict)  # by host, in its data directory
     named: set[str] = field(default_factory=set)  # in the backups of the runs that the last refusal has named
     bystander: Mapping[str, str] = field(default_factory=dict)  # as `OtherCluster.state`
+    pods: Mapping[tuple[str, int], Mapping[str, int]] = field(default_factory=dict)  # as `After.pods`
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -85,6 +86,8 @@ class After:
     nowhere: set[str]  # the keys that neither the cluster nor a disk has
     leaks: Sequence[str]
     bystander: OtherCluster | None = None
+    # The process of each pod, by its host's name and first process. That is another one after a reboot.
+    pods: Mapping[tuple[str, int], Mapping[str, int]] = field(default_factory=dict)
 
     @property
     def is_done(self) -> bool:
@@ -98,7 +101,7 @@ def broken(before: Before, after: After) -> list[str]:
     """Return a line for each rule that a command has broken."""
     rules = (
         *(_no_loss, _no_returned_write_lost, _survivor_is_kept, _one_cluster, _no_silent_fall, _every_key_is_kept),
-        *(_no_downtime, _was_down, _members_counted, _done_as_confirmed, _bystander_is_left_alone),
+        *(_no_downtime, _was_down, _members_counted, _done_as_confirmed, _bystander_is_left_alone, _pods_keep_running),
     )
     found = [line for rule in rules for line in rule(before, after)]
     return found + [f"a secret is in {place}" for place in after.leaks]
@@ -202,6 +205,14 @@ def _done_as_confirmed(before: Before, after: After) -> Iterator[str]:
         for host, keys in after.members.items():
             if differing := wanted ^ (keys & before.keys):
                 yield f'"{restored[0]}", but {host} differs from that revision in {_some(differing)}'
+
+
+def _pods_keep_running(before: Before, after: After) -> Iterator[str]:
+    """A worker's pods are neither stopped nor restarted, unless their host has lost its power."""
+    for boot, pods in after.pods.items():
+        for name, process in before.pods.get(boot, {}).items():
+            if pods.get(name) != process:
+                yield f"the pod {name} on {boot[0]} was {'restarted' if name in pods else 'stopped'}"
 
 
 def _bystander_is_left_alone(before: Before, after: After) -> Iterator[str]:

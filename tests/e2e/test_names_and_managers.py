@@ -24,7 +24,9 @@ def names(lab: Lab) -> dict[str, dict[str, str]]:
     found = {}
     for host in HOSTS:
         rows = lab.shell(host, f"docker ps -aq | xargs -r docker inspect -f '{template}'").splitlines()
-        found[host] = {row.split()[0].lstrip("/"): " ".join(row.split()[1:]) for row in rows}
+        found[host] = {
+            row.split()[0].lstrip("/"): " ".join(row.split()[1:]) for row in rows if not row.startswith("/k8s_")
+        }
         assert found[host].pop(ROLLING) == "always running"
     return found
 

@@ -28,8 +28,8 @@ def run_of(lab: Lab) -> Path:
 
 
 def started(lab: Lab) -> dict[str, str]:
-    """When each host's containers were started, those that run."""
-    look = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | sort"
+    """When each host's containers were started, those that run and are no pods."""
+    look = "docker inspect -f '{{.Name}} {{.State.StartedAt}}' $(docker ps -q) | grep -v ^/k8s_ | sort"
     return {host.name: lab.shell(host.name, f'[ -z "$(docker ps -q)" ] || {look}') for host in lab.hosts}
 
 

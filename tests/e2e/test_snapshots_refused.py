@@ -148,7 +148,7 @@ def test_a_foreign_too_new_or_unusable_snapshot_is_refused(fleet: Fleet, tmp_pat
     assert "Test the snapshot" in ran.err
     assert "restore another one" in ran.err
     assert "The cluster is available: " in ran.err
-    containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}'").splitlines()
+    containers = lab.shell("etcd1", "docker ps -a --format '{{.Names}} {{.State}}' | grep -v ^k8s_").splitlines()
     assert sorted(containers) == ["etcd running", f"{ROLLING} running"], (
         "the trial leaves nothing, and etcd was not touched"
     )

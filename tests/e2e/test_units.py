@@ -62,7 +62,7 @@ def states(lab: Lab) -> dict[str, str]:
     """Of each host: whether the unit is active, its drop-ins, and the containers with their policies."""
     said = (
         "systemctl is-active etcd.service || true; ls /etc/systemd/system/etcd.service.d 2>/dev/null || true; "
-        "docker ps -a --format '{{.Names}}' | sort | xargs -r docker inspect "
+        "docker ps -a --format '{{.Names}}' | grep -v ^k8s_ | sort | xargs -r docker inspect "
         "-f '{{.Name}} {{.HostConfig.RestartPolicy.Name}} {{.State.Status}}'"
     )
     return {name: " ".join(lab.shell(name, said).split()) for name in HOSTS}

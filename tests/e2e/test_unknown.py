@@ -217,7 +217,9 @@ def test_a_disk_that_should_come_at_boot_blocks_a_start_until_it_is_given_up(fle
         assert "device is missing on etcd1, etcd2, etcd3" in finding(tool, "unmounted")["message"]
         stop_all(lab)
         assert tool.run("recover", "--yes", lab.name).code == 12
-        assert [lab.shell(host.name, "docker ps --format {{.Names}}") for host in lab.hosts] == [f"{ROLLING}\n"] * 3
+        assert [lab.shell(host.name, "docker ps --format {{.Names}} | grep -v ^k8s_") for host in lab.hosts] == [
+            f"{ROLLING}\n"
+        ] * 3
         ran = tool.run("recover", "--json", "--yes", lab.name, "--survivor", "etcd1")
         assert (ran.code, ran.document["survivor"]["proof"]) == (10, "best-available")
         assert f"remove {DATA} from /etc/fstab on etcd1, etcd2, etcd3" in ran.document["next"]

@@ -190,3 +190,18 @@ def test_the_witness_sees_planted_faults_on_a_real_cluster(fleet, tmp_path):
 
         said = objection("Downtime: none (the cluster stays available). 1 member takes writes.", lose_quorum)
         assert "no write was acknowledged" in said and "those that commit one are []" in said
+
+
+@pytest.mark.parametrize(
+    ("pods", "objections"),
+    [
+        ({("etcd1", 10): {"web": 20}}, []),
+        ({("etcd1", 10): {"web": 21}}, ["the pod web on etcd1 was restarted"]),
+        ({("etcd1", 10): {}}, ["the pod web on etcd1 was stopped"]),
+        ({("etcd1", 11): {"web": 21}}, []),
+        ({}, []),
+    ],
+    ids=["running", "restarted", "stopped", "host rebooted", "host off"],
+)
+def test_a_workers_pods_must_keep_running(pods, objections):
+    assert claims.broken(replace(BEFORE, pods={("etcd1", 10): {"web": 20}}), replace(AFTER, pods=pods)) == objections

@@ -13,6 +13,7 @@ from typing import Any
 from fleetrecover.lab import Lab
 from fleetrecover.lab.drill import query_leader
 from fleetrecover.lab.layout import DOCKER
+from fleetrecover.lab.worker import PODS
 from tests import forked
 from tests.e2e.proxy import Proxy
 
@@ -160,8 +161,9 @@ def state_of(lab: Lab, host: str) -> str:
 
 
 def list_containers(lab: Lab, host: str) -> list[str]:
-    """Return the names of all containers on a host, sorted."""
-    return sorted(lab.shell(host, "docker ps --all --format '{{.Names}}'").split())
+    """Return the names of all containers on a host, sorted, without the pods that it has as a worker."""
+    names = lab.shell(host, "docker ps --all --format '{{.Names}}'").split()
+    return sorted(set(names) - {pod.container for pod in PODS})
 
 
 def restart_policy(lab: Lab, policy: str) -> None:

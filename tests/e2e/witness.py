@@ -28,6 +28,7 @@ from pathlib import Path
 
 from fleetrecover.lab import Lab
 from fleetrecover.lab.system import wait_until
+from fleetrecover.lab.worker import find_running_pods
 from tests.e2e import claims
 from tests.e2e.bystander import Bystander
 from tests.e2e.tool import ROOT, Ran, Tool
@@ -339,6 +340,7 @@ class Witness:
             stored=stored,
             named=named,
             bystander=bystander,
+            pods=self._look_at_pods(),
         )
 
     def judge(self, before: claims.Before, ran: Ran) -> None:
@@ -367,6 +369,7 @@ class Witness:
             nowhere=nowhere,
             leaks=self._leaks(screen),
             bystander=self._look_at_bystander(),
+            pods=self._look_at_pods(),
         )
         broken = claims.broken(before, after)
         assert not broken, "\n".join([f"the witness objects to `fleetrecover {shlex.join(before.words)}`:", *broken])
@@ -374,6 +377,9 @@ class Witness:
         self._refusal = screen if ran.code == 20 else ""
         if members:
             self.outside = acknowledged - in_cluster
+
+    def _look_at_pods(self) -> dict[tuple[str, int], dict[str, int]]:
+        return {(host.name, host.pid): find_running_pods(self.lab, host.name) for host in self.lab.hosts if host.pid}
 
     def _look_at_bystander(self) -> claims.OtherCluster | None:
         if self.bystander is None:

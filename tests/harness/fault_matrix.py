@@ -476,7 +476,7 @@ def try_undo(lab: Lab, cell: Cell) -> Finding:
     return finding if finding.good else replace(finding, note=said)
 
 
-_PICTURE = """for c in $(docker ps -aq --no-trunc | sort); do
+_PICTURE = """for c in $(docker ps -a --no-trunc --format '{{.ID}} {{.Names}}' | awk '$2 !~ /^k8s_main_/ { print $1 }' | sort); do
 docker inspect -f '{{.Id}} {{.Name}} {{.State.Running}} {{json .HostConfig}} {{json .Config}}' $c; done"""
 
 

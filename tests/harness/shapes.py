@@ -43,6 +43,7 @@ _CONTAINERS = r"""
 docker ps -a --format '{{.Names}} {{.State}}' | while read -r name state; do
   case "$name" in
     etcd) [ "$state" = running ] || echo "container $name is $state" ;;
+    k8s_main_*) ;; # a worker's pods, which the witness judges
     kube-* | etcd-rolling-snapshots) [ "$state" = running ] || echo "container $name is $state" ;;
     etcd.fleetrecover-*) [ "$state" != running ] || echo "container $name runs" ;;
     *) echo "container $name is left" ;;

@@ -17,9 +17,11 @@ from typer.testing import CliRunner
 
 from fleetrecover.cli.subcommands.lab import app
 from fleetrecover.errors import Held, InputError, Refused
-from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, rke, system, systemd
+from fleetrecover.lab import Lab, LabError, fleet, host, layout, lock, rke, system, systemd, worker
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+PODS = [pod.container for pod in worker.PODS]
 
 
 def ssh(lab: Lab, name: str, command: str, user: str = "root") -> subprocess.CompletedProcess[str]:
@@ -35,7 +37,18 @@ class TestHosts:
                 one.name,
                 "hostname; ls /sys/class/net; cat /proc/1/comm; ls -A /tmp; docker ps --format {{.Names}} | sort",
             )
-            assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd", "etcd-rolling-snapshots"]
+            assert said.stdout.split() == [one.hostname, "eth0", "lo", "sh", "etcd", "etcd-rolling-snapshots", *PODS]
+
+    def test_a_docker_host_is_a_worker_also_after_a_power_cut(self, lab: Lab) -> None:
+        """A process that waits for the dead mount does not delay the power cut."""
+        lab.shell("etcd1", f"setsid -f ls {worker.DEAD_MOUNT} >/dev/null 2>&1")
+        lab.power_off("etcd1")
+        lab.power_on("etcd1")
+        assert set(worker.find_running_pods(lab, "etcd1")) == {pod.name for pod in worker.PODS}
+        assert lab.shell("etcd1", "date +%z") == "+0800\n"
+        if not Path("/dev/fuse").exists():
+            pytest.skip("this machine has no FUSE")
+        assert lab.exec("etcd1", ["timeout", "0.5", "stat", worker.PODS[1].host_path]).returncode == 124
 
     def test_each_certificate_has_rkes_shape(self, healthy: Lab) -> None:
         for spec in healthy.state.hosts:
@@ -201,7 +214,7 @@ class TestBreaking:
 class TestShapes:
     def test_the_lab_can_run_a_control_plane_and_bind_an_internal_address(self, base: Path) -> None:
         lab = Lab.up("killed", nodes=1, directory=base, kubernetes=True, internal=True)
-        names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running").split()
+        names = lab.shell("etcd1", "docker ps --format {{.Names}} --filter status=running | grep -v ^k8s_").split()
         assert sorted(names) == [
             "etcd",
             "etcd-rolling-snapshots",
