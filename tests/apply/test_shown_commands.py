@@ -48,6 +48,7 @@ DEEDS: tuple[s.ActionStep, ...] = (
     s.Adopt(*BASE, ("etcd-q",)),
     s.PutDataBack(*BASE),
     s.StopNeighbours(*BASE, ("kube-apiserver",)),
+    s.StartDelayed(*BASE, ("kube-apiserver",)),
     s.NoteRestore(*BASE, {"token": "t"}),
     s.RestoreData(
         *BASE,
