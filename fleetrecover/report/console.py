@@ -37,7 +37,13 @@ from fleetrecover.report.data_loss import describe_loss_after_recovery
 from fleetrecover.report.fit import Cut, print_to_fit_screen
 from fleetrecover.report.losses import print_leased_keys, print_lost_objects, print_plan_losses
 from fleetrecover.report.outcomes import MARKS, format_check_status, format_member_shortfall, format_outcome
-from fleetrecover.report.overview import UNREACHABLE, WAL_UNSEEN, print_labelled, reason_for_verdict
+from fleetrecover.report.overview import (
+    UNREACHABLE,
+    WAL_UNSEEN,
+    describe_unknown_runtime,
+    print_labelled,
+    reason_for_verdict,
+)
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import explain_revision_change, format_revision_warning
 from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
@@ -119,7 +125,7 @@ def _build_survey_row(survey: Survey, node: NodeFacts) -> tuple[str, ...]:
 def _describe_container_state(survey: Survey, node: NodeFacts) -> str:
     """Describe the state and restart policy of the node's own container, with its name if it was renamed."""
     if node.cli_version is None:
-        return _("runtime not responding")
+        return describe_unknown_runtime(node)
     name = own_instance_name(survey, node)
     found = node.find_container(name) or own_container(survey, node)
     if found is None:

@@ -26,10 +26,12 @@ from fleetrecover.cluster.supervisors import (
 )
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths
 from fleetrecover.commands.restore import RestoreState
+from fleetrecover.errors import Refused
 from fleetrecover.facts import RESTORE, Container, NodeFacts, Proof, RunDir, Survey, run_id_of_backup_name
 from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, ngettext
 from fleetrecover.limits import SHORT_GRACE
+from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo.revision import RAISE, can_raise_revision, find_raising_run, would_serve_after_undo
 from fleetrecover.planning.undo.safety import (
@@ -371,6 +373,9 @@ def _plan_single_undo(
     names = run_by_id(survey, run).only_restores_names
     start_order = StartOrder() if names else decide_start_order(survey, run, nodes_to_undo)
     stages = _build_undo_stages(survey, run, kind, nodes_to_undo, start_order)
+    blocker = foreseen_refusal_finding(survey, [step for stage in stages if stage for step in stage.steps])
+    if blocker is not None:
+        raise Refused.with_nothing_changed(blocker.message, hint=blocker.advice)
     if kind == RESTORE:
         change = measure_restore_undo(now, kept, states)
     else:
