@@ -24,9 +24,11 @@ from fleetrecover.apply.waiting import (
 )
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import activity, units
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, query_api_server
 from fleetrecover.commands.restore import read_restore_progress
+from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, FleetRecoverError
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.remote import WaitTimeout, wait_until
@@ -217,6 +219,20 @@ def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     names = [name for name in step.names if name in stopped]
     if not names:
         return _("none was running")
+    if s.ROLLING in names and not _is_snapshot_dir_responding(driver, step.node):
+        # The runtime would wait for that mount without end. `check` reports the stopped container.
+        names.remove(s.ROLLING)
+        directory = driver.survey.fleet.etcd.snapshots
+        driver.events.note(
+            _(
+                "{node}: {container} stays stopped, because {directory} does not respond",
+                node=step.node,
+                container=s.ROLLING,
+                directory=directory,
+            )
+        )
+        if not names:
+            return _("none was started")
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
     driver.run_action(step, driver.runtime_for(step.node).start_neighbours(names))
@@ -233,6 +249,11 @@ def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
             exit_code=1,
         )
     return _("{names} running", names=", ".join(names))
+
+
+def _is_snapshot_dir_responding(driver: Driver, node: str) -> bool:
+    [result] = driver.reader(node).run_batch([glance_at_snapshot_dir(driver.survey.fleet.etcd.snapshots)])
+    return result.exit_code != TIMED_OUT
 
 
 def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import posixpath
 import re
-import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
@@ -16,7 +15,8 @@ from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.codes import DIFFERS, NAME_TAKEN, NO_SPACE, OCCUPIED
 from fleetrecover.commands.environment import WHO
 from fleetrecover.commands.etcdctl import Etcdctl
-from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, load_node_script, quote
+from fleetrecover.commands.kept import kept_directory
+from fleetrecover.commands.shell import define_shell_function, flush_path, flush_tree, join, load_node_script, quote
 from fleetrecover.commands.space import FREE_KIB, check_free_kib, kib_with_margin
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.snapshot import TRAILER, has_checksum_trailer
@@ -31,10 +31,10 @@ EXISTS = 63
 MAX_FILES = 2000
 CLOCK_SKEW = 300
 """The seconds by which a snapshot may be dated in the future before its time counts as wrong."""
+_REGULAR_FILE = 8  # the type, in the highest four bits of a mode
 _RECORDS = "\nrecords=\n"
-_RECORD = re.compile(
-    r"(?:unreadable|(?P<mode>[0-9a-f]{1,8}) (?P<size>[0-9]{1,19}) (?P<mtime>-?[0-9]{1,19})) \./(?P<name>[^/]+)/\n"
-)
+_RECORD = r"(?:unreadable|(?P<mode>[0-9a-f]{1,8}) (?P<size>[0-9]{1,19}) (?P<mtime>-?[0-9]{1,19})) "
+"""What precedes a file's path in a listing without heads."""
 
 SHA = (
     "sha() { if command -v openssl >/dev/null 2>&1; then openssl dgst -sha256 -r; else sha256sum; fi"
@@ -55,6 +55,7 @@ class SnapshotFile:
     mtime: float
     head: bytes
     readable: bool
+    is_kept: bool = field(default=False, kw_only=True)  # it is in the directory of kept snapshots instead
 
 
 @dataclass(frozen=True)
@@ -74,16 +75,19 @@ class SnapshotDirectory:
     clock: float = field(default=0, kw_only=True)  # the node's Unix time
 
     def age_sort_key(self, file: SnapshotFile) -> tuple[bool, float]:
-        """Return the key for oldest first. A file from the future had a wrong clock, and must not hide later ones."""
+        """Return the key for oldest first by the files' times. Only other programs use it: see `snapshots/newest.py`."""
         return file.mtime <= self.clock + CLOCK_SKEW, file.mtime
 
 
-def list_snapshot_dir(directory: str, only: str = "", *, heads: bool = True) -> Probe[SnapshotDirectory]:
+def list_snapshot_dir(
+    directory: str, only: str = "", *, heads: bool = True, with_kept: bool = False
+) -> Probe[SnapshotDirectory]:
     """List the snapshot directory, or `only` one file of it, following symbolic links.
 
     Reading the `heads` takes several processes for each file. Without them, the cost hardly grows with the directory.
     """
     variables = {"p": directory, "only": only, "heads": "1" if heads else "", "FR_MOST": MAX_FILES}
+    variables["kept"] = kept_directory(directory) if with_kept else ""
     script = define_shell_function("login_facts", WHO) + FREE_KIB + load_node_script("snapshot-listing.sh", **variables)
     return Probe(
         Command("snapshot-listing", script, timeout=limits.LISTING),
@@ -93,8 +97,19 @@ def list_snapshot_dir(directory: str, only: str = "", *, heads: bool = True) -> 
 
 def glance_at_snapshot_dir(directory: str) -> Probe[SnapshotDirectory]:
     """List the snapshot directory for a caller that can do without it. It gives up early, as on a dead mount."""
-    probe = list_snapshot_dir(directory, heads=False)
+    probe = list_snapshot_dir(directory, heads=False, with_kept=True)
     return replace(probe, command=replace(probe.command, timeout=limits.BRIEF_LISTING))
+
+
+def read_file_heads(paths: Sequence[str]) -> Probe[list[bytes | None]]:
+    """Read the first 128 bytes of each file. None stands for a file that could not be read."""
+    script = f'for f in {join(paths)}; do od -An -v -tx1 -N 128 "$f" 2>/dev/null || echo unread; echo /; done\n'
+
+    def parse(result: Result) -> list[bytes | None]:
+        parts = zip(paths, result.text.split("/")[:-1], strict=True)
+        return [None if "unread" in part else bytes.fromhex(part) for __, part in parts]
+
+    return Probe(Command("snapshot-heads", script, timeout=limits.LISTING), parse)
 
 
 def parse_snapshot_listing(text: str) -> SnapshotDirectory:
@@ -106,6 +121,8 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
         key, __, value = line.partition("=")
         if key == "file":
             files.append(_parse_snapshot_file(single.get("real", ""), value))
+        elif key == "kept-file":
+            files.append(replace(_parse_snapshot_file(single.get("kept", ""), value), is_kept=True))
         else:
             single.setdefault(key, value)
     real = single.get("real", "")
@@ -116,7 +133,7 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
         exists="exists" in single,
         free=parse_bounded_int(single.get("free") or "0") * 1024,
         symlink="symlink" in single,
-        files=(*files, *_parse_file_records(real, records)),
+        files=(*files, *_parse_file_records(real, single.get("kept", "."), records)),
         who=single.get("who", ""),
         forbidden=single.get("forbidden", ""),
         unwritable=single.get("unwritable", ""),
@@ -126,17 +143,21 @@ def parse_snapshot_listing(text: str) -> SnapshotDirectory:
     )
 
 
-def _parse_file_records(real: str, text: str) -> list[SnapshotFile]:
+def _parse_file_records(real: str, kept: str, text: str) -> list[SnapshotFile]:
     """Return the regular files among the records of a listing without heads. Raises FormatError."""
-    if rest := _RECORD.sub("", text):
+    pattern = re.compile(rf"{_RECORD}(?P<path>(?P<folder>\.|{re.escape(kept)})/(?P<name>[^/]+))/\n")
+    if rest := pattern.sub("", text):
         raise FormatError(_("not a file's line: {value!r}", value=rest[:80]), source="snapshot listing")
-    records = list(_RECORD.finditer(text))
-    unreadable = {record["name"] for record in records if not record["mode"]}
+    records = list(pattern.finditer(text))
+    unreadable = {record["path"] for record in records if not record["mode"]}
     files = []
     for record in records:
-        if record["mode"] and stat.S_ISREG(int(record["mode"], 16)):
-            name, size, mtime = record["name"], parse_bounded_int(record["size"]), clamp_timestamp(int(record["mtime"]))
-            files.append(SnapshotFile(posixpath.join(real, name), name, size, mtime, b"", name not in unreadable))
+        if not record["mode"] or int(record["mode"], 16) >> 12 != _REGULAR_FILE:
+            continue
+        name, is_kept = record["name"], record["folder"] != "."
+        path = posixpath.join(kept if is_kept else real, name)
+        size, mtime = parse_bounded_int(record["size"]), clamp_timestamp(int(record["mtime"]))
+        files.append(SnapshotFile(path, name, size, mtime, b"", record["path"] not in unreadable, is_kept=is_kept))
     return files
 
 

@@ -73,7 +73,7 @@ def count_existing_keys(read: ReadPages, source: str) -> int | None:
         for key, revision in iter_key_revisions(read, source):
             if revision is None:
                 existing.discard(hash(key))
-            else:
+            elif key:  # `etcdutl --bump-revision` adds a row without one
                 existing.add(hash(key))
     except FormatError:
         count_key_rows(read, source)  # reads the pages, but not their records

@@ -12,6 +12,7 @@ from pathlib import Path
 from fleetrecover import limits
 from fleetrecover.checks.base import HistoryReach, Observed, SnapshotSeen
 from fleetrecover.checks.image import list_etcd_images
+from fleetrecover.checks.snapshots import OLDEST
 from fleetrecover.checks.table import CheckReport, run_all_checks
 from fleetrecover.checks.without import assess_host_takedown
 from fleetrecover.cluster.options import RecoverOptions
@@ -22,7 +23,7 @@ from fleetrecover.etcd.symptoms import FlushTimes
 from fleetrecover.facts import Survey
 from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
 from fleetrecover.inventory.loader import load_fleet
-from fleetrecover.language import _, join_text
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.records.journal import state_directory
@@ -30,8 +31,9 @@ from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.advice import without_unreachable_hosts
-from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotState
-from fleetrecover.snapshots.listing import list_snapshots
+from fleetrecover.snapshots.catalogue import S3, Catalogue, SnapshotCopy, SnapshotState, describe_listing_problems
+from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
+from fleetrecover.snapshots.newest import sort_newest_first
 from fleetrecover.snapshots.reach import probe_history_reach
 from fleetrecover.snapshots.store import ContentCache
 from fleetrecover.survey.reader import NodeReader
@@ -41,6 +43,8 @@ from fleetrecover.util.timestamps import parse_iso_timestamp
 
 AT_ONCE = 8
 """The number of clusters checked in parallel. Each also queries its own hosts in parallel."""
+_WRITING = 60
+"""Seconds since its last change for which an incomplete snapshot counts as still being written."""
 NEWEST = 1
 """The number of latest snapshots inspected on each host."""
 
@@ -106,7 +110,7 @@ def _read_snapshot_status(
         left_stopped = {row.node for row in schedules if _is_rolling_left_stopped(survey, transport, row)}
     except FleetRecoverError as error:
         return (), error.message, None
-    seen = _latest_snapshot_by_location(found)
+    seen = _latest_snapshot_by_location(survey, found)
     rows = [
         replace(
             seen.get(row.node, SnapshotSeen(row.node)),
@@ -117,7 +121,10 @@ def _read_snapshot_status(
         for row in schedules
     ]
     rows += [row for place, row in seen.items() if place.startswith(S3)]
-    unread = join_text("; ", (why for _, why in found.problems))
+    # A search of the bucket that was cut short is enough if it has found a recent upload.
+    now = parse_iso_timestamp(survey.taken_at) or 0.0
+    fresh = {place for place, row in seen.items() if row.whole and now - (row.taken or 0.0) <= OLDEST}
+    unread = describe_listing_problems([(place, why) for place, why in found.problems if place not in fresh])
     return tuple(rows), unread, probe_history_reach(survey, transport, found)
 
 
@@ -131,12 +138,20 @@ def _is_rolling_left_stopped(survey: Survey, transport: Transport, row: schedule
     return stopped > (parse_iso_timestamp(row.rolling.started) or 0.0) and stopped > 0
 
 
-def _latest_snapshot_by_location(catalogue: Catalogue) -> dict[str, SnapshotSeen]:
+def _is_being_written(survey: Survey, file: SnapshotCopy) -> bool:
+    """Return whether an unreadable file has only just changed. RKE writes its zip under the final name."""
+    if file.node is None or file.state is not SnapshotState.UNREADABLE or file.kind is None:
+        return False
+    now = (parse_iso_timestamp(survey.taken_at) or 0.0) + (survey.node(file.node).clock_offset or 0.0)
+    return abs(now - file.mtime) < _WRITING
+
+
+def _latest_snapshot_by_location(survey: Survey, catalogue: Catalogue) -> dict[str, SnapshotSeen]:
     """Return this cluster's latest snapshot on each host and in the bucket."""
     files = [file for row in catalogue.rows for file in row.files if not file.foreign]
-    files.sort(key=lambda file: file.time)
+    files = [file for file in files if not _is_being_written(survey, file)]
     latest = {}
-    for file in files:
+    for file in reversed(sort_newest_first(files, furthest_ahead_clock_time(survey))):
         taken = file.time.timestamp()
         if file.is_in_bucket:  # the server's clock limits what a wrong clock has put into the name
             taken = min(taken, file.mtime)

@@ -55,8 +55,11 @@ from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.reseed_preflight import ReseedSpec, build_reseed_spec
 from fleetrecover.planning.recovery.methods.routes import find_peer_route
 from fleetrecover.remote import probe_hosts
+from fleetrecover.snapshots.archive import NoDatabase
 from fleetrecover.snapshots.bucket import resolve_s3_url
-from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
+from fleetrecover.snapshots.newest import open_newest_snapshots
 from fleetrecover.snapshots.store import HostStore, LocalStore, SnapshotStore, fetch_and_extract
 from fleetrecover.snapshots.transfer import (
     Obtained,
@@ -74,7 +77,9 @@ from fleetrecover.survey.wal import received_snapshot_file_name
 from fleetrecover.util.signals import scratch_directory
 
 SNAPSHOTS = 4
-"""How many of the newest snapshots on the hosts are tried as a base."""
+"""How many of the newest undamaged snapshots on the hosts are tried as a base."""
+_LISTED = 32
+"""Among how many of each host's newest files, of those that begin like a snapshot, they are sought."""
 _ATTEMPTS = 3
 
 
@@ -582,9 +587,8 @@ def _open_candidate_databases(
     members = [each for each in members if not (each.database_doubt and node.database_doubt and not node.damage)]
     members.sort(key=lambda each: each.db.consistent_index if each.db else 0, reverse=True)
     named = [Base(BaseKind.SNAPSHOT, path=options.base)] if options.base is not None else []
-    for base in chain(
-        named, (Base(BaseKind.MEMBER, each.name) for each in members), _list_newest_snapshots(survey, transport)
-    ):
+    on_hosts = _fetch_newest_snapshots(survey, transport, cache, on_rejected)
+    for base in chain(named, (Base(BaseKind.MEMBER, each.name) for each in members), on_hosts):
         try:
             with _open_base_database(survey, transport, cache, base) as database:
                 yield from [_with_bump_of_last_restore(survey, database)] if database is not None else []
@@ -613,16 +617,36 @@ def _with_bump_of_last_restore(survey: Survey, database: Database) -> Database:
     )
 
 
-def _list_newest_snapshots(survey: Survey, transport: Transport) -> Iterator[Base]:
-    found: dict[tuple[str, int], tuple[float, Base]] = {}
-    for node in (each for each in survey.nodes if each.is_accessible):
-        reader = NodeReader(node.host, transport)
-        probe = snapshots.list_snapshot_dir(survey.fleet.etcd.snapshots, heads=False)
-        directory, _ = reader.try_parse(probe, reader.run_batch([probe])[0])
-        for file in directory.files if directory is not None else ():
-            if file.readable and file.name not in NOT_SNAPSHOTS:
-                found.setdefault((file.name, file.size), (file.mtime, Base(BaseKind.SNAPSHOT, node.name, file.path)))
-    yield from (base for _, base in sorted(found.values(), key=lambda each: each[0], reverse=True)[:SNAPSHOTS])
+def _fetch_newest_snapshots(
+    survey: Survey, transport: Transport, cache: ReadCache, on_rejected: Callable[[Base, str], None]
+) -> Iterator[Base]:
+    """Download the hosts' newest snapshots one at a time, and yield the undamaged ones."""
+    hosts = tuple(node.host for node in survey.nodes if node.is_accessible)
+    listed = list_snapshots(
+        replace(survey.fleet, hosts=hosts, s3=None), transport, newest=_LISTED, cache=cache, inspects=False
+    )
+    for place, why in listed.problems:
+        on_rejected(Base(BaseKind.SNAPSHOT, place, survey.fleet.etcd.snapshots), why)
+    # Another host's copy is fetched only if the first turns out to be damaged.
+    fetched: set[tuple[str, int]] = set()
+
+    def fetch(file: SnapshotCopy) -> SnapshotCopy:
+        if (file.name, file.size) in fetched:
+            return replace(file, state=SnapshotState.UNREADABLE)
+        base = Base(BaseKind.SNAPSHOT, file.location, file.path)
+        try:
+            content = _fetch_snapshot_once(survey, transport, cache, base).content
+        except FleetRecoverError as error:
+            if not isinstance(error, NoDatabase):
+                on_rejected(base, error.message)
+            return replace(file, state=SnapshotState.UNREADABLE)
+        fetched.add((file.name, file.size))
+        return replace(file, state=content.state)
+
+    files = [file for row in listed.rows for file in row.files]
+    for file in open_newest_snapshots(files, furthest_ahead_clock_time(survey), fetch, SNAPSHOTS):
+        if file.state is not SnapshotState.UNREADABLE:
+            yield Base(BaseKind.SNAPSHOT, file.location, file.path)
 
 
 @contextmanager

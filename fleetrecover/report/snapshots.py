@@ -57,8 +57,19 @@ def describe_restore_loss(row: SnapshotRow) -> str:
         amount = pluralize(abs(loss.revisions), "revision")
         parts.append(amount if loss.revisions >= 0 else _("ahead by {details}", details=amount))
     if loss.minutes is not None and loss.minutes > 0:
-        parts.append(_("{minutes:,.0f} min", minutes=loss.minutes) if loss.minutes >= 1 else _("under 1 min"))
+        parts.append(_format_age(loss.minutes))
     return join_text(", ", parts)
+
+
+def _format_age(minutes: float) -> str:
+    if minutes >= 120:
+        return format_interval(minutes * 60)
+    return _("{minutes:,.0f} min", minutes=minutes) if minutes >= 1 else _("under 1 min")
+
+
+def _describe_kept_copies(row: SnapshotRow) -> list[str]:
+    paths = dict.fromkeys(file.path for file in row.files if file.is_kept)
+    return [_("has data that a run gave up, and stays until you delete {path}", path=path) for path in paths]
 
 
 _CATALOGUE = (
@@ -132,6 +143,7 @@ def _build_full_table_row(row: SnapshotRow) -> TableRow:
         *([first.reason] if first.reason else []),
         *([_("of another cluster: none of its members is known here")] if row.is_from_other_cluster else []),
         *([_("also called {names}", names=", ".join(also))] if also else []),
+        *_describe_kept_copies(row),
     ]
     return TableRow(cells, {2: _COLOURS[row.state]}, join_text("; ", notes))
 
@@ -152,6 +164,7 @@ def _build_brief_table_row(row: SnapshotRow) -> TableRow:
     notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first_copy.reason])]
     if row.is_from_other_cluster:
         notes.append(_("of another cluster: none of its members is known here"))
+    notes += _describe_kept_copies(row)
     cells = (name, f"{row.time:%Y-%m-%d %H:%M}", loss, nodes, revision, size)
     return TableRow(cells, {0: _COLOURS[row.state]}, join_text("; ", notes))
 

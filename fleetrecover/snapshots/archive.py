@@ -6,6 +6,7 @@ which holds secrets and is never read here. RKE's restore looks for exactly `/ba
 use a renamed zip (rke-tools, main.go, AddFileToZip and decompressFile).
 
 People also keep copies of `member/snap/db`: compressed with gzip, bzip2 or xz, or in a zip or tar of the data directory.
+A zip that a person made may have folders and other files.
 
 Names in an archive are only compared, never used as paths. The output is bounded by the size that the archive declares
 and by a limit, and must start like an etcd database.
@@ -25,6 +26,7 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from enum import StrEnum
+from functools import partial
 from typing import IO
 
 from fleetrecover import bounds
@@ -48,6 +50,10 @@ _ENTRY_HEADER = struct.Struct("<26xHH")
 """A zip entry's header ends with the lengths of the name and the extra field that follow it."""
 GZIP_SIZES = 1 << 32
 """A gzip file ends with its unpacked size, modulo this number."""
+
+
+class NoDatabase(FormatError):
+    """A file shows no sign of holding a database, so it may never have been a snapshot."""
 
 
 class ArchiveKind(StrEnum):
@@ -96,11 +102,11 @@ def identify_archive_kind(head: bytes, size: int, name: str, *, source: str = ""
     """Identify the format from the first HEAD bytes, the size and the name. Raises FormatError with the reason."""
     source = source or name
     if size == 0:
-        raise FormatError(_("the file is empty"), source=source)
+        raise NoDatabase(_("the file is empty"), source=source)
     if head.startswith(b"PK\x03\x04"):
         return ArchiveKind.GZ_ZIP if name.endswith(".gz") else ArchiveKind.ZIP
     if head.startswith(b"PK\x05\x06"):
-        raise FormatError(_("the zip is empty"), source=source)
+        raise NoDatabase(_("the zip is empty"), source=source)
     for magic, kind in _COMPRESSED.items():
         if head.startswith(magic):
             return kind
@@ -112,7 +118,7 @@ def identify_archive_kind(head: bytes, size: int, name: str, *, source: str = ""
         return ArchiveKind.TAR
     if not any(head):
         raise FormatError(_("it begins with zeros: the write was incomplete, or a disk has failed"), source=source)
-    raise FormatError(_("neither an etcd database nor a zip of one"), source=source)
+    raise NoDatabase(_("neither an etcd database nor a zip of one"), source=source)
 
 
 def has_bbolt_magic(head: bytes) -> bool:
@@ -253,7 +259,7 @@ def _write_database_chunks(
         if len(head) < 20:
             head += chunk[:64]
             if len(head) >= 20 and not has_bbolt_magic(head):
-                raise FormatError(_("the archive does not contain an etcd database"), source=source)
+                raise NoDatabase(_("the archive does not contain an etcd database"), source=source)
         written += len(chunk)
         if written > limit:
             raise FormatError(_("it unpacks to more than the limit of {limit} bytes", limit=limit), source=source)
@@ -261,7 +267,7 @@ def _write_database_chunks(
         if progress is not None:
             progress(len(chunk))
     if not has_bbolt_magic(head):
-        raise FormatError(_("the archive does not contain an etcd database"), source=source)
+        raise NoDatabase(_("the archive does not contain an etcd database"), source=source)
     return written
 
 
@@ -272,7 +278,9 @@ def _write_database_chunks(
 def _open_snapshot_entry(file: IO[bytes], name: str, limit: int) -> Iterator[tuple[zipfile.ZipInfo, IO[bytes]]]:
     try:
         with zipfile.ZipFile(file) as archive:
-            entry = choose_snapshot_zip_entry(archive.infolist(), name)
+            entry = choose_snapshot_zip_entry(
+                archive.infolist(), name, may_be_database=partial(_may_be_database, archive)
+            )
             _refuse_unsafe_zip_entry(entry, name, limit)
             if entry.header_offset < 0:  # the file has lost bytes before its directory
                 raise zipfile.BadZipFile("Bad offset for file header")
@@ -307,11 +315,24 @@ def _read_zip_entry_chunks(stream: IO[bytes], entry: zipfile.ZipInfo, source: st
         ) from error
 
 
-def choose_snapshot_zip_entry(entries: list[zipfile.ZipInfo], source: str) -> zipfile.ZipInfo:
-    """Return the snapshot's entry. Raises FormatError unless the zip has the layout that RKE and Rancher write.
+def _may_be_database(archive: zipfile.ZipFile, entry: zipfile.ZipInfo) -> bool:
+    """Return whether an entry begins like a database, or is one that is not unpacked to find out."""
+    if (
+        entry.flag_bits & 0x1
+        or entry.compress_type not in (zipfile.ZIP_STORED, zipfile.ZIP_DEFLATED)
+        or entry.header_offset < 0
+    ):
+        return True
+    with archive.open(entry) as stream:
+        return has_bbolt_magic(stream.read(HEAD))
 
-    Exactly one of `/backup/NAME`, `backup/NAME` and `NAME` must be present. A `.rkestate` entry is ignored. In a zip of a
-    data directory, only `snap/db` counts.
+
+def choose_snapshot_zip_entry(
+    entries: list[zipfile.ZipInfo], source: str, *, may_be_database: Callable[[zipfile.ZipInfo], bool] | None = None
+) -> zipfile.ZipInfo:
+    """Return the snapshot's entry: the only file, or the only one for which `may_be_database` holds. Raises FormatError.
+
+    A `.rkestate` entry is ignored. In a zip of a data directory, only `snap/db` counts.
     """
     if len(entries) > MAX_ENTRIES:
         raise FormatError(_("a zip with {count} entries is not a snapshot", count=len(entries)), source=source)
@@ -327,14 +348,17 @@ def choose_snapshot_zip_entry(entries: list[zipfile.ZipInfo], source: str) -> zi
         folder, base = posixpath.split(path)
         if base.endswith(".rkestate") and folder in ("/etc/kubernetes", "etc/kubernetes", ""):
             continue
-        if folder not in ("/backup", "backup", ""):
+        # The format forbids an absolute path, and zip programs drop its slash. Only RKE writes one.
+        if path.startswith("/") and folder != "/backup":
             raise FormatError(
                 _("unsafe zip: the entry {path!r} does not belong in a snapshot", path=path), source=source
             )
         found.append(entry)
     found += copies
+    if len(found) > 1 and may_be_database is not None:
+        found = list(filter(may_be_database, found))
     if not found:
-        raise FormatError(_("there is no snapshot in the zip"), source=source)
+        raise NoDatabase(_("there is no snapshot in the zip"), source=source)
     if len(found) > 1:
         names = ", ".join(entry.orig_filename for entry in found)
         raise FormatError(

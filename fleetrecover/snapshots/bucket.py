@@ -29,8 +29,15 @@ from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, ReportingTransport, S3Settings, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.snapshots.archive import MAX_SIZE
+from fleetrecover.snapshots.bucket_search import BucketSearch
 from fleetrecover.snapshots.catalogue import S3, SnapshotCopy, SnapshotState
-from fleetrecover.snapshots.store import StoreError, fetch_and_inspect, fetch_and_unpack_copy, is_snapshot_name
+from fleetrecover.snapshots.store import (
+    ContentCache,
+    StoreError,
+    fetch_and_inspect,
+    fetch_and_unpack_copy,
+    is_snapshot_name,
+)
 from fleetrecover.snapshots.transfer import Content, Obtained, Progress, ignore_progress
 from fleetrecover.util.secrets import register_secrets
 
@@ -39,7 +46,9 @@ DOWNLOADS = 3
 PART = 16 * bounds.MIB
 """Bytes in one part of an upload. S3 allows 10,000 parts of at least 5 MiB, so this is enough for any etcd database."""
 _SEARCHED = 200
-"""How many of the latest objects are searched for one cluster's, by their metadata."""
+"""Of how many objects a search for one cluster's reads the metadata."""
+_SEARCH_FACTOR = 3
+"""A search may download this many times as much as a listing, because it takes a download to rule out a series."""
 _KEYS = _("check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the AWS_PROFILE section of ~/.aws/credentials")
 _SETTINGS = _("check [snapshots.s3] in the inventory")
 _ERRORS = {
@@ -64,6 +73,7 @@ class BucketStore:
     transport: Transport | None = None
     metadata: Mapping[str, str] = field(default_factory=dict)
     downloads: int = DOWNLOADS
+    contents: ContentCache | None = field(default=None, kw_only=True)  # the objects that were verified before
 
     @property
     def name(self) -> str:
@@ -73,25 +83,40 @@ class BucketStore:
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
         found = self._list_objects()[:newest]
-        return [*(fetch_and_inspect(self, file) for file in found[: self.downloads]), *found[self.downloads :]]
+        return [*map(self._inspect, found[: self.downloads]), *found[self.downloads :]]
+
+    def _inspect(self, file: SnapshotCopy) -> SnapshotCopy:
+        version = f"{self.settings.url} {file.path} {file.mtime} {self._etags.get(file.path)}"
+        return fetch_and_inspect(self, file, contents=self.contents, version=version)
 
     def inspect_latest_of_cluster(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
-        """Inspect the latest objects until `newest` are the surveyed cluster's. Other clusters may share the folder.
+        """Return the objects of `search_for_cluster`, for a caller that knows no names."""
+        return self.search_for_cluster(survey, newest, ())[0]
 
-        An upload whose metadata names another cluster's members is not downloaded.
+    def search_for_cluster(self, survey: Survey, newest: int, names: Sequence[str]) -> tuple[list[SnapshotCopy], str]:
+        """Inspect objects until the cluster's `newest` latest intact ones are known. Other clusters may share the folder.
+
+        `names` are those of its snapshots on the nodes. The text says why a later object was not inspected, if one was not.
         """
-        found: list[SnapshotCopy] = []
-        own = downloaded = 0
-        for file in self._list_objects()[:_SEARCHED]:
-            if own == newest or downloaded == self.downloads:
-                break
+        search = BucketSearch(self._list_objects(), newest, names)
+        downloaded = 0
+        while (file := search.next_object()) is not None:
+            if len(search.seen) == _SEARCHED or downloaded == self.downloads * _SEARCH_FACTOR:
+                if search.has_found_latest:
+                    break
+                reason = _(
+                    "the search was cut short after {count} objects, before {name}",
+                    count=len(search.seen),
+                    name=file.name,
+                )
+                return search.relevant_objects(), reason
             named = self.read_members_from_metadata(file)
             if are_members_unknown(survey, named):
-                found.append(replace(file, members=named))
+                search.record(replace(file, members=named, foreign=True))
                 continue
-            found.append(fetch_and_inspect(self, file))
-            own, downloaded = own + (not are_members_unknown(survey, found[-1].members)), downloaded + 1
-        return found
+            opened, downloaded = self._inspect(file), downloaded + 1
+            search.record(replace(opened, foreign=are_members_unknown(survey, opened.members)))
+        return search.relevant_objects(), ""
 
     def read_members_from_metadata(self, file: SnapshotCopy) -> tuple[Member, ...]:
         """Return an object's members without a download. Only the uploads of `snapshot save` name any."""
@@ -203,6 +228,7 @@ class BucketStore:
                 for each in page.get("Contents", ()):
                     url, name = f"{self.name}/{each['Key']}", posixpath.basename(each["Key"])
                     if name and is_snapshot_name(name):
+                        self._etags[url] = each.get("ETag", "")
                         at = each["LastModified"].timestamp()
                         found.append(SnapshotCopy(None, url, name, each["Size"], at, SnapshotState.NOT_READ))
         # No snapshot was taken after its upload, whatever clock has named it.
@@ -268,6 +294,11 @@ class BucketStore:
         if isinstance(self.transport, ReportingTransport):
             return self.transport.pausing([self.name], what, limits.download_timeout(size))
         return nullcontext()
+
+    @cached_property
+    def _etags(self) -> dict[str, str]:
+        """The version of each listed object, by its URL."""
+        return {}
 
     @cached_property
     def _client(self) -> Any:
@@ -349,7 +380,7 @@ def _add_content_md5_header(request: Any, **_others: object) -> None:
 
 
 def build_upload_metadata(cluster: str, content: Content, cluster_id: int | None = None) -> dict[str, str]:
-    """Return the metadata by which `list_cluster_uploads` and `inspect_latest_of_cluster` recognise an upload."""
+    """Return the metadata by which `list_cluster_uploads` and `search_for_cluster` recognise an upload."""
     return {
         **({} if cluster_id is None else {"fleetrecover-cluster-id": f"{cluster_id:x}"}),
         "fleetrecover-peers": " ".join(url for member in content.members for url in member.peer_urls[:1]),

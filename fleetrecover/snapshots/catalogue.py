@@ -23,6 +23,8 @@ LOCAL = "(here)"
 S3 = "s3://"
 NOT_SNAPSHOTS = ("pki.bundle.tar.gz",)
 """Other files that RKE keeps in the snapshot directory."""
+K3S_PREFIX = "etcd-snapshot-"
+"""The start of the names of the snapshots that k3s and RKE2 take on their schedule."""
 
 _TIME = re.compile(
     r"(?<!\d)(?P<year>\d{4})-?(?P<month>\d\d)-?(?P<day>\d\d)[T_ -]"
@@ -31,6 +33,8 @@ _TIME = re.compile(
 )
 _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """The Unix time at the end of a K3s or RKE2 snapshot's name."""
+_RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
+"""Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
 _LATEST = "latest"
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
@@ -73,6 +77,8 @@ class SnapshotCopy:
     members: tuple[Member, ...] = ()
     foreign: bool = False
     index: int = 0  # the last entry that it has applied
+    is_snapshot: bool = field(default=True, kw_only=True)  # False if it was opened, and shows no sign of a database
+    is_kept: bool = field(default=False, kw_only=True)  # it is a link that a run has made, see kept.py
 
     @property
     def location(self) -> str:
@@ -174,10 +180,11 @@ def parse_time_in_name(name: str) -> datetime | None:
     >>> parse_time_in_name("rke_etcd_snapshot_2019-04-05T10:11:12+02:00").isoformat()
     '2019-04-05T08:11:12+00:00'
     """
+    if seconds := _UNIX.search(name):  # first, because the node's name before it may end in a date
+        return datetime.fromtimestamp(int(seconds[1]), UTC)
     match = _TIME.search(name)
     if match is None:
-        seconds = _UNIX.search(name)
-        return datetime.fromtimestamp(int(seconds[1]), UTC) if seconds else None
+        return None
     try:
         day, clock = "-".join(match.group("year", "month", "day")), ":".join(match.group("hour", "minute", "second"))
         moment = datetime.fromisoformat(f"{day}T{clock}")
@@ -209,7 +216,33 @@ def date_by_name(name: str, mtime: float) -> datetime | None:
 
 def _has_time_without_zone(name: str) -> bool:
     match = _TIME.search(name)
-    return match is not None and not match["zone"]
+    return match is not None and not match["zone"] and not _UNIX.search(name)
+
+
+def series_of_name(name: str) -> str:
+    """Return what the names of one job's snapshots have in common.
+
+    >>> series_of_name("c-f8r2m-rl-x7k2p_2026-01-01T00:00:00Z.zip"), series_of_name("etcd-20260101-120000.db.sha256")
+    ('c-f8r2m-r_*', 'etcd-*.db.sha256')
+    >>> series_of_name("etcd-snapshot-cp1-1800003600"), series_of_name("backup-7.db")
+    ('etcd-snapshot-cp1-*', 'backup-*.db')
+    """
+    bare = _RANCHER_WORD.sub(r"\1", strip_archive_suffix(name))
+    if _UNIX.search(bare):
+        return _UNIX.sub("-*", bare)
+    return _TIME.sub("*", bare) if _TIME.search(bare) else re.sub(r"\d+", "*", bare)
+
+
+def is_series_of_one_cluster(name: str) -> bool:
+    """Return whether a name has Rancher's ID of its cluster, or the name of a k3s or RKE2 node."""
+    return bool(_RANCHER_WORD.match(name) or (name.startswith(K3S_PREFIX) and _UNIX.search(name)))
+
+
+def latest_possible_time(file: SnapshotCopy) -> datetime:
+    """Return the latest moment at which a snapshot can have been taken. A time without a zone may be west of UTC."""
+    if not _has_time_without_zone(file.name):
+        return file.time
+    return min(datetime.fromtimestamp(file.mtime, UTC), file.time + _FURTHEST_WEST)
 
 
 def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
@@ -217,7 +250,7 @@ def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
     file = row.first_copy
     if not _has_time_without_zone(file.name) or row.time > other.time:
         return False
-    at_the_latest = min(datetime.fromtimestamp(file.mtime, UTC), row.time + _FURTHEST_WEST)
+    at_the_latest = min(latest_possible_time(file), row.time + _FURTHEST_WEST)
     # A copy of an old snapshot has a late file too, so the revision decides.
     return at_the_latest >= other.time and (file.revision or 0) > (other.first_copy.revision or 0)
 
@@ -396,6 +429,14 @@ _MAY_BE_AHEAD = SNAPSHOTS_UNREADABLE.with_wording(
 )
 
 
+_RESTORE_BEST_SEEN = RESTORE_INSTEAD.with_wording(
+    N_(
+        "no WAL is readable, and a newer snapshot may have been missed ({problem}). The latest intact one seen is {snapshot}"
+    ),
+    N_("to restore it all the same, run `{restore}`"),
+)
+
+
 def describe_listing_problems(problems: Sequence[tuple[str, str]]) -> str:
     """Return the `Catalogue.problems` as one text that names each place."""
     return join_text(
@@ -409,9 +450,21 @@ def snapshot_finding(catalogue: Catalogue, *, log_readable: bool) -> Finding | N
     The finding gives the numbers and the command that restores it.
     """
     finding = _judge_listed_snapshots(catalogue, log_readable=log_readable)
-    if finding is None and catalogue.problems:
-        return _MAY_BE_AHEAD.build_finding(None, problem=describe_listing_problems(catalogue.problems))
-    return finding
+    if not catalogue.problems:
+        return finding
+    problem, newest = describe_listing_problems(catalogue.problems), catalogue.newest_intact
+    if log_readable:
+        return finding or _MAY_BE_AHEAD.build_finding(None, problem=problem)
+    if finding is not None and finding.code == NO_SNAPSHOT.code:
+        return SNAPSHOTS_UNREADABLE.build_finding(None, problem=problem, advice="")
+    if newest is None or _newer_database_finding(newest, catalogue.best) is not None:
+        return finding
+    # A restore refuses a bare name while a host is not listed.
+    file = newest.first_copy
+    command = Rerun(("snapshot", "restore", f"{file.name}@{file.node}" if file.node else file.path))
+    return _RESTORE_BEST_SEEN.build_finding(
+        None, problem=problem, snapshot=_describe_snapshot_row(newest), restore=command
+    )
 
 
 def _judge_listed_snapshots(catalogue: Catalogue, *, log_readable: bool) -> Finding | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
 
 from fleetrecover import bounds
@@ -17,7 +18,7 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of
 from fleetrecover.snapshots.catalogue import SnapshotState
-from fleetrecover.snapshots.store import ContentCache, HostStore, is_snapshot_name
+from fleetrecover.snapshots.store import ContentCache, HostStore
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
@@ -79,18 +80,19 @@ def _find_snapshots_ahead(
     wal_created_at: float | None,
 ) -> list[KeptData]:
     assert node.status_if_healthy is not None
-    directory, offset = survey.fleet.etcd.snapshots, node.clock_offset or 0.0
-    listed = HostStore(node.host, transport, directory, cache=cache).read_directory()
-    files = sorted((file for file in listed.files if is_snapshot_name(file.name)), key=lambda file: file.mtime)
-    earlier = [file.name for file in files if wal_created_at is None or file.mtime <= wal_created_at + offset]
-    latest = [file.name for file in files] if node.status_if_healthy.commit < _YOUNG else []
+    store = HostStore(node.host, transport, survey.fleet.etcd.snapshots, cache=cache, contents=contents)
+    listed = store.read_directory()
+    created = math.inf if wal_created_at is None else wal_created_at + (node.clock_offset or 0.0)
+    earlier = replace(listed, files=tuple(file for file in listed.files if file.mtime <= created))
+    copies = {copy.path: copy for copy in store.open_newest(earlier, 1)}
+    if node.status_if_healthy.commit < _YOUNG and earlier != listed:
+        copies |= {copy.path: copy for copy in store.open_newest(listed, 1)}
     found = []
-    for name in dict.fromkeys([*earlier[-1:], *latest[-1:]]):
-        for copy in HostStore(node.host, transport, directory, contents=contents, only=name).files():
-            revision = copy.revision or 0
-            if copy.state is SnapshotState.DAMAGED or revision <= node.status_if_healthy.revision:
-                continue
-            is_still_ahead = revision > _query_member_revision(survey, transport, node)
-            if is_still_ahead and is_database_ahead_of_cluster(node, revision, copy.members):
-                found.append(KeptData(copy.path, revision=revision))
+    for copy in copies.values():
+        revision = copy.revision or 0
+        if copy.state is SnapshotState.DAMAGED or revision <= node.status_if_healthy.revision:
+            continue
+        is_still_ahead = revision > _query_member_revision(survey, transport, node)
+        if is_still_ahead and is_database_ahead_of_cluster(node, revision, copy.members):
+            found.append(KeptData(copy.path, revision=revision))
     return found

@@ -12,11 +12,20 @@ from fleetrecover.language import _
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.snapshots.archive import strip_archive_suffix
 from fleetrecover.snapshots.bucket import BucketStore
-from fleetrecover.snapshots.catalogue import Catalogue, SnapshotCopy, SnapshotRow, SnapshotState, select_snapshot
+from fleetrecover.snapshots.catalogue import (
+    Catalogue,
+    SnapshotCopy,
+    SnapshotRow,
+    SnapshotState,
+    is_series_of_one_cluster,
+    select_snapshot,
+    series_of_name,
+)
 from fleetrecover.snapshots.store import StoreError, fetch_and_unpack_copy
 from fleetrecover.snapshots.transfer import Obtained
 
 _LATEST = "latest"
+_FOREIGN = _("its members are another cluster's")
 
 
 def is_unread_latest(row: SnapshotRow, wanted: str) -> bool:
@@ -43,6 +52,8 @@ def fetch_latest_of_cluster(
             return fetched
         events.note(_("skipped {path}: {reason}", path=row.first_copy.path, reason=fetched))
         catalogue = replace(catalogue, rows=tuple(other for other in catalogue.rows if other is not row))
+        if fetched is _FOREIGN and is_series_of_one_cluster(row.first_copy.name):
+            catalogue = _without_unread_objects(catalogue, series_of_name(row.first_copy.name))
         try:
             row = select_snapshot(catalogue, _LATEST)
         except InputError as error:
@@ -53,15 +64,21 @@ def fetch_latest_of_cluster(
     return row
 
 
+def _without_unread_objects(catalogue: Catalogue, series: str) -> Catalogue:
+    rows = [
+        row for row in catalogue.rows if not (is_unread_latest(row, _LATEST) and series_of_name(row.names[0]) == series)
+    ]
+    return replace(catalogue, rows=tuple(rows))
+
+
 def _fetch_if_ours_and_intact(
     bucket: BucketStore, file: SnapshotCopy, survey: Survey, directory: Path
 ) -> Obtained | str:
     """Return the object, ready for a restore, or the reason to skip it. Raises StoreError."""
-    foreign = _("its members are another cluster's")
     if are_members_unknown(survey, bucket.read_members_from_metadata(file)):
-        return foreign
+        return _FOREIGN
     try:
         fetched = fetch_and_unpack_copy(bucket, file, directory)
     except (FormatError, Refused) as error:
         return error.problem
-    return foreign if are_members_unknown(survey, fetched.content.members) else fetched
+    return _FOREIGN if are_members_unknown(survey, fetched.content.members) else fetched

@@ -58,13 +58,14 @@ def list_snapshots(
     """List the snapshots of all nodes and the bucket. A place that fails is recorded in the catalogue's `problems`.
 
     With `survey`, other clusters' snapshots are marked, and with `losses` each row says what a restore would lose.
-    `cache` is that survey's cache. With `newest`, only that many of each node's latest files are inspected. Of the
+    `cache` is that survey's cache. With `newest`, each node's files are inspected until that many are undamaged. Of the
     bucket's, at most `downloads` are. `only` selects one file name on the nodes. Without `inspects`, no file
     on the nodes is opened. A file that is in `contents` is not opened again, and a node's file with a revision up to
     `above` is not checked. With `assumes_intact`, a node's file may be listed as intact without a check.
     """
     reads, known = cache or ReadCache(), contents or ContentCache()
     cut: set[str] = set()
+    now = furthest_ahead_clock_time(survey) if survey is not None else None
 
     def list_on_host(host: Host) -> list[SnapshotCopy] | str:
         try:
@@ -80,6 +81,7 @@ def list_snapshots(
                 cut=cut,
                 above=above,
                 assumes_intact=assumes_intact,
+                now=now,
             )
             return store.files(newest)
         except StoreError as error:
@@ -96,13 +98,15 @@ def list_snapshots(
         else:
             files += value
     if fleet.s3 is not None:
-        bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads)
+        bucket = BucketStore(fleet.s3, progress, transport, downloads=downloads, contents=known)
         try:
-            files += (
-                bucket.files(newest)
-                if survey is None or newest is None
-                else bucket.inspect_latest_of_cluster(survey, newest)
-            )
+            if survey is None or newest is None:
+                files += bucket.files(newest)
+            else:
+                names = [file.name for file in files if file.members and not are_members_unknown(survey, file.members)]
+                uploads, cut_short = bucket.search_for_cluster(survey, newest, names)
+                files += uploads
+                problems += [(bucket.name, cut_short)] if cut_short else []
         except StoreError as error:
             problems.append((bucket.name, error.summary))
     if fleet.etcd.distribution:  # the notes say what RKE's own restore would not find
@@ -121,7 +125,6 @@ def list_snapshots(
         if survey is not None and losses and (files or newest is None)
         else None
     )
-    now = furthest_ahead_clock_time(survey) if survey is not None else None
     return replace(make_catalogue(files, best, problems, now), cut=tuple(sorted(cut)))
 
 

@@ -20,7 +20,9 @@ from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots.catalogue import SnapshotRow
+from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
+from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -69,17 +71,19 @@ def mark_snapshots_ahead_of_restore(
     _mark_on_hosts(survey, transport, events, [node.host for node in survey.nodes if node.reachable], lost)
 
 
-def mark_snapshots_ahead_of_recovery(survey: Survey, transport: Transport, events: Events, run: str) -> None:
-    """Mark the snapshots that are ahead of the survivor. `survey` shows the recovered cluster.
+def mark_snapshots_ahead_of_recovery(
+    survey: Survey, transport: Transport, events: Events, run: str, *, cache: ReadCache | None = None
+) -> str:
+    """Mark and keep the snapshots that are ahead of the survivor, and return what the run's ending says of them.
 
-    A recovery that can have lost nothing has no bump. Earlier bumps count too, because a host that rejoins in this run
-    may have been off then.
+    `survey` shows the recovered cluster. A recovery that can have lost nothing has no bump. Earlier bumps count too,
+    because a host that rejoins in this run may have been off then.
     """
     lost = _list_skipped_revisions(survey)
-    if lost:
-        _mark_on_hosts(
-            survey, transport, events, [node.host for node in survey.healthy_nodes if node.run_dir(run)], lost
-        )
+    if not lost:
+        return ""
+    _mark_on_hosts(survey, transport, events, [node.host for node in survey.healthy_nodes if node.run_dir(run)], lost)
+    return keep_marked_snapshots(survey, transport, cache or ReadCache())
 
 
 def _mark_on_hosts(

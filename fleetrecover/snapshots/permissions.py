@@ -1,14 +1,18 @@
-"""Check that the login user can read and write the snapshot directory, before a save, schedule or prune."""
+"""Check that the login user can read and write the snapshot directory, and that no other host has the same one."""
 
 from __future__ import annotations
 
+import secrets
+from collections.abc import Sequence
+
 from fleetrecover.cluster.obstacles import ROOT
 from fleetrecover.commands import snapshots as commands
+from fleetrecover.commands.kept import find_token, leave_token, remove_token
 from fleetrecover.diagnosis.advice import permission_advice, refuse_denied_logins
-from fleetrecover.errors import RemoteError
+from fleetrecover.errors import Refused, RemoteError
 from fleetrecover.language import _
 from fleetrecover.model import Fleet, Host, Transport
-from fleetrecover.remote import probe_hosts
+from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.survey.reader import NodeReader
 
 
@@ -45,3 +49,39 @@ def require_snapshot_dir_access(fleet: Fleet, transport: Transport) -> None:
             )
             lacking[name] = (found.who, reason, found.no_engine)
     refuse_denied_logins(lacking)
+
+
+def refuse_shared_directories(hosts: Sequence[Host], transport: Transport, directories: Sequence[str]) -> None:
+    """Raise Refused if two hosts have one of the directories in common, as on NFS. Each would count the other's files.
+
+    A host that cannot write there, or does not answer, shows no token. It can still see the others'.
+    """
+    if len(hosts) < 2:
+        return
+    tokens = {host.name: f".fleetrecover-{secrets.token_hex(8)}" for host in hosts}
+
+    def find_sharing_host(host: Host) -> tuple[str, str] | None:
+        reader = NodeReader(host, transport)
+        probes = {name: find_token(directories, token) for name, token in tokens.items() if name != host.name}
+        reader.prefetch(list(probes.values()))
+        return next(((name, directory) for name, probe in probes.items() if (directory := reader.read(probe))), None)
+
+    try:
+        fan_out(hosts, lambda host: transport.batch(host, [leave_token(directories, tokens[host.name]).command]))
+        found = probe_hosts(hosts, find_sharing_host)
+    finally:
+        fan_out(hosts, lambda host: transport.batch(host, [remove_token(directories, tokens[host.name]).command]))
+    for name, shared in found.items():
+        if isinstance(shared, tuple):
+            raise Refused.with_nothing_changed(
+                _(
+                    "{node} and {other} share the directory {directory}, so each would delete the other's snapshots",
+                    node=name,
+                    other=shared[0],
+                    directory=shared[1],
+                ),
+                hint=_(
+                    "give each host a folder of its own on the share, and mount or link it at {directory}",
+                    directory=directories[0],
+                ),
+            )

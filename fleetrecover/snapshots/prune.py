@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timedelta
+from itertools import combinations, pairwise
 
-from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
+from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
+from fleetrecover.cluster.bumps import subtract_guessed_bumps
 from fleetrecover.commands.schedule import PREFIX, SchedulePaths, mark_named_snapshots
 from fleetrecover.commands.snapshots import CLOCK_SKEW
 from fleetrecover.errors import Refused, RemoteError, StoppedPartWay
@@ -20,17 +22,20 @@ from fleetrecover.remote import fan_out
 from fleetrecover.snapshots import schedule
 from fleetrecover.snapshots.bucket import BucketStore
 from fleetrecover.snapshots.catalogue import (
+    K3S_PREFIX,
     Catalogue,
     SnapshotCopy,
     SnapshotRow,
     SnapshotState,
     age_sort_key,
+    is_series_of_one_cluster,
     make_catalogue,
     parse_time_in_name,
+    series_of_name,
 )
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time, list_snapshots
 from fleetrecover.snapshots.marks import Marks, collect_marks
-from fleetrecover.snapshots.permissions import require_snapshot_dir_access
+from fleetrecover.snapshots.permissions import refuse_shared_directories, require_snapshot_dir_access
 from fleetrecover.snapshots.schedule_options import FIRST_SCHEDULE
 from fleetrecover.snapshots.store import HostStore, StoreError, fetch_and_inspect
 from fleetrecover.snapshots.transfer import Progress
@@ -60,6 +65,7 @@ class Pruning:
     ahead: tuple[SnapshotRow, ...] = ()
     to_mark: tuple[SnapshotRow, ...] = field(default=(), kw_only=True)  # ahead, which only the live revision shows yet
     cut: tuple[str, ...] = field(default=(), kw_only=True)  # as in `Catalogue`
+    left_to_maker: tuple[SnapshotRow, ...] = field(default=(), kw_only=True)  # in `kept`, and beyond the default count
 
     def delete_manually_named_too(self) -> Pruning:
         """Return a pruning that also deletes the snapshots named by a person."""
@@ -80,20 +86,23 @@ def select_expired_snapshots(
     *,
     marks: Marks = _NO_MARKS,
     spares_scheduled: bool = False,
+    spared: Collection[SnapshotRow] = (),
 ) -> Pruning:
     """Select the intact snapshots beyond a series' `retain_count` latest points in time and older than `retain_seconds`.
 
     Damaged snapshots, other clusters' and the latest are always kept. So is a snapshot that `marks` or the live `revision`
     show to be ahead of the cluster, because it may be the only copy of that data. For `period`, see
-    `group_by_point_in_time`.
+    `group_by_point_in_time`. The rows in `spared` are left to their maker's retention.
     """
     intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
-    lost = {row for row in intact if marks.is_ahead(row) or (revision is not None and _revision_of(row) > revision)}
+    lost = {row for row in intact if _is_ahead(row, revision, marks)}
     retained = {row for row in intact if spares_scheduled and _is_scheduled_snapshot(row)}
-    for series in _group_by_series(intact):
+    for key, series in _group_by_series(intact).items():
         # max(1, keep): the latest point in time is never deleted.
         for point in group_by_point_in_time(series, period, now)[: max(1, retain_count)]:
             retained.update(point)
+        if key != _OURS:  # the schedule's interval is known, so its points in time are exact
+            retained.update(_select_latest_of_each_host(series, max(1, retain_count), now))
     # A wrong clock or a local time can make the snapshot with the latest data look old.
     current = [row for row in intact if row not in lost]
     if current:
@@ -101,10 +110,59 @@ def select_expired_snapshots(
     old = now - timedelta(seconds=retain_seconds)
     old_ones = [row for row in intact if row not in retained and (not retain_seconds or row.time < old)]
     ahead = tuple(row for row in old_ones if row in lost)
-    gone = [row for row in old_ones if row not in ahead]
+    left = tuple(row for row in old_ones if row not in lost and row in spared)
+    gone = [row for row in old_ones if row not in lost and row not in spared]
     named = tuple(row for row in gone if not has_generated_name(row))
     rest = tuple(row for row in gone if has_generated_name(row))
-    return Pruning(rest, tuple(row for row in intact if row not in gone), named, ahead)
+    return Pruning(rest, tuple(row for row in intact if row not in gone), named, ahead, left_to_maker=left)
+
+
+def _is_ahead(row: SnapshotRow, revision: int | None, marks: Marks) -> bool:
+    """Return whether a snapshot has data that the cluster, at the live `revision`, has lost."""
+    if marks.is_ahead(row) or any(file.is_kept for file in row.files):
+        return True
+    if revision is None:
+        return False
+    behind = revision - _revision_of(row)
+    # A caller that knows nothing of marks has only the size of the difference to see through a bump.
+    return (subtract_guessed_bumps(behind) if marks is _NO_MARKS else behind) < 0
+
+
+def _select_latest_of_each_host(series: Sequence[SnapshotRow], count: int, now: datetime) -> list[SnapshotRow]:
+    """Return each host's latest rows if the names differ by host, as those of RKE's timers, k3s and cron jobs do.
+
+    A reboot shifts a host's timer by hours, so the times do not show which snapshots are one round.
+    """
+    rows: dict[str, list[SnapshotRow]] = {}
+    names: dict[str, set[str]] = {}
+    for row in sorted(series, key=age_sort_key(now), reverse=True):
+        for host in {file.node for file in row.files if file.node}:
+            rows.setdefault(host, []).append(row)
+            names.setdefault(host, set()).update(file.name for file in row.files if file.node == host)
+    # A host that only lacks some of another's names has missed those rounds.
+    if not any(one - other and other - one for one, other in combinations(names.values(), 2)):
+        return []
+    return [row for own in rows.values() for row in own[:count]]
+
+
+def _select_pruned_by_maker(found: Catalogue, now: datetime, *, is_rke_running: bool) -> set[SnapshotRow]:
+    """Return the rows of RKE, Rancher and k3s, if that maker still takes snapshots. It then also deletes them."""
+    by_series: dict[str, list[SnapshotRow]] = {}
+    for row in found.rows:
+        for name in row.names:
+            if _generated_series(name) in ("rke", "rancher") or (
+                name.startswith(K3S_PREFIX) and is_series_of_one_cluster(name)
+            ):
+                by_series.setdefault(series_of_name(name), []).append(row)
+    spared: set[SnapshotRow] = set()
+    for rows in by_series.values():
+        times = sorted({row.time for row in rows})
+        # The longest of the last gaps is its interval, because the hosts of one round are seconds apart.
+        interval = max((later - earlier for earlier, later in pairwise(times[-10:])), default=timedelta())
+        is_active = now - times[-1] <= max(timedelta(seconds=OLDEST), 2 * interval)
+        if is_active or (is_rke_running and _generated_series(rows[0].names[0]) == "rke"):
+            spared.update(rows)
+    return spared
 
 
 def _revision_of(row: SnapshotRow) -> int:
@@ -118,7 +176,7 @@ def _generated_series(name: str) -> str | None:
     return next((series for series, pattern in _SERIES.items() if pattern.fullmatch(name)), None)
 
 
-def _group_by_series(rows: Sequence[SnapshotRow]) -> list[list[SnapshotRow]]:
+def _group_by_series(rows: Sequence[SnapshotRow]) -> dict[str, list[SnapshotRow]]:
     """Group the rows so that a frequent series displaces no other. A content with several names can be in several.
 
     Chosen names that differ only in their time, as a cron job's do, are a series too. Any other counts with the schedule's.
@@ -130,7 +188,7 @@ def _group_by_series(rows: Sequence[SnapshotRow]) -> list[list[SnapshotRow]]:
     for row in rows:
         for series in {_generated_series(name) or repeated.get(name, _OURS) for name in row.names}:
             groups.setdefault(series, []).append(row)
-    return list(groups.values())
+    return groups
 
 
 def has_generated_name(row: SnapshotRow) -> bool:
@@ -141,7 +199,7 @@ def has_generated_name(row: SnapshotRow) -> bool:
 def group_by_point_in_time(rows: Iterable[SnapshotRow], period: int, now: datetime) -> list[list[SnapshotRow]]:
     """Group the rows by point in time, latest first. Rows dated after `now` come last.
 
-    RKE uses one name on every node, so rows that share a name are one point. fleetrecover's schedule names a snapshot
+    Rancher uses one name on every node, so rows that share a name are one point. fleetrecover's schedule names a snapshot
     by the second, which differs with each node's start time. One such snapshot per node within `period`, the schedule's
     interval in seconds, counts as one point.
     """
@@ -173,7 +231,7 @@ def plan_pruning(
 ) -> Pruning:
     """Return what can be deleted. Raises Refused without quorum, when any snapshot may be the last good copy.
 
-    Without `retain_count` the default applies, except to the snapshots of an installed schedule, which has its own limit.
+    Without `retain_count` the default applies, except to the series that a schedule or another program still prunes.
     """
     survey = take_survey(fleet, transport, logs=False)
     if not survey.healthy_nodes:
@@ -206,6 +264,7 @@ def plan_pruning(
     if retain_seconds:  # a clock that is ahead must not age the snapshots
         offsets = [0.0, *(node.clock_offset or 0.0 for node in survey.nodes)]
         retain_seconds += round(max(offsets) - min(offsets))
+    is_rke_running = any(row.rolling is not None and row.rolling.is_running for row in schedules)
     nodes = select_expired_snapshots(
         found,
         count,
@@ -215,7 +274,10 @@ def plan_pruning(
         revision=revision,
         marks=marks,
         spares_scheduled=retain_count is None and bool(intervals),
+        spared=_select_pruned_by_maker(found, now, is_rke_running=is_rke_running) if retain_count is None else (),
     )
+    if any(map(_may_be_another_hosts, (*nodes.rows, *nodes.by_hand))):
+        refuse_shared_directories(fleet.hosts, transport, [fleet.etcd.snapshots])
     nodes = replace(nodes, to_mark=_select_unmarked_ahead(nodes, marks, survey, revision), cut=found.cut)
     if fleet.s3 is None:
         return nodes
@@ -237,6 +299,16 @@ def plan_pruning(
         by_hand=nodes.by_hand + more.by_hand,
         ahead=nodes.ahead + more.ahead,
     )
+
+
+def _may_be_another_hosts(row: SnapshotRow) -> bool:
+    """Return whether several hosts show a file of a series that each host keeps for itself.
+
+    `snapshot save` and Rancher write one zip for all hosts, so their series count right on a share too.
+    """
+    name = row.names[0]
+    is_per_host = _generated_series(name) in ("rke", _OURS) or name.startswith(K3S_PREFIX) or not name.endswith(".zip")
+    return is_per_host and len(row.places) > 1
 
 
 def _select_unmarked_ahead(pruning: Pruning, marks: Marks, survey: Survey, revision: int) -> tuple[SnapshotRow, ...]:

@@ -31,7 +31,7 @@ from fleetrecover.model import Fleet, Host, Transport
 from fleetrecover.planning.ending import failed_results_advice
 from fleetrecover.remote import fan_out, probe_hosts
 from fleetrecover.runtime import runtime_of
-from fleetrecover.snapshots.permissions import require_snapshot_dir_access
+from fleetrecover.snapshots.permissions import refuse_shared_directories, require_snapshot_dir_access
 from fleetrecover.snapshots.save import serialize_member_definitions, warn_of_unsaved_v2_keys
 from fleetrecover.snapshots.schedule_options import (
     ScheduleOptions,
@@ -87,13 +87,15 @@ def install_schedules(
     require_snapshot_dir_access(fleet, transport)
     before = [row for row in query_schedule_statuses(fleet, transport, survey) if survey.node(row.node).reachable]
     _require_own_schedules(before)
+    paths = SchedulePaths(fleet.etcd.snapshots)
+    refuse_shared_directories([node.host for node in nodes.values()], transport, [paths.snapshots, paths.home])
     installed = {row.node: row.installed for row in before if row.installed is not None}
     wanted = choose_schedules(settings, installed, list(nodes))
     upload_missing_binaries(survey, transport, events)
     _require_root_role(survey, transport)
     for change in describe_changes(installed, wanted):
         events.note(change)
-    paths, members = SchedulePaths(fleet.etcd.snapshots), serialize_member_definitions(survey, events)
+    members = serialize_member_definitions(survey, events)
 
     def install_on_host(host: Host) -> str:
         old = installed.get(host.name)

@@ -6,13 +6,15 @@ import json
 import posixpath
 import shutil
 import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Hashable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext, suppress
 from dataclasses import dataclass, field, replace
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
 from typing import Protocol
 
-from fleetrecover import bounds
+from fleetrecover import bounds, limits
 from fleetrecover.commands import snapshots as commands
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.probes import read_file_head
@@ -20,7 +22,7 @@ from fleetrecover.commands.schedule import sidecar_path
 from fleetrecover.errors import CommandFailed, FormatError, InputError, Refused
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.language import _, format_text, join_text
-from fleetrecover.model import Host, Transport
+from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import NOT_SNAPSHOTS, SnapshotCopy, SnapshotRow, SnapshotState
@@ -29,6 +31,7 @@ from fleetrecover.snapshots.inspection import (
     inspect_node_snapshot,
     peek_at_database,
 )
+from fleetrecover.snapshots.newest import open_newest_snapshots, sort_newest_first
 from fleetrecover.snapshots.node_file import file_edge_probes
 from fleetrecover.snapshots.permissions import describe_read_denial
 from fleetrecover.snapshots.transfer import (
@@ -47,12 +50,16 @@ from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.codec import Malformed, decode_json_value, encode_json_value
 from fleetrecover.util.files import read_bytes, write_private
-from fleetrecover.util.parsing import load_json
+from fleetrecover.util.parsing import clamp_timestamp, load_json
 from fleetrecover.util.signals import scratch_directory
 
 COUNTED = 64 << 20
 """The keys of a bare file are counted up to this many bytes. A node without perl has to send the file for that."""
 OLD_PART = ".part"
+_HEADS = 64
+"""Of how many files the start is read in one round trip, which shows that most other files are no snapshots."""
+_COUNT_STEPS = 20
+"""How often the count of a listing advances. Without a terminal, only a step that takes a few seconds gets a line."""
 
 
 class StoreError(InputError):
@@ -68,7 +75,7 @@ class SnapshotStore(Protocol):
     """A place that holds snapshots. Every method raises a FleetRecoverError if it fails."""
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
-        """Return the snapshots, including unreadable ones. With `newest`, inspect only that many of the latest."""
+        """Return the snapshots, including unreadable ones. With `newest`, stop at that many undamaged ones."""
         ...
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
@@ -185,9 +192,10 @@ class LocalStore:
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
         paths = [path for path in sorted(self.directory.iterdir()) if is_snapshot_name(path.name) and path.is_file()]
-        if newest is not None:
-            paths = sorted(paths, key=lambda path: path.stat().st_mtime, reverse=True)[:newest]
-        return [fetch_and_inspect(self, _stat_local_snapshot(path)) for path in paths]
+        files, inspect = map(_stat_local_snapshot, paths), partial(fetch_and_inspect, self)
+        if newest is None:
+            return list(map(inspect, files))
+        return list(open_newest_snapshots(files, datetime.now(UTC), inspect, newest))
 
     def fetch(self, file: SnapshotCopy, target: Path) -> Path:
         """See SnapshotStore."""
@@ -231,18 +239,31 @@ def _stat_local_snapshot(path: Path) -> SnapshotCopy:
     return SnapshotCopy(None, str(path), path.name, status.st_size, status.st_mtime, SnapshotState.UNREADABLE)
 
 
-def fetch_and_inspect(store: SnapshotStore, file: SnapshotCopy) -> SnapshotCopy:
-    """Fetch a file and add its contents to the row, or the reason why it is no readable snapshot."""
-    with scratch_directory() as directory:
-        try:
-            return with_content(
-                file, extract_and_inspect_db(store.fetch(file, directory / "file"), file.name, directory / "db")
-            )
-        except StoreError as error:
-            return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
-        except (FormatError, OSError) as error:
-            reason = error.reason if isinstance(error, FormatError) else str(error)
-            return replace(file, state=SnapshotState.UNREADABLE, reason=reason)
+def fetch_and_inspect(
+    store: SnapshotStore, file: SnapshotCopy, *, contents: ContentCache | None = None, version: str = ""
+) -> SnapshotCopy:
+    """Fetch a file and add its contents to the row, or the reason why it is no readable snapshot.
+
+    It is not fetched if `contents` has it under `version`, which must change whenever the file does.
+    """
+
+    def read() -> Content | FormatError:
+        with scratch_directory() as directory:
+            try:
+                return extract_and_inspect_db(store.fetch(file, directory / "file"), file.name, directory / "db")
+            except FormatError as error:
+                return error
+
+    try:
+        content = read() if contents is None else contents.get_or_read((version, file.size), read)
+    except StoreError as error:
+        return replace(file, state=SnapshotState.NOT_READ, reason=error.message)
+    except OSError as error:
+        return replace(file, state=SnapshotState.UNREADABLE, reason=str(error))
+    if isinstance(content, FormatError):
+        is_snapshot = not isinstance(content, archive.NoDatabase)
+        return replace(file, state=SnapshotState.UNREADABLE, reason=content.reason, is_snapshot=is_snapshot)
+    return with_content(file, content)
 
 
 # --- a node's directory ---
@@ -309,15 +330,75 @@ class HostStore:
     cut: set[str] = field(default_factory=set, kw_only=True)  # gets the host's name if its listing is cut
     above: int | None = field(default=None, kw_only=True)  # a file up to this revision is left unchecked
     assumes_intact: bool = field(default=False, kw_only=True)  # the caller verifies the file that it chooses
+    now: datetime | None = field(default=None, kw_only=True)  # by the clock that is furthest ahead, if that is known
 
     def files(self, newest: int | None = None) -> list[SnapshotCopy]:
         """See SnapshotStore."""
         directory = self.read_directory()
-        wanted = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
         if newest is not None:
-            wanted = sorted(wanted, key=directory.age_sort_key, reverse=True)[:newest]
+            return list(self.open_newest(directory, newest))
+        reader, files = NodeReader(self.host, self.transport), list(directory.files)
+        found: list[SnapshotCopy] = []
+        step = max(1, len(files) // _COUNT_STEPS)
+        for start in range(0, len(files), step):
+            with self._show_count(start, files, step):
+                if self.inspects:
+                    self._read_heads(reader, files[start : start + _HEADS])
+                found += [self._inspect_file(reader, file) for file in files[start : start + step]]
+        return found
+
+    def open_newest(self, directory: commands.SnapshotDirectory, count: int) -> Iterator[SnapshotCopy]:
+        """Inspect the directory's files as `open_newest_snapshots` does, while the caller asks for more."""
         reader = NodeReader(self.host, self.transport)
-        return [self._inspect_file(reader, file) for file in wanted]
+        now = max(self.now or datetime.now(UTC), datetime.fromtimestamp(clamp_timestamp(directory.clock), UTC))
+        originals = {(file.size, file.mtime) for file in directory.files if not file.is_kept}
+        distinct = [file for file in directory.files if not (file.is_kept and (file.size, file.mtime) in originals)]
+        by_path = {file.path: file for file in distinct}
+        ranked = sort_newest_first(map(self._unopened_row, distinct), now)
+        if self.above is not None:
+            ranked = ranked[: count + _HEADS]  # a directory full of other files must not delay a recovery from a WAL
+        places = {row.path: place for place, row in enumerate(ranked)}
+        useless: list[SnapshotCopy] = []
+
+        def open_file(row: SnapshotCopy) -> SnapshotCopy:
+            file = by_path[row.path]
+            if useless or not self.inspects:
+                following = ranked[places[row.path] :][: _HEADS if useless else count]
+                self._read_heads(reader, [by_path[each.path] for each in following])
+            # An archive that the node cannot read is downloaded, and a recovery from a WAL has time for only a few.
+            is_in_hurry = self.above is not None and sum(each.kind is not None for each in useless) >= count
+            if is_in_hurry and self._peek(reader, file) is None:
+                return replace(row, is_snapshot=False)
+            opened = self._inspect_file(reader, file)
+            if opened.state in (SnapshotState.UNREADABLE, SnapshotState.DAMAGED):
+                useless.append(opened)
+            return opened
+
+        return open_newest_snapshots(ranked, now, open_file, count)
+
+    def _show_count(self, done: int, files: Sequence[commands.SnapshotFile], step: int) -> AbstractContextManager[None]:
+        if not isinstance(self.transport, ReportingTransport) or not self.inspects or self.only:
+            return nullcontext()
+        text = _("verifying snapshots: {done:,} of {total:,} done", done=done, total=len(files))
+        size = sum(file.size for file in files[done : done + step])
+        return self.transport.pausing([self.host.name], text, limits.download_timeout(size))
+
+    def _read_heads(self, reader: NodeReader, files: Sequence[commands.SnapshotFile]) -> None:
+        """Unless the start of the first file is known, read that of all in one round trip."""
+        if files[0].head or self._cache_key(files[0]) in self.cache.heads:
+            return
+        with suppress(FormatError):  # each file then reports its own failure
+            heads = reader.read(commands.read_file_heads([file.path for file in files]))
+            for file, head in zip(files, heads, strict=True):
+                if head is not None:
+                    self.cache.heads[self._cache_key(file)] = head
+
+    def _cache_key(self, file: commands.SnapshotFile) -> Hashable:
+        return self.host.name, file.path, file.size, file.mtime
+
+    def _unopened_row(self, file: commands.SnapshotFile) -> SnapshotCopy:
+        place = (self.host.name, file.path, file.name, file.size, file.mtime)
+        return SnapshotCopy(*place, SnapshotState.NOT_READ, is_kept=file.is_kept)
 
     def read_directory(self) -> commands.SnapshotDirectory:
         """List the directory without opening its files. Raises StoreError, RemoteError."""
@@ -329,13 +410,14 @@ class HostStore:
             raise StoreError(format_text("{}: {}", self.host.name, why))
         if directory.is_cut:
             self.cut.add(self.host.name)
-        return directory
+        files = [file for file in directory.files if is_snapshot_name(file.name) and self.only in ("", file.name)]
+        return replace(directory, files=tuple(files))
 
     def _list_in_time(self) -> commands.SnapshotDirectory:
         """A dead mount never answers. It is waited for once, and only briefly if the cluster has data without it."""
         reader = NodeReader(self.host, self.transport, self.cache.prefetcher.pop_extra_results(self.host.name))
         brief = commands.glance_at_snapshot_dir(self.directory)
-        probes = [commands.list_snapshot_dir(self.directory, self.only, heads=bool(self.only))]
+        probes = [commands.list_snapshot_dir(self.directory, self.only, heads=bool(self.only), with_kept=True)]
         if self.above is not None:
             probes = [brief]
         elif brief.command in reader.ahead and not self.only:  # it came with the survey
@@ -394,34 +476,39 @@ class HostStore:
 
     def _inspect_file(self, reader: NodeReader, file: commands.SnapshotFile) -> SnapshotCopy:
         """Inspect one file on its node. Every command learns a snapshot's contents this way."""
-        row = SnapshotCopy(reader.host.name, file.path, file.name, file.size, file.mtime, SnapshotState.UNREADABLE)
+        row = replace(self._unopened_row(file), state=SnapshotState.UNREADABLE)
         if not file.readable:
             return replace(row, reason=_("the login user may not read it"))
         if file.name.endswith(OLD_PART):
-            return replace(row, reason=_("left over from an interrupted save"))
-        if not self.inspects or self._is_known_to_be_behind(reader, file):
-            return replace(row, state=SnapshotState.NOT_READ)
-        if self.assumes_intact and (db := self._peek(reader, file)) is not None:
-            return replace(row, state=SnapshotState.WHOLE, revision=db.revision, members=db.members)
+            return replace(row, reason=_("left over from an interrupted save"), is_snapshot=False)
         try:
-            head = file.head or reader.read(read_file_head(file.path, archive.HEAD))
+            head = file.head or self.cache.heads.get(self._cache_key(file))
+            if head is not None:
+                row = replace(row, kind=archive.identify_archive_kind(head, file.size, file.name))
+            if not self.inspects:
+                return replace(row, state=SnapshotState.NOT_READ)
+            if (db := self._peek(reader, file)) is not None:
+                peeked = replace(row, revision=db.revision, members=db.members)
+                if self.assumes_intact:
+                    return replace(peeked, state=SnapshotState.WHOLE)
+                # It is either damaged or not ahead. A recovery need not wait to learn which.
+                if self.above is not None and db.revision <= self.above:
+                    return replace(peeked, state=SnapshotState.NOT_READ)
+            if head is None:
+                head = reader.read(read_file_head(file.path, archive.HEAD))
             kind = archive.identify_archive_kind(head, file.size, file.name)
             row = replace(row, kind=kind)
             if kind.needs_extraction or file.size <= COUNTED:
                 return with_content(row, self._read_content_cached(reader, file))
             return with_content(row, inspect_bare_snapshot(reader, file, kind))
         except FormatError as error:
-            return replace(row, reason=error.reason)
-
-    def _is_known_to_be_behind(self, reader: NodeReader, file: commands.SnapshotFile) -> bool:
-        """Return whether the file is either damaged or not ahead of `above`. A recovery need not wait to learn which."""
-        if self.above is None:
-            return False
-        db = self._peek(reader, file)
-        return db is not None and db.revision <= self.above
+            return replace(row, reason=error.reason, is_snapshot=not isinstance(error, archive.NoDatabase))
 
     def _peek(self, reader: NodeReader, file: commands.SnapshotFile) -> DbFacts | None:
-        key = (self.host.name, file)
+        """Return a file's facts without verifying it; None if they are unknown, or the file is verified anyway."""
+        if self.above is None and not self.assumes_intact:
+            return None
+        key = self._cache_key(file)
         if key not in self.cache.peeked:
             self.cache.peeked[key] = peek_at_database(reader, file)
         return self.cache.peeked[key]

@@ -60,6 +60,7 @@ class ReadCache:
     checked: dict[Hashable, str] = field(default_factory=dict)  # results of full database checks
     paired: dict[Hashable, tuple[Salvaged | None, tuple[str, ...]]] = field(default_factory=dict)  # database with WAL
     peeked: dict[Hashable, DbFacts | None] = field(default_factory=dict)  # of snapshots that were not verified
+    heads: dict[Hashable, bytes] = field(default_factory=dict)  # the first bytes of files in a snapshot directory
     stalled: dict[Hashable, float] = field(default_factory=dict)  # seconds waited in vain for a snapshot directory
     attached: Any = None  # the `Attachments` of the latest snapshot, once they are read
     silent: dict[str, Sighting] = field(default_factory=dict)  # the addresses that the nodes found silent

@@ -14,6 +14,7 @@ import pytest
 from fleetrecover import limits, steps as s
 from fleetrecover.apply import reset
 from fleetrecover.apply.start import unblock_held_units
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.docker.rewrite import derive_isolated_container
 from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import CommandFailed, Refused
@@ -208,13 +209,20 @@ def up(*names: str, at: int = 1, state: str = "running") -> str:
 def test_dependents_that_were_running_are_restarted_with_rolling_snapshots_last(bench: Bench) -> None:
     """A snapshot that is taken too early pushes a good one out."""
     answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
-    answer(bench, neighbours=up(API, s.ROLLING))
+    answer(bench, neighbours=up(API, s.ROLLING), snapshot_listing="real=/s\n")
     bench.now = 3.0
     assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API}, {s.ROLLING} running"
     [started] = [asked.command.display_text for asked in bench.transport.asked if asked.name == "start-neighbours"]
     assert started.index(API) < started.index(s.ROLLING)
     assert SCHEDULER not in started
     assert bench.now == 3.0 + limits.SETTLE
+
+
+def test_rolling_snapshots_stay_stopped_while_their_directory_is_a_dead_mount(bench: Bench) -> None:
+    """Starting that container would never end."""
+    answer(bench, restore_state=f"part=adopted\nstopped={s.ROLLING}\nstopped={API}\n", start_neighbours=b"")
+    answer(bench, neighbours=up(API), snapshot_listing=failed(TIMED_OUT, ""))
+    assert bench.driver.call_step_handler(NEIGHBOURS) == f"{API} running"
 
 
 def test_no_dependent_is_started_if_none_was_running(bench: Bench) -> None:

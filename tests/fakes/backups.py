@@ -14,13 +14,19 @@ from types import SimpleNamespace
 from fleetrecover.checks.snapshots import snapshot_findings
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
+from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.flows.check import collect_check_inputs
 from fleetrecover.model import Result
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.snapshots.advice import NEWEST
+from fleetrecover.snapshots.catalogue import snapshot_finding
 from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.kept import keep_marked_snapshots
+from fleetrecover.snapshots.listing import list_snapshots
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.cache import ReadCache
 from tests.fakes import surveys
 from tests.fakes.local import LocalTransport, Quiet
 from tests.fakes.nodes import make_container
@@ -63,6 +69,7 @@ class BackedUpCluster(LocalTransport):
         self.cluster_id, self.fault, self.s3 = 9, "", None
         self.instance, self.snapshots = "etcd", "rke/snapshots"
         self.run_dirs, self.rolling = (), ""
+        self.unlistable = set()  # the hosts whose listing of snapshots times out
         for host in self.hosts:
             self.replace_host(host)
         self.set_revision(100_000)
@@ -116,6 +123,8 @@ class BackedUpCluster(LocalTransport):
         answers = {"scheduler": "cron", "neighbours": self.rolling, "user-list": ""}
         if command.name in answers:
             return Result(command, 0, answers[command.name].encode(), self.fault.encode())
+        if command.name == "snapshot-listing" and host.name in self.unlistable:
+            return Result(command, TIMED_OUT, b"", b"")
         done = self.run_script(host.name, command.script.replace("/etc/", f"{TOP}/etc/"), sent)
         return Result(command, done.returncode, done.stdout, done.stderr)
 
@@ -146,14 +155,20 @@ class BackedUpCluster(LocalTransport):
             for host in self.hosts:
                 self.run_cron(host)
 
+    def path_of(self, host, name):
+        return self.directory / host / self.snapshots / name
+
     def store(self, host, name, data=None):
         """Leave a snapshot on a host, as another program does."""
-        path = self.directory / host / self.snapshots / name
+        path = self.path_of(host, name)
         path.write_bytes(data or snapshot_at(self.revision))
         os.utime(path, (self.now + self.skew[host],) * 2)
 
     def files(self, host="etcd1"):
         return {path.name for path in (self.directory / host / self.snapshots).glob("[!.]*")}
+
+    def kept_files(self, host="etcd1"):
+        return {path.name for path in (self.directory / host / self.snapshots).parent.glob("fleetrecover/kept/*")}
 
     def type(self, line):
         """Run `fleetrecover snapshot LINE` a second later. Return its exit code, and its output in one line."""
@@ -172,10 +187,17 @@ class BackedUpCluster(LocalTransport):
         finder = SnapshotFinder(survey.fleet, self, Quiet(), ignore_progress, survey=survey)
         return finder.find_and_fetch("latest", self.directory)[1].content.revision
 
+    def advice(self):
+        """Return what `recover` says of the snapshots if no WAL is readable."""
+        survey = self.survey()
+        found = list_snapshots(survey.fleet, self, survey=survey, newest=NEWEST, losses=False)
+        return snapshot_finding(found, log_readable=False)
+
     def restore(self, revision, taken, *, marks=True):
-        """Do what a restore does to the snapshots and to etcd's answers."""
+        """Do what a restore does to the snapshots and to etcd's answers. Return what its ending says of snapshots."""
         if marks:
             chosen = ChosenSnapshot("", "", "", 0, revision, taken=taken)
             mark_snapshots_ahead_of_restore(self.survey(), self, Quiet(), chosen)
         self.cluster_id += 1
         self.set_revision(self.cluster_id * BUMP_STEP + revision % BUMP_STEP)
+        return keep_marked_snapshots(self.survey(), self, ReadCache())

@@ -25,6 +25,7 @@ class MemoryBucket:
     def __init__(self, monkeypatch):
         self.objects = {}
         self.denied = set()
+        self.downloads = []
         monkeypatch.setattr("fleetrecover.snapshots.bucket._create_s3_client", lambda _: self)
 
     def add(self, key, data, *, at, metadata=None):
@@ -50,6 +51,7 @@ class MemoryBucket:
     def get_object(self, **request):
         if request["Key"] in self.denied:
             raise _error(403)
+        self.downloads.append(request["Key"])
         data = self.head_object(**request)["data"]
         return {"ContentLength": len(data), "Body": StreamingBody(io.BytesIO(data), len(data))}
 

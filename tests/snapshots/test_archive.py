@@ -152,3 +152,10 @@ def test_valid_snapshot_names_are_accepted(name: str) -> None:
 
 def test_the_format_is_recognised_from_the_first_bytes() -> None:
     assert identify_archive_kind(WHOLE[:128], len(WHOLE), "x") is ArchiveKind.BARE
+
+
+@pytest.mark.parametrize("others", [(), (("var/", b""), ("__MACOSX/var/._x.db", bytes(99)), ("x.sha256", b"0"))])
+def test_a_zip_with_folders_and_other_files_yields_its_only_database(others: tuple[tuple[str, bytes], ...]) -> None:
+    assert take(zip_of(*others, ("var/x.db", WHOLE)), "x.zip")[1] == WHOLE
+    with pytest.raises(FormatError, match="2 files"):
+        take(zip_of(*others, ("var/x.db", WHOLE), ("old/x.db", WHOLE)), "x.zip")

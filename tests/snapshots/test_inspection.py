@@ -25,7 +25,7 @@ from fleetrecover.snapshots.transfer import ignore_progress
 from fleetrecover.survey.reader import NodeReader
 from tests.commands.shells import EACH_SHELL, program
 from tests.etcd import cases
-from tests.etcd.writers import etcd_db
+from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision
 from tests.fakes.local import LocalTransport, Quiet
 from tests.fakes.surveys import node, survey
 from tests.snapshots.files import database_of, rke_zip, snapshot, zip_of
@@ -71,7 +71,17 @@ def with_a_past():
     )
 
 
+def with_keyless_row(value, keys):
+    """`etcdutl --bump-revision` adds such a row, with an empty value."""
+    rows = {revision(number): bytes_field(1, b"%d" % number) for number in range(2, keys + 2)}
+    rows[revision(10**9)] = value
+    return sealed(DbWriter().build({b"key": rows, b"meta": {b"consistent_index": (12).to_bytes(8, "big")}}))
+
+
 READ_ON_THE_NODE = {
+    "bumped": with_keyless_row(b"", 400),
+    "bumped-inline": with_keyless_row(b"", 1),
+    "folder.zip": zip_of(("var/x.db.sha256", b"0"), ("var/x.db", WHOLE), ("__MACOSX/var/._x.db", bytes(99))),
     "a.zip": ZIPPED,
     "renamed.gz": rke_zip("$(touch x)'", WHOLE),
     "streamed.zip": streamed_zip64(),
@@ -97,6 +107,7 @@ REFUSED_BY_THE_DIRECTORY = {
     "other-header.zip": patched(ZIPPED, 31, b"X"),
 }
 JUDGED_HERE = {
+    "odd-row": with_keyless_row(b"\x10\x01", 400),
     "flipped.zip": patched(ZIPPED, 900, b"\xff\xff"),
     "wrong-crc.zip": with_directory_field(16, 1),
     "larger.zip": with_directory_field(24, 8192),
@@ -281,3 +292,8 @@ def test_a_name_selects_the_intact_file_with_the_most_data(tmp_path, copies, hol
     _, file = SnapshotFinder(fleet, SeparateDisks(), Quiet(), ignore_progress).find_and_fetch(name, tmp_path)
     assert file.holders == holders
     assert file.path.read_bytes() == (tmp_path / holders[0] / name).read_bytes()
+
+
+def test_the_row_of_a_revision_bump_counts_as_a_revision_but_not_as_a_key(tmp_path):
+    [row] = read_both_ways(tmp_path, {"bumped": READ_ON_THE_NODE["bumped"]}, LocalTransport())
+    assert (row.revision, row.keys) == (10**9, 400)

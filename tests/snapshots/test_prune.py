@@ -274,3 +274,37 @@ def test_a_frequent_series_displaces_no_other(form: str) -> None:
 def test_the_snapshot_with_the_latest_data_stays_although_a_slow_clock_has_named_it() -> None:
     files = [replace(file("etcd1", scheduled(at)), revision=revision) for at, revision in ((0, 9), (1, 2), (2, 3))]
     assert [row.first_copy.revision for row in select_expired_snapshots(make_catalogue(files), 1, 0, NOW).rows] == [2]
+
+
+def rolling(node: str, seconds: float) -> SnapshotCopy:
+    return file(node, f"{START + timedelta(seconds=seconds):%Y-%m-%dT%H:%M:%SZ}_etcd.zip")
+
+
+@pytest.mark.parametrize(
+    "offsets", [(34, 42, 51), (0, 0, 5 * HOURS), (0, 9, -900 * HOURS)], ids=["round", "reboot", "stopped"]
+)
+def test_each_host_keeps_its_latest_of_a_series_whose_names_differ_by_host(offsets: tuple[int, ...]) -> None:
+    files = {
+        f"etcd{n}": [rolling(f"etcd{n}", k * 12 * HOURS + offset) for k in range(4)] for n, offset in enumerate(offsets)
+    }
+    found = select_expired_snapshots(make_catalogue(file for own in files.values() for file in own), 2, 0, NOW)
+    assert {row.first_copy for row in found.rows} == {file for own in files.values() for file in own[:2]}
+
+
+@pytest.mark.parametrize(
+    ("hours_since", "is_running", "is_spared"), [(20, False, True), (30, False, False), (30, True, True)]
+)
+def test_a_series_is_left_to_its_maker_while_that_still_runs(
+    hours_since: int, is_running: bool, is_spared: bool
+) -> None:
+    made = make_catalogue(rolling("etcd1", -k * 12 * HOURS) for k in range(8))
+    spared = flow._select_pruned_by_maker(made, START + timedelta(hours=hours_since), is_rke_running=is_running)
+    found = select_expired_snapshots(made, 6, 0, NOW, spared=spared)
+    assert (len(found.left_to_maker), len(found.rows)) == ((2, 0) if is_spared else (0, 2))
+
+
+def test_only_a_caller_without_marks_has_a_bump_guessed() -> None:
+    revisions = enumerate([9, 2, 2])
+    made = make_catalogue(replace(file("etcd1", scheduled(k * HOURS)), revision=each) for k, each in revisions)
+    assert len(select_expired_snapshots(made, 2, 0, NOW, revision=BUMP + 4).ahead) == 1
+    assert not select_expired_snapshots(made, 2, 0, NOW, revision=BUMP + 4, marks=Marks()).ahead

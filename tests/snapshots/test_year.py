@@ -5,7 +5,8 @@
 3. A snapshot with data that a restore or a wipe removed stays until the operator lets it go.
 4. If backups have stopped on a member or in the bucket, `check` says so.
 
-The interval is two weeks, so that every snapshot of the year is really taken.
+The interval is two weeks, so that every snapshot of the year is really taken. RKE, Rancher and a cron job take and
+delete snapshots too. Only a run can save a file from them, so rule 3 does not bind them after a wipe.
 """
 
 from __future__ import annotations
@@ -15,11 +16,23 @@ import re
 from dataclasses import dataclass
 
 import pytest
-from hypothesis import HealthCheck, Phase, assume, given, note, seed, settings, strategies as st
+from hypothesis import (
+    HealthCheck,
+    Phase,
+    assume,
+    currently_in_test_context,
+    given,
+    note,
+    seed,
+    settings,
+    strategies as st,
+)
 
 from fleetrecover.commands.schedule import PREFIX
+from fleetrecover.errors import Refused
 from tests.fakes.backups import CRON_ENTRY, DAY, HOUR, BackedUpCluster, stamp
 from tests.fakes.bucket import SETTINGS, MemoryBucket
+from tests.fakes.makers import Makers
 from tests.snapshots.files import rke_zip, snapshot_at
 
 EVERY = 14 * DAY
@@ -39,7 +52,11 @@ class Taken:
 
     @property
     def series(self):
-        return self.place, re.sub(r"\d", "0", self.name)
+        return self.place, re.sub(r"\d", "0", re.sub(r"-r[ls]-\w{5}_|\.zip$", "", self.name))
+
+    @property
+    def is_named_by_its_host(self):
+        return "Z_etcd" in self.name
 
 
 class Year:
@@ -52,6 +69,8 @@ class Year:
         self.history = frozenset()
         self.let_go = set()
         self.stopped = set()  # the places that get no backups
+        self.given_up = set()  # those whose data a restore has removed
+        self.makers = Makers(cluster, bucket, self.account)
         cluster.s3 = SETTINGS
         assert self.type(f"schedule --every 14d {limits}")[0] == 0
 
@@ -60,12 +79,26 @@ class Year:
     def is_lost(self, taken):
         return not taken.history <= self.history
 
+    def list_present(self):
+        cluster = self.cluster
+        present = {(host, name) for host in cluster.hosts for name in cluster.files(host) | cluster.kept_files(host)}
+        present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
+        return {(place, name) for place, name in present if name not in self.makers.beside}
+
+    def let_makers_delete(self):
+        before = self.list_present()
+        self.makers.delete_expired()
+        deleted = before - self.list_present()
+        gone = [each for each in self.taken if (each.place, each.name) in deleted]
+        for each in gone:
+            assert each not in self.given_up, f"rule 3: {each.name} had lost data, and its maker deleted it"
+        self.taken = [each for each in self.taken if each not in gone]
+
     def account(self, keep=math.inf, prefix=""):
         """Record the new files. A missing one must have that prefix, and `keep` newer ones of its series."""
         cluster = self.cluster
         self.history |= {cluster.now}
-        present = {(host, name) for host in cluster.hosts for name in cluster.files(host)}
-        present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
+        present = self.list_present()
         for place, name in sorted(present - {(each.place, each.name) for each in self.taken}):
             self.taken.append(
                 Taken(place, name, cluster.revision, cluster.now, self.history, bool(cluster.skew.get(place)))
@@ -81,7 +114,7 @@ class Year:
         self.taken = [each for each in self.taken if each not in gone]
 
     def count_newer(self, taken, *, is_by_schedule):
-        if is_by_schedule or taken.place == BUCKET:
+        if is_by_schedule or taken.place == BUCKET or taken.is_named_by_its_host:
             return sum(each.series == taken.series and each.time > taken.time for each in self.taken)
         # `prune` counts the moments of all nodes, and has only a wrong clock's word for the time of its snapshots.
         series = [each for each in self.taken if each.series[1] == taken.series[1]]
@@ -90,6 +123,9 @@ class Year:
     def require_right_latest(self):
         newest = [each for each in self.taken if not each.is_misdated][-1]
         assert self.cluster.latest_revision() == newest.revision, f"rule 1: latest is not {newest.name}"
+
+    def require_right_advice(self):
+        assert self.taken[-1].name in self.cluster.advice().message, f"rule 1: {self.taken[-1].name} is not advised"
 
     def require_right_check(self):
         warnings = [each.message for each in self.cluster.check() if "pruning is paused" not in each.message]
@@ -104,7 +140,8 @@ class Year:
 
     def type(self, line, keep=math.inf):
         result = self.cluster.type(line)
-        note(f"{line}: {result}")
+        if currently_in_test_context():
+            note(f"{line}: {result}")
         self.account(keep)
         return result
 
@@ -112,6 +149,7 @@ class Year:
         for _ in range(count):
             self.cluster.tick(EVERY)
             self.account(self.keep, PREFIX)
+            self.let_makers_delete()
 
     def save_from_workstation(self):
         """Leave what `snapshot save nightly-$(date +%Y%m%d-%H%M%S)` does in the operator's time zone."""
@@ -152,8 +190,13 @@ class Year:
         chosen = candidates[-1 - 2 * choice % len(candidates)]
         # After a wipe only its time shows that a snapshot is later than the restored one.
         self.let_go |= {each for each in self.taken if each.is_misdated and each.revision < chosen.revision}
+        self.restore_snapshot(chosen)
+
+    def restore_snapshot(self, chosen):
+        current = [each for each in self.taken if not self.is_lost(each)]
         self.cluster.restore(chosen.revision, chosen.time)
         self.history = chosen.history
+        self.given_up |= {each for each in current if self.is_lost(each)}
 
     def replace_host(self, _choice):
         self.cluster.replace_host("etcd2")
@@ -209,10 +252,73 @@ class Year:
         assert self.type(f"prune --keep {keep} --by-hand --yes prod", keep)[0] == 0
         self.require_right_latest()
 
+    # --- the events of the other makers ---
 
+    def prune_rke_rounds(self, choice):
+        for _ in range(3):
+            self.makers.rke()
+        keep = 2 + choice % 2
+        assert self.type(f"prune --keep {keep} --yes prod", keep)[0] == 0
+
+    def prune_without_limit(self, _choice):
+        for _ in range(7):
+            self.makers.rancher()
+        before = {each for each in self.taken if (each.place, each.name) in self.makers.written}
+        assert self.type("prune --yes prod", 6)[0] == 0
+        assert before <= set(self.taken), "rule 2: nobody chose a limit for Rancher's snapshots"
+
+    def restore_before_theirs(self, choice):
+        take = (self.makers.rke, self.makers.rancher, self.makers.cron_job)[choice % 3]
+        take()
+        chosen = self.taken[-1]
+        take()
+        self.restore_snapshot(chosen)
+
+    def copy_back(self, _choice):
+        for _ in range(4):
+            self.makers.rancher()
+        self.makers.copy_back()
+        self.require_right_latest()
+        self.require_right_advice()
+
+    def leave_other_files(self, choice):
+        self.makers.cron_job()
+        if choice % 2:
+            self.makers.begin_rke_zip()
+        self.require_right_latest()
+        self.require_right_advice()
+        self.require_right_check()
+
+    def crowd_bucket(self, _choice):
+        self.makers.rancher(uploads=True)
+        self.makers.upload_other_clusters()
+        self.require_right_latest()
+        self.require_right_check()
+
+    def fail_listing(self, _choice):
+        self.makers.cron_job()
+        self.cluster.unlistable = {"etcd1"}
+        with pytest.raises(Refused, match="etcd1"):
+            self.require_right_latest()
+        self.cluster.unlistable = set()
+
+    def share_directory(self, _choice):
+        own, other = (self.cluster.path_of(host, "") for host in ("etcd2", "etcd1"))
+        aside = own.rename(own.with_name("aside"))
+        own.symlink_to(other)
+        assert self.cluster.type("schedule")[0] == 20, "rule 2: each host would count and delete the other's files"
+        own.unlink()
+        aside.rename(own)
+
+
+THEIR_EVENTS = [
+    *("prune_rke_rounds", "prune_without_limit", "restore_before_theirs", "copy_back", "leave_other_files"),
+    *("crowd_bucket", "fail_listing", "share_directory"),
+]
 EVENTS = [
     *("outage", "wipe", "restore", "restore", "replace_host", "schedule_again", "let_snapshots_go"),
     *("second_cluster", "fail_uploads", "change_zone", "wrong_clock", "prune", "prune"),
+    *THEIR_EVENTS,
 ]
 _MAY_LEAVE_A_WARNING = ("outage", "second_cluster", "fail_uploads", "wrong_clock")
 
@@ -250,3 +356,14 @@ def test_backups_keep_their_rules_for_a_year(number, tmp_path_factory, capsys):
             assert "theirs.db" in year.bucket.objects
 
     live()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", range(3))
+@pytest.mark.parametrize("event", THEIR_EVENTS)
+def test_each_event_of_another_maker_keeps_the_rules(event, choice, tmp_path, monkeypatch, capsys):
+    year = Year(BackedUpCluster(tmp_path, monkeypatch, capsys), MemoryBucket(monkeypatch), "", 0)
+    year.save_from_workstation()
+    getattr(year, event)(choice)
+    year.pass_intervals()
+    year.require_right_latest()

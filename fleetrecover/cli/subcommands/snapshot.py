@@ -373,6 +373,13 @@ def prune(
                     names=", ".join(dict.fromkeys(row.names[0] for row in plan.ahead)),
                 )
             )
+        if plan.left_to_maker:
+            print_message(
+                _(
+                    "left to the retention of RKE, Rancher or k3s: {snapshots}. To prune those too, add --keep",
+                    snapshots=pluralize(len(plan.left_to_maker), "snapshot"),
+                )
+            )
         if plan.rows:
             print_snapshots_to_prune(settings.err, plan.rows)
             require_confirmation(fleet.cluster, yes)

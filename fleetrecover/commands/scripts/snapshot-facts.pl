@@ -30,7 +30,9 @@ sub key_leaf {
     my $middle = $at + $start + $key_size;
     return if $flags or $key_size < 17 or $key_size > 18 or $middle + $value_size > $length;
     $revision = substr $$page, $at + $start, $key_size;
-    return unless substr($revision, 8, 1) eq "_" and substr($$page, $middle, 5) =~ /^\x0a([\x80-\xff]*[\0-\x7f])/;
+    return unless substr($revision, 8, 1) eq "_";
+    next if $key_size == 17 and not $value_size;    # `etcdutl --bump-revision` adds this row, which has no key
+    return unless substr($$page, $middle, 5) =~ /^\x0a([\x80-\xff]*[\0-\x7f])/;
     my ($head, $name_size) = (1 + length $1, 0);
     $name_size = $name_size << 7 | $_ & 127 for reverse unpack "C*", $1;
     return if $head + $name_size > $value_size;

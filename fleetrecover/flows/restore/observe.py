@@ -126,6 +126,7 @@ class RestorePlanner:
     places: Mapping[str, tuple[str, str]] = field(default_factory=dict)
     later_writes: tuple[str, ...] | None = None
     attached: Attachments | None = field(default=None, kw_only=True)
+    snapshot_reads: ReadCache = field(default_factory=ReadCache, kw_only=True)  # of the search, for the run's ending
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
@@ -339,7 +340,7 @@ class RestorePlanner:
     ) -> tuple[str, Obtained]:
         """Fetch the snapshot from a host, the bucket or this machine. Return its name and its file."""
         env, wanted = self.env, self.options
-        cache = ReadCache(prefetcher=env.prefetcher)
+        cache = self.snapshot_reads = ReadCache(prefetcher=env.prefetcher)
         finder = SnapshotFinder(env.fleet, env.transport, env.events, env.progress, wanted.local, survey, cache=cache)
         return finder.find_and_fetch(wanted.snapshot, directory, note)
 

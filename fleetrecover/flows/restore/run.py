@@ -76,6 +76,7 @@ from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.records.results import StepResult
+from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import mark_snapshots_ahead_of_restore
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kubernetes import collect_pod_setups
@@ -235,6 +236,7 @@ class RestoreRun:
         )
         remaining = _describe_work_after_restore(first_survey, latest_survey, plan, self._left_out.errors, saved_state)
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
+        kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
@@ -247,7 +249,9 @@ class RestoreRun:
             failures=dict(self.failures),
             guard=self._left_out.guard,
             kubernetes=await_and_check_kubernetes(self.env, latest_survey, self.env.clock),
-            next=join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), remaining, schedules]),
+            next=join_paragraphs(
+                [*map(describe_continuation_run, self._left_out.later_runs), remaining, kept, schedules]
+            ),
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
             cleaning=compare_backups_for_clean(self.env, survey, latest_survey) if closed and not plan.left_out else "",
         )

@@ -1,0 +1,73 @@
+"""Remote commands that keep snapshots from being deleted by another program, or by another host."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Sequence
+
+from fleetrecover import limits
+from fleetrecover.commands.base import Action, Probe, action_with_default_umask
+from fleetrecover.commands.schedule import LostRevisions, SchedulePaths
+from fleetrecover.commands.shell import define_shell_function, flush_file, join, quote
+from fleetrecover.model import Command, Result
+
+_MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
+# A directory that does not exist yet will be created on the file system of its nearest parent.
+_NEAREST = define_shell_function("nearest", 'near=$1\nwhile [ ! -d "$near" ]; do near=$(dirname "$near"); done')
+
+
+def kept_directory(snapshots: str) -> str:
+    """Return where the snapshots of that directory are kept. No retention that works on the directory looks there.
+
+    >>> kept_directory("/opt/rke/etcd-snapshots")
+    '/opt/rke/fleetrecover/kept'
+    """
+    return posixpath.join(SchedulePaths(snapshots).home, "kept")
+
+
+def read_snapshot_marks(paths: SchedulePaths) -> Probe[list[tuple[str, LostRevisions]]]:
+    """Read the marks with the names of their files. Unlike `read_schedule_status`, it does not touch the snapshots."""
+    file = quote(paths.marks_file)
+
+    def parse(result: Result) -> list[tuple[str, LostRevisions]]:
+        marks = filter(None, map(_MARK.fullmatch, result.text.splitlines()))
+        return [(mark["name"], LostRevisions(int(mark["low"]), int(mark["high"]))) for mark in marks]
+
+    return Probe(Command("snapshot-marks", f"[ ! -e {file} ] || cat {file}\n", timeout=limits.PEEK), parse)
+
+
+def link_snapshot(path: str, target: str) -> Action:
+    """Give a file a second name, which takes no space. It fails if `target` is on another file system, or is another file."""
+    directory = posixpath.dirname(target)
+    lines = [
+        "umask 077",
+        f"mkdir -p {quote(directory)}",
+        f"file=$(readlink -f {quote(path)})",
+        f'[ "$file" -ef {quote(target)} ] || ln "$file" {quote(target)}',
+        flush_file(quote(directory)),
+        flush_file(quote(posixpath.dirname(directory))),
+    ]
+    return action_with_default_umask("keep-snapshot", lines, undo=f"rm {quote(target)}")
+
+
+def _for_each_directory(directories: Sequence[str], line: str) -> str:
+    return f'{_NEAREST}for d in {join(directories)}; do nearest "$d"; {line}; done\n'
+
+
+def leave_token(directories: Sequence[str], token: str) -> Action:
+    """Create an empty file `token` in each directory, by which another host can tell that it has the same one."""
+    return action_with_default_umask("leave-token", [_for_each_directory(directories, f'touch "$near"/{quote(token)}')])
+
+
+def remove_token(directories: Sequence[str], token: str) -> Action:
+    """Remove the files of `leave_token`."""
+    return action_with_default_umask(
+        "remove-token", [_for_each_directory(directories, f'rm -f "$near"/{quote(token)}')]
+    )
+
+
+def find_token(directories: Sequence[str], token: str) -> Probe[str]:
+    """Return the first of the directories, or of their nearest parents, that has the file `token`; empty if none has."""
+    script = _for_each_directory(directories, f'if [ -e "$near"/{quote(token)} ]; then echo "$near"; break; fi')
+    return Probe(Command("find-token", script, timeout=limits.PEEK), lambda result: result.text.strip())

@@ -1,0 +1,105 @@
+"""Every command finds the same newest snapshot, and says what it could not see or had to skip."""
+
+from __future__ import annotations
+
+import os
+import shlex
+
+import pytest
+
+from fleetrecover.errors import Refused
+from fleetrecover.flows import salvage
+from fleetrecover.snapshots.finder import SnapshotFinder
+from fleetrecover.snapshots.listing import list_snapshots
+from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.cache import ReadCache
+from tests.fakes.backups import DAY, HOUR, BackedUpCluster, stamp
+from tests.fakes.local import Quiet
+from tests.fakes.makers import certificates_tar
+from tests.snapshots.files import rke_zip, snapshot_at
+
+
+@pytest.fixture
+def cluster(tmp_path, monkeypatch, capsys):
+    return BackedUpCluster(tmp_path, monkeypatch, capsys)
+
+
+def store(cluster, hours_ago, data, form="etcd-%Y%m%dT%H%M%SZ.db", host="etcd1"):
+    moment = cluster.now - hours_ago * HOUR
+    path = cluster.path_of(host, stamp(moment, form))
+    path.write_bytes(data)
+    os.utime(path, (moment, moment))
+    return path.name
+
+
+def damaged(revision):
+    return snapshot_at(revision)[:-1] + b"!"
+
+
+def fetch(cluster, wanted):
+    """Return the revision that a restore takes, and its notes."""
+    survey, events, notes = cluster.survey(), Quiet(), []
+    events.note = notes.append
+    finder = SnapshotFinder(survey.fleet, cluster, events, ignore_progress, survey=survey)
+    return finder.find_and_fetch(wanted, cluster.directory)[1].content.revision, notes
+
+
+@pytest.mark.parametrize(
+    "spoil", [damaged, lambda _: b"", lambda at: rke_zip("a", snapshot_at(at))[:200]], ids=["flipped", "empty", "cut"]
+)
+def test_damaged_latest_snapshots_are_reported_and_do_not_hide_an_intact_one(cluster, spoil):
+    intact = store(cluster, 4, snapshot_at(10))
+    *_, latest = (store(cluster, hours, spoil(30 - hours)) for hours in (3, 2, 1))
+    assert intact in cluster.advice().message
+    assert [latest in finding.message for finding in cluster.check()] == [True]
+    revision, notes = fetch(cluster, "latest")
+    assert (revision, len(notes), latest in notes[0]) == (10, 3, True)
+
+
+@pytest.mark.parametrize(
+    ("other", "is_named"),
+    [(damaged(20), True), (damaged(5), False), (snapshot_at(5), False)],
+    ids=["more", "less", "intact"],
+)
+def test_a_damaged_copy_is_named_if_it_has_more_data(cluster, other, is_named):
+    name = store(cluster, 1, snapshot_at(10))
+    store(cluster, 1, other, host="etcd2")
+    revision, notes = fetch(cluster, name)
+    assert (revision, [f"{name} on etcd2" in note for note in notes]) == (10, [True] * is_named)
+
+
+def test_a_host_that_was_not_listed_stops_a_restore_unless_the_host_or_path_is_given(cluster):
+    name = store(cluster, 1, snapshot_at(10))
+    cluster.unlistable = {"etcd2"}
+    for wanted in ("latest", name, f"{name}@etcd2", "etcd2:/backups/x"):
+        with pytest.raises(Refused, match=r"etcd2: listing .* timed out"):
+            fetch(cluster, wanted)
+    advice = cluster.advice()
+    assert "etcd2: listing" in advice.message
+    advised = shlex.split(advice.advice.split("`")[1])[-1]
+    for wanted in (advised, f"{cluster.survey().fleet.etcd.snapshots}/{name}"):
+        assert fetch(cluster, wanted)[0] == 10
+
+
+def test_the_salvage_tries_todays_snapshot_before_those_from_the_future_and_skips_other_files(cluster):
+    today = store(cluster, 2, snapshot_at(10))
+    for number in range(1, 5):
+        store(cluster, -number * 300 * DAY // HOUR, snapshot_at(number))
+        store(cluster, 1, b"a checksum", f"{number}.sha256")
+    store(cluster, 1, certificates_tar(), "certificates.tar.gz")
+    rejected = []
+    bases = salvage._fetch_newest_snapshots(cluster.survey(), cluster, ReadCache(), lambda *why: rejected.append(why))
+    assert (next(bases).path.endswith(today), rejected) == (True, [])
+
+
+def test_a_directory_full_of_archives_costs_a_recovery_from_a_wal_only_two_downloads(cluster, monkeypatch):
+    ahead = store(cluster, 9, snapshot_at(20))
+    for hours in range(1, 6):
+        store(cluster, hours, certificates_tar() + bytes(hours), "logs-%Y%m%dT%H%M%SZ.tar.gz")
+    sent, run = [], cluster.run
+    monkeypatch.setattr(
+        cluster, "run", lambda host, command, data: sent.append(command.name) or run(host, command, data)
+    )
+    survey = cluster.survey()
+    found = list_snapshots(survey.fleet, cluster, survey=survey, newest=2, above=10, losses=False)
+    assert ([row.names[0] for row in found.rows], sent.count("snapshot-fetch")) == ([ahead], 2)
