@@ -215,14 +215,17 @@ def _probe_silent_peer_ports(driver: Driver, names: Sequence[str]) -> list[str]:
 
 def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     """Start the containers that the run stopped, and check that they stay up."""
-    stopped = driver.run_probe(step.node, read_restore_progress(step.paths)).stopped
+    reader, directory = driver.reader(step.node), driver.survey.fleet.etcd.snapshots
+    progress, listing = read_restore_progress(step.paths), glance_at_snapshot_dir(directory)
+    if step.names == (s.ROLLING,):  # the usual case of a recovery, which saves a round trip
+        reader.prefetch([progress, listing])
+    stopped = reader.read(progress).stopped
     names = [name for name in step.names if name in stopped]
     if not names:
         return _("none was running")
-    if s.ROLLING in names and not _is_snapshot_dir_responding(driver, step.node):
+    if s.ROLLING in names and reader.run_batch([listing])[0].exit_code == TIMED_OUT:
         # The runtime would wait for that mount without end. `check` reports the stopped container.
         names.remove(s.ROLLING)
-        directory = driver.survey.fleet.etcd.snapshots
         driver.events.note(
             _(
                 "{node}: {container} stays stopped, because {directory} does not respond",
@@ -249,11 +252,6 @@ def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
             exit_code=1,
         )
     return _("{names} running", names=", ".join(names))
-
-
-def _is_snapshot_dir_responding(driver: Driver, node: str) -> bool:
-    [result] = driver.reader(node).run_batch([glance_at_snapshot_dir(driver.survey.fleet.etcd.snapshots)])
-    return result.exit_code != TIMED_OUT
 
 
 def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:

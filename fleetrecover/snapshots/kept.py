@@ -129,8 +129,8 @@ def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) 
     if kept:
         lines.append(
             _(
-                "{node} has {snapshots} with data that the cluster has given up, kept in {directory} until you delete "
-                "them there: {names}",
+                "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
+                "{directory} until you delete it there.",
                 node=node,
                 snapshots=pluralize(len(kept), "snapshot"),
                 directory=posixpath.dirname(kept[0].link),

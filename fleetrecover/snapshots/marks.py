@@ -6,14 +6,14 @@ Both raise the revision, after which a comparison with the live cluster no longe
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.commands.schedule import LostRevisions, SchedulePaths, mark_snapshots
+from fleetrecover.commands.schedule import PREFIX, LostRevisions, SchedulePaths, mark_snapshots
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
-from fleetrecover.errors import RemoteError
+from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, Transport
@@ -21,7 +21,7 @@ from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.kept import keep_marked_snapshots
-from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
+from fleetrecover.snapshots.schedule import ScheduleRow
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
 
@@ -82,23 +82,34 @@ def mark_snapshots_ahead_of_recovery(
     lost = _list_skipped_revisions(survey)
     if not lost:
         return ""
-    _mark_on_hosts(survey, transport, events, [node.host for node in survey.healthy_nodes if node.run_dir(run)], lost)
+    hosts = [node.host for node in survey.healthy_nodes if node.run_dir(run)]
+    marked = _mark_on_hosts(survey, transport, events, hosts, lost)
+    if all(name.startswith(PREFIX) for name in marked):  # the schedule reads the marks
+        return ""
     return keep_marked_snapshots(survey, transport, cache or ReadCache())
 
 
 def _mark_on_hosts(
     survey: Survey, transport: Transport, events: Events, hosts: Sequence[Host], lost: Sequence[LostRevisions]
-) -> None:
-    """Write the marks. A failure is reported, but must not keep a cluster down."""
+) -> list[str]:
+    """Write the marks, and return the names of the hosts' files. A failure is reported, but must not keep a cluster down."""
     paths = SchedulePaths(survey.fleet.etcd.snapshots)
 
-    def mark_on_host(host: Host) -> None:
-        instance = own_instance_name(survey, survey.node(host.name))
-        NodeReader(host, transport).read(glance_at_snapshot_dir(paths.snapshots))  # fails early on a dead mount
-        run_action_or_raise(transport, host, mark_snapshots(paths, instance, lost))
+    def mark_on_host(host: Host) -> list[str]:
+        listing = glance_at_snapshot_dir(paths.snapshots)  # it fails early on a dead mount
+        marking = mark_snapshots(paths, own_instance_name(survey, survey.node(host.name)), lost).command
+        listed, marked = transport.batch(host, [listing.command, replace(marking, after_good=True)])
+        directory = NodeReader(host, transport).parse(listing, listed)
+        if not marked.ok:
+            reason = marked.error_text[-300:] or _("exit code {exit_code}", exit_code=marked.exit_code)
+            raise CommandFailed(host.name, reason, exit_code=marked.exit_code)
+        return [file.name for file in directory.files]
 
+    names: list[str] = []
     for name, result in fan_out(hosts, mark_on_host).items():
-        if isinstance(result, RemoteError):
+        if not isinstance(result, RemoteError):
+            names += result
+        else:
             events.note(
                 _(
                     "{node}: its snapshots could not be marked, so those with newer data may expire: {reason}",
@@ -106,3 +117,4 @@ def _mark_on_hosts(
                     reason=result.reason,
                 )
             )
+    return names

@@ -1,0 +1,30 @@
+"""The snapshots of RKE on real hosts: what a restore gives up outlives RKE's retention."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta
+
+import pytest
+
+from tests.e2e.conftest import Fleet
+from tests.e2e.snapshots import DIRECTORY, content, destroy, restored, saved
+
+pytestmark = [pytest.mark.lab, pytest.mark.slow]
+
+
+def test_a_snapshot_that_a_restore_gave_up_can_be_restored_after_rke_has_deleted_it(fleet: Fleet) -> None:
+    lab, tool = fleet(1)
+    earlier, later = (f"{datetime.now(UTC) - timedelta(hours=hours):%Y-%m-%dT%H:%M:%SZ}_etcd" for hours in (13, 1))
+    for name in (earlier, later):
+        lab.client().put(f"/{name}", "1")
+        saved(tool, name)
+    everything = content(lab, "etcd1")
+    destroy(lab)
+    ending = restored(tool, lab, earlier)["next"]
+    assert later in ending and earlier not in ending
+    assert content(lab, "etcd1") != everything
+    lab.shell("etcd1", f"rm {DIRECTORY}/*_etcd.zip")
+    [row] = tool.run("snapshot", "list", "--json").document["snapshots"]
+    assert [file["path"] for file in row["files"]] == [f"/opt/rke/fleetrecover/kept/{later}.zip"]
+    restored(tool, lab, later, "--replace-living")
+    assert content(lab, "etcd1") == everything
