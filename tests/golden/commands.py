@@ -25,6 +25,7 @@ from fleetrecover.commands import (
     evidence,
     history,
     inspect,
+    kept,
     kubernetes,
     login_shell,
     node_programs,
@@ -417,6 +418,13 @@ def _snapshots() -> Iterator[Made]:
     yield "neighbours none", restore.inspect_dependents("docker", [])
     yield "prune_files", s.prune_files(["/a", "/b c"])
     yield "prune_files none", s.prune_files([])
+    yield "brief listing", s.glance_at_snapshot_dir("/opt/rke/etcd-snapshots")
+    yield "heads", s.read_file_heads(["/a b", "/c"])
+    yield "read_snapshot_marks", kept.read_snapshot_marks(WHERE)
+    yield "link_snapshot", kept.link_snapshot("/s/a b", "/kept/a b")
+    yield "leave_token", kept.leave_token(["/a b", "/c"], ".token")
+    yield "find_token", kept.find_token(["/a b", "/c"], ".token")
+    yield "remove_token", kept.remove_token(["/a b", "/c"], ".token")
     yield "receive", s.receive_snapshot("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
     yield "remove_part", restore.remove_run_subdirs(PLAIN, "restored", "trial")

@@ -459,7 +459,9 @@ class RecoveryRun:
         lost = {} if verification.ok else _unreachable_host_reasons(latest_survey, hosts)
         outcome = self.classify_outcome(plan, verification, lost_a_host=bool(lost))
         verified_at = self.env.clock()
-        mark_snapshots_ahead_of_recovery(latest_survey, self.env.transport, self.env.events, plan.run)
+        kept = mark_snapshots_ahead_of_recovery(
+            latest_survey, self.env.transport, self.env.events, plan.run, cache=self.env.cache
+        )
         schedules = query_missing_schedules(self.env, latest_survey) if outcome == "recovered" else ""
 
         # Any other run stays open on the nodes, so that the same command resumes it.
@@ -514,7 +516,7 @@ class RecoveryRun:
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
             next=join_paragraphs(
-                [self.describe_remaining_work(survey, latest_survey, plan, conclusion), schedules, *delays]
+                [self.describe_remaining_work(survey, latest_survey, plan, conclusion), kept, schedules, *delays]
             ),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
