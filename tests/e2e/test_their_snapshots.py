@@ -28,3 +28,17 @@ def test_a_snapshot_that_a_restore_gave_up_can_be_restored_after_rke_has_deleted
     assert [file["path"] for file in row["files"]] == [f"/opt/rke/fleetrecover/kept/{later}.zip"]
     restored(tool, lab, later, "--replace-living")
     assert content(lab, "etcd1") == everything
+
+
+def test_a_recovery_keeps_and_names_the_snapshot_that_is_ahead_of_its_survivor(fleet: Fleet) -> None:
+    lab, tool = fleet(3)
+    lab.client().fill("/k/", 10)
+    lab.shell("etcd1", "docker stop etcd")
+    lab.wait_healthy(["etcd2", "etcd3"])
+    lab.client().fill("/lost/", 10, host="etcd2")
+    ahead = f"{datetime.now(UTC):%Y-%m-%dT%H:%M:%SZ}_etcd"
+    lab.shell("etcd2", "docker exec etcd etcdctl snapshot save /var/lib/rancher/etcd/ahead")
+    lab.shell("etcd2", f"mv /var/lib/etcd/ahead {DIRECTORY}/{ahead}")
+    destroy(lab, "etcd2", "etcd3")
+    assert ahead in tool.recover(lab.name).document["next"]
+    assert lab.host("etcd2").path(f"/opt/rke/fleetrecover/kept/{ahead}").is_file()
