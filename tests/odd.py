@@ -17,10 +17,12 @@ from fleetrecover.commands import (
     bump,
     causes,
     containers,
+    data_users,
     distributions,
     etcdctl,
     evidence,
     history,
+    kept,
     kubernetes,
     login_shell,
     node_programs,
@@ -195,6 +197,8 @@ def every_probe() -> Iterator[tuple[str, Probe[Any]]]:
         causes,
         history,
         peer_port,
+        kept,
+        data_users,
         symptoms,
     ):
         for name, function in inspect.getmembers(module, inspect.isfunction):
