@@ -5,6 +5,7 @@
 Scale 1 is 300 containers of pods and 500 snapshots on each host. `--running` of the containers run, and the others are
 stopped. Every tenth has "etcd" in its name. One of two disks is lost in each round, and both labs take turns.
 The CPU time is that of every process of the hosts while the command runs: sshd, the scripts, dockerd and etcd.
+The shims of containers that run throughout use the same time without any command. That is left out, and printed as `idle`.
 """
 
 from __future__ import annotations
@@ -77,15 +78,16 @@ def add_snapshots(lab: Lab, count: int, state: Path) -> None:
             os.utime(path, (moment, moment))
 
 
-def read_cpu_seconds(lab: Lab) -> float:
-    """Return the CPU time of the hosts' processes, with that of the children that they have waited for."""
+def read_cpu_seconds(lab: Lab) -> dict[int, float]:
+    """Return the CPU time of each process of the hosts, with that of the children that it has waited for."""
     networks = {system.read_network_namespace(lab.pid(host.name)) for host in lab.hosts}
-    ticks = 0
+    seconds = {}
     for pid in system.list_all_pids():
         if system.read_network_namespace(pid) in networks:
             with suppress(OSError):  # it has exited, and its parent has its time
-                ticks += sum(map(int, Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]))
-    return ticks / os.sysconf("SC_CLK_TCK")
+                ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]
+                seconds[pid] = sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK")
+    return seconds
 
 
 def run_tool(lab: Lab, state: Path, *words: str, program: str = "", code: int = 0) -> None:
@@ -115,7 +117,11 @@ def measure_round(lab: Lab, snapshots: int, program: str) -> dict[str, float]:
         for words, code in ((("diagnose",), 11), (("recover", "--yes", lab.name), 0)):
             before = read_cpu_seconds(lab)
             run_tool(lab, state, *words, program=program, code=code)
-            seconds[words[0]] = round((read_cpu_seconds(lab) - before) / len(lab.hosts), 2)
+            after = read_cpu_seconds(lab)
+            shims = [pid for pid in before.keys() & after.keys() if system.read_process_name(pid) == "containerd-shim"]
+            idle = sum(after[pid] - before[pid] for pid in shims)
+            seconds[words[0]] = round((sum(after.values()) - sum(before.values()) - idle) / len(lab.hosts), 2)
+            seconds[f"{words[0]} idle"] = round(idle / len(lab.hosts), 2)
     assert lab.client().verify(written, "etcd2").is_intact
     return seconds
 

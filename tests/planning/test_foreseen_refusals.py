@@ -14,6 +14,9 @@ from fleetrecover.errors import Refused
 from fleetrecover.facts import DataUser
 from fleetrecover.planning.guards import foreseen_refusal_finding
 from fleetrecover.planning.recovery.planner import make_plan
+from fleetrecover.planning.undo.planner import make_undo_plan
+from tests.fakes.recovery import RUN, finish
+from tests.fakes.undo import UndoFleet
 from tests.planning.builders import (
     healthy_survey,
     plan_restore,
@@ -96,3 +99,11 @@ def test_an_undo_from_a_work_directory_needs_space_on_both_filesystems(free_ther
     )
     found = foreseen_refusal_finding(survey, [s.PutDataBack("n1", RunPaths("/b", "r1"), "/var/lib/etcd")])
     assert found is None if short is None else f"to {short}, where only" in found.message
+
+
+def test_an_undo_refuses_before_it_stops_the_cluster_if_the_data_is_in_use():
+    fleet = UndoFleet.broken(3, wiped=2)
+    finish(fleet, RecoverOptions())
+    assert make_undo_plan(fleet.survey(), RUN).stages
+    with pytest.raises(Refused, match=r"container backup.*nothing was changed"):
+        make_undo_plan(with_node(fleet.survey(), "n1", data_users=(SIDECAR,)), RUN)

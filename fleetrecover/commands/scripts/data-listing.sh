@@ -142,7 +142,7 @@ open_databases() {
   while ! apart "$point" "${point%/*}/"; do point=${point%/*}; done
   printf 'mounted-at=%s\n' "$(line "$point")"
   device=$(stat -L -c %d "$r/member/snap/db" 2>/dev/null) || device=$(stat -c %d "$near")
-  for pid in $(pgrep -x etcd); do
+  for pid in $(grep -lsx etcd /proc/[0-9]*/comm | tr -dc '0-9\n'); do # pgrep takes five times as long
     # a workload's etcd, whose pod has a UID with dashes, may have its database on a volume that hangs
     if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$pid/cgroup"; then continue; fi
     urls=$(cat "/proc/$pid/cmdline" "/proc/$pid/environ" 2>/dev/null | tr '\000' '\n' |

@@ -45,7 +45,7 @@ elif [ -d /run/systemd/system ]; then
   exit 1
 fi
 # by its control group: whose an etcd is that runs now
-for p in $(pgrep -x etcd 2>/dev/null); do
+for p in $(grep -lsx etcd /proc/[0-9]*/comm | tr -dc '0-9\n'); do # pgrep takes five times as long
   # the UID of a workload's pod is a UUID; that of a static pod has no dashes
   if grep -qsE 'pod[0-9a-f]{8}[-_][0-9a-f]{4}[-_]' "/proc/$p/cgroup"; then continue; fi
   sed -n -e 's/.*kubepods.*/runs static-pod/p;t' -e 's/.*libpod.*/runs podman/p;t' \
