@@ -7,6 +7,7 @@ There is no pod network, proxy or DNS.
 import json
 import re
 import shutil
+import time
 
 import yaml
 
@@ -21,6 +22,8 @@ VERSION = "1.34.3"
 API = "kubeadm.k8s.io/v1beta4"
 REPOSITORY = "localhost/lab"
 PKI = "/etc/kubernetes/pki"
+MEMBERS = 3
+"""The first hosts form the control plane."""
 COMPONENTS = ("kube-apiserver", "kube-controller-manager", "kube-scheduler")
 ON_THE_LAB = "--ignore-preflight-errors SystemVerification,Swap,NumCPU,Mem,FileContent--proc-sys-net-ipv4-ip_forward"
 """The checks of the machine, which a lab host does not pass."""
@@ -54,6 +57,9 @@ def arguments(flags):
 class Stacked:
     """`lab` has static pods under the real kubelet. `desk` is a directory for the clients' certificates."""
 
+    etcd_flags = (("election-timeout", "5000"), ("heartbeat-interval", "500"))
+    """A busy machine causes no election with these."""
+
     def __init__(self, lab, desk):
         self.lab, self.desk, self.first = lab, desk, lab.hosts[0]
 
@@ -65,7 +71,7 @@ class Stacked:
             self.erase(spec.name)
         lab.write(first, "/root/init.yaml", yaml.safe_dump_all(config).encode())
         self.run(first, f"kubeadm init --config /root/init.yaml {ON_THE_LAB}")
-        for host in lab.hosts[1:]:
+        for host in lab.hosts[1:MEMBERS]:
             printed = self.run(first, manual.kubeadm_prepare_join())
             self.run(host.name, f"{join_line(printed, manual.kubeadm_join_options(host.address))} {WITHOUT_API_SERVER}")
         lab.flush()
@@ -84,6 +90,20 @@ class Stacked:
         )
         wait_until(lambda: self.lab.exec(name, ["ctr", "version"]).returncode == 0, "containerd")
         self.lab.shell(name, "systemctl start kubelet")
+
+    def delay_api_server(self):
+        """During an outage, end the first host's API server until the kubelet reports its longest delay, of 5 minutes.
+
+        That takes 5 minutes. The API server exits by itself without etcd, but then needs a quarter of an hour to get there.
+        """
+        name, since = self.first.name, int(time.time()) + 1
+        reported = f"journalctl -u kubelet --since @{since} -o cat | grep -q 'back-off 5m0s .*container=kube-apiserver'"
+
+        def is_delayed():
+            has_ended_one = self.lab.exec(name, ["sh", "-c", "kill -KILL $(pgrep -x kube-apiserver)"]).returncode == 0
+            return not has_ended_one and self.lab.exec(name, ["sh", "-c", reported]).returncode == 0
+
+        wait_until(is_delayed, "the kubelet's longest delay", 900, 1)
 
     def _install_packages(self, spec):
         lab, name, found = self.lab, spec.name, programs()
@@ -111,7 +131,6 @@ class Stacked:
 
     def _cluster(self):
         controllers = "bootstrapsigner,csrapproving,csrsigning,nodelifecycle,podgc,serviceaccount"
-        timing = {"election-timeout": "5000", "heartbeat-interval": "500"}
         return {
             "apiVersion": API,
             "kind": "ClusterConfiguration",
@@ -124,7 +143,7 @@ class Stacked:
             "featureGates": {"ControlPlaneKubeletLocalMode": False},  # for WITHOUT_API_SERVER
             # Without an election, it does not exit in the outage, and waits for no back-off afterwards.
             "controllerManager": {"extraArgs": arguments({"controllers": controllers, "leader-elect": "false"})},
-            "etcd": {"local": {"imageTag": f"{self.lab.version}-0", "extraArgs": arguments(timing)}},
+            "etcd": {"local": {"imageTag": f"{self.lab.version}-0", "extraArgs": arguments(dict(self.etcd_flags))}},
         }
 
     def _config(self):
@@ -147,8 +166,11 @@ class Stacked:
         return Tls(*copies)
 
     def etcd(self):
-        members = {host.name: host.address for host in self.lab.hosts}
-        return Client(members, self._tls("etcd/ca.crt", "apiserver-etcd-client"))
+        members = {host.name: host.address for host in self.lab.hosts[:MEMBERS]}
+        return Client(members, self.etcd_tls())
+
+    def etcd_tls(self):
+        return self._tls("etcd/ca.crt", "apiserver-etcd-client")
 
     def api(self, name):
         """Return an administrator's client of the API server on that host."""
