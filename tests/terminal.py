@@ -23,6 +23,10 @@ COMMAND = re.compile(
 )
 
 
+NESTED_QUOTE = """'"'"'"""
+"""What a single quote becomes inside single quotes. Nobody can read a line with it."""
+
+
 def commands_in(text):
     """The commands of a screen in order, whether in backquotes or on a line of their own, with continued lines joined."""
     return [" ".join((quoted or alone).split()) for quoted, alone in COMMAND.findall(re.sub(r" \\\n\s+", " ", text))]

@@ -21,6 +21,7 @@ from fleetrecover.cluster.members import (
     voting_members,
 )
 from fleetrecover.facts import AWAITS_QUORUM, NodeFacts, PeerPort, Survey
+from fleetrecover.util.text import is_ip_address
 
 _LOOPBACK = frozenset({"localhost", "127.0.0.1", "::1"})
 _EVERY_ADDRESS = ("0.0.0.0", "::")
@@ -68,6 +69,7 @@ def find_misplaced_members(
     An address that is not in the inventory may be a second interface of the right host. It counts only if the instance
     advertises another one, and the host is either in `sole_member_hosts` (a survivor that is alone after its reset) or, unless
     `sure` is set, unhealthy. On the same terms, an address of the right host counts if etcd does not listen there.
+    A single member serves with any peer URL, but the next join would end its quorum, so its URL is checked too.
     """
     found = []
     for member in members:
@@ -80,11 +82,9 @@ def find_misplaced_members(
         wanted = advertised_peer_urls(survey, node)
         others = [other.name for other in survey.nodes if other.name != node.name and named & addresses_of(other)]
         # `etcdctl snapshot restore` without flags leaves http://localhost:2380, at which no other host can join the member.
-        local = (
-            len(survey.nodes) > 1 and bool(named) and named <= _LOOPBACK and not {*map(host_of_url, wanted)} & _LOOPBACK
-        )
+        is_useless = is_loopback(named) or (len(members) == 1 and _has_lost_addresses(node, named))
         moved = bool(wanted) and (
-            local
+            (is_useless and {*map(host_of_url, wanted)}.isdisjoint(_LOOPBACK | named))
             or node.name in sole_member_hosts
             or (not sure and not node.is_healthy and not {*wanted} & {*member.peer_urls})
         )
@@ -95,6 +95,16 @@ def find_misplaced_members(
         if elsewhere or (moved and not listens) or are_temporary_urls(member.peer_urls):
             found.append(MisplacedMember(member, node.name, tuple(others) or tuple(sorted(named)), wanted))
     return tuple(found)
+
+
+def is_loopback(addresses: Collection[str]) -> bool:
+    """Return whether there are addresses, and no other host can reach any of them."""
+    return bool(addresses) and set(addresses) <= _LOOPBACK
+
+
+def _has_lost_addresses(node: NodeFacts, named: set[str]) -> bool:
+    """Return whether these are IP addresses that the host is known not to have. A name may still resolve to it."""
+    return bool(named and node.addresses) and all(map(is_ip_address, named)) and named.isdisjoint(node.addresses)
 
 
 def _may_url_reach_node(survey: Survey, node: NodeFacts, url: str, *, is_sole: bool) -> bool:

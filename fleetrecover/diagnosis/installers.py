@@ -101,6 +101,25 @@ def _hosts_with_only_etcd(first: Survey, last: Survey) -> list[str]:
     return [node.name for node in last.healthy_nodes if first.node(node.name).pod_setup is PodSetup.NOT_A_NODE]
 
 
+def rke_restore_advice(title: str, preparations: Sequence[str], snapshot: str) -> str:
+    """Return the steps that end with RKE's own restore, the only way to bring its cluster to hosts that it does not know."""
+    restore = _(
+        "in the directory of cluster.yml, run `{restore}`. It deletes etcd's data on every listed host, and keeps no backup",
+        restore=manual.rke_restore_snapshot(snapshot),
+    )
+    return join_paragraphs(
+        [
+            format_numbered_steps(title, [*preparations, restore, _("run `fleetrecover verify`")]),
+            _(
+                "A custom cluster in Rancher has no cluster.yml. Rancher must restore it, from a snapshot that it lists, "
+                "and it deletes an etcd that was restored by other means. These steps are untested: delete all etcd "
+                "nodes in Rancher, register the hosts as new nodes, wait until the cluster asks for a restore, and "
+                "restore the snapshot there"
+            ),
+        ]
+    )
+
+
 def lacks_kubernetes(first: Survey, last: Survey) -> bool:
     """Return whether every member's host has only RKE's etcd, as after `rke remove`."""
     return 0 < len(_hosts_with_only_etcd(first, last)) == len(last.healthy_nodes)

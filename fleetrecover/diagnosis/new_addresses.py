@@ -3,13 +3,15 @@
 from __future__ import annotations
 
 import posixpath
+import re
 
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import peer_certificate
 from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import is_rke
-from fleetrecover.diagnosis.suggestions import OnHost, render_advice
+from fleetrecover.diagnosis.installers import rke_restore_advice
+from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor, render_advice
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.language.message import format_numbered_steps
@@ -41,18 +43,36 @@ def new_address_advice(survey: Survey) -> str | None:
 
 
 _OLD_ADDRESS = _("give each host its old address back, as a second one if need be.")
+_SNAPSHOT_NAME = "new-addresses"
+_NODE_NAME = re.compile(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?")
+_PLAIN_NAME = re.compile(r"[\w.-]+", re.ASCII)
 
 
 def _rke_advice(survey: Survey) -> str | None:
-    # RKE would start an empty cluster on a majority of hosts without data.
-    if sum(node.log is not None for node in survey.nodes) < quorum(len(survey.nodes)):
+    """Return a sequence that has worked with RKE. `rke up` replaces hosts with new addresses only if the others have a quorum."""
+    logs = {node.name: node.log.last for node in survey.nodes if node.log is not None}
+    if not logs:
         return None
-    otherwise = render_advice(
-        "If that is impossible, put the new addresses in cluster.yml and run `{rke_up}`, which issues the certificates "
-        "and recreates etcd's containers. Then run `{recover}`",
-        rke_up=manual.rke_up(),
-    )
-    return join_text(" ", (_OLD_ADDRESS, otherwise))
+    in_place = [node for node in survey.healthy_nodes if not (node.lost_addresses or node.lost_peer_addresses)]
+    if len(in_place) >= quorum(len(survey.nodes)):
+        otherwise = render_advice(
+            "If that is impossible, put the new addresses in cluster.yml and run `{rke_up}`, which issues the "
+            "certificates. It reports success although etcd fails on those hosts, so then run `{recover}`. In Rancher, "
+            "delete such a node, remove its etcd container and data, and register it again",
+            rke_up=manual.rke_up(),
+        )
+        return join_text(" ", (_OLD_ADDRESS, otherwise))
+    latest = recover_command_with_survivor(max(logs, key=logs.__getitem__))
+    steps = [
+        *([] if survey.healthy_nodes else [render_advice("bring one member back: `{recover}`", recover=latest)]),
+        _(
+            "save its data: `fleetrecover snapshot save {name} --fetch .`. The restore loses every write after that",
+            name=_SNAPSHOT_NAME,
+        ),
+        _("put the new addresses in cluster.yml"),
+    ]
+    title = join_text(" ", (_OLD_ADDRESS, _("If that is impossible, RKE has to restore the cluster:")))
+    return rke_restore_advice(title, steps, _SNAPSHOT_NAME)
 
 
 def _edit_command(survey: Survey, node: NodeFacts, old: str, new: str) -> str:
@@ -75,8 +95,25 @@ def _certificate_steps(survey: Survey, node: NodeFacts, address: str) -> list[st
     certificate = peer_certificate(node) or node.certificates[-1]
     if address in certificate.names:
         return []
-    if certificate.problem or certificate.path not in KUBEADM_FILES:
+    if certificate.problem or certificate.path not in KUBEADM_FILES or not (issue := _reissue_command(node, address)):
         return [_("have your CA issue etcd's certificates on {node} for {address}", node=node.name, address=address)]
-    issue = manual.kubeadm_reissue_etcd_certs(posixpath.dirname(certificate.path), node.hostname, address)
     line = OnHost(survey.fleet, node.host, issue)
     return [_("have kubeadm issue the certificates for {address}: `{issue}`", address=address, issue=line)]
+
+
+def _reissue_command(node: NodeFacts, address: str) -> str:
+    """Return kubeadm's command for certificates with all names of the old ones but the lost address; empty if it has none."""
+    old = {posixpath.basename(each.path): each for each in node.certificates}
+    peer = old.get("peer.crt") or node.certificates[-1]
+    # kubeadm makes the node's name the subject. The host's own name may be one that Kubernetes rejects.
+    name = next((each for each in (peer.subject, node.hostname) if _NODE_NAME.fullmatch(each)), "node")
+    implied = {name, address, "localhost", "127.0.0.1", "::1", *node.lost_addresses, *node.lost_peer_addresses}
+    server_names, peer_names = (
+        [each for each in certificate.names if each not in implied]
+        for certificate in (old.get("server.crt", peer), peer)
+    )
+    if not all(map(_PLAIN_NAME.fullmatch, (*server_names, *peer_names))):
+        return ""  # such a name would need quotes in kubeadm's configuration
+    return manual.kubeadm_reissue_etcd_certs(
+        posixpath.dirname(peer.path), name, address, server_names=server_names, peer_names=peer_names
+    )

@@ -48,6 +48,7 @@ class OnHost:
     host: Host
     command: str
     piped: bool = field(default=False, kw_only=True)
+    as_login: bool = field(default=False, kw_only=True)  # it needs no root
 
     def __str__(self) -> str:
         """Return the line, with the inventory's login options."""
@@ -57,7 +58,7 @@ class OnHost:
         key, known = (
             None if path is None or _SSH_DEFAULT_FILES.search(str(path)) else path for path in (key, ssh.known_hosts)
         )
-        sudo = ssh.sudo or user not in (None, "root")
+        sudo = not self.as_login and (ssh.sudo or user not in (None, "root"))
         words = ["ssh", "-t"] if sudo and not self.piped else ["ssh"]
         words += ["-p", str(port)] if port not in (None, 22) else []
         words += ["-i", str(key)] if key is not None else []

@@ -35,7 +35,7 @@ from fleetrecover.diagnosis.suggestions import recover_command_with_survivor, re
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Hashes, Proof, Role, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
-from fleetrecover.runtime import find_container_managers, manual, runtime_of
+from fleetrecover.runtime import find_container_managers, manual, runtime_name_of, runtime_of
 
 
 @dataclass(frozen=True)
@@ -285,9 +285,17 @@ def describe_unique_writes(hashes: Hashes, *, with_key_names: bool = False) -> l
                 node=node,
             )
             names = [*map(repr, keys.names), *["…"] * (keys.own > len(keys.names))]
-            descriptions.append(
-                format_text("{} ({})", text, ", ".join(names)) if with_key_names and keys.names else text
-            )
+            if with_key_names and keys.names:
+                text = format_text("{} ({})", text, ", ".join(names))
+            if others := keys.differing - keys.own:
+                text = ngettext(
+                    "{own}, and {count:,} key is missing or outdated there",
+                    "{own}, and {count:,} keys are missing or outdated there",
+                    others,
+                    own=text,
+                    count=others,
+                )
+            descriptions.append(text)
         elif keys.ahead:
             descriptions.append(_("{node} has applied more writes than the other members", node=node))
     return descriptions
@@ -680,8 +688,10 @@ def expect_hosts_as_members(
     for name in hosts:
         node = survey.node(name)
         own = own_container(survey, node)
+        if own is not None and runtime_name_of(survey.fleet, node.host) == "static-pod":
+            policies[name] = "always"  # its manifest belongs in the kubelet's directory, wherever it was before
         # A container with the force flag is recreated with the other members' policy, because its own was removed by hand.
-        if own is not None and not (own.forced and original_restart_policy(node, own) in ("no", "")):
+        elif own is not None and not (own.forced and original_restart_policy(node, own) in ("no", "")):
             policies[name] = original_restart_policy(node, own)
     return Expectation(hosts=hosts, left_out=left_out, proof=proof, policies=policies)
 

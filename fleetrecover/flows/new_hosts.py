@@ -133,6 +133,11 @@ class DefinitionFinder:
         document = read_like_file(self.like)
         if (settings := extract_etcd_settings(document, str(self.like))) is not None:
             return settings
+        if isinstance(document, dict) and "desiredState" in document:
+            raise InputError(
+                _("--like {like}: the state in it is empty, as a failed restore by RKE leaves it", like=self.like),
+                hint=_("omit --like: RKE keeps a copy of its state in etcd, and so in every snapshot"),
+            )
         found = runtime_of(self.fleet).recorded(document, str(self.like))
         if found is None:
             raise InputError(_("--like {like}: it lists no container", like=self.like))
@@ -396,16 +401,11 @@ def require_files_and_images(
         return
     first = survey.node(next(iter(host_definitions)))
     pulls = (pull_image_advice(survey, first, each) for each in sorted(lacking))
+    install = _("install the files (each certificate must name its host's address)")
+    if not supplied:
+        install = _("{install}, or give RKE's as --like cluster.rkestate", install=install)
     steps = [
-        *(
-            [
-                _(
-                    "install the files (each certificate must name its host's address), or give RKE's as --like cluster.rkestate"
-                )
-            ]
-            if any(f for f, __ in found.values())
-            else []
-        ),
+        *([install] if any(files for files, __ in found.values()) else []),
         *(_("{pull} (the image is copied to the other hosts)", pull=pull) for pull in pulls),
     ]
     listed = join_text(

@@ -59,10 +59,11 @@ _OF_ETCD = re.compile(r"kube-ca\.pem|kube-etcd-[\w-]+\.pem")
 def read_rke_sources(survey: Survey, transport: Transport, attached: Attached) -> Iterator[RkeSource]:
     """Yield the sources, the most recent first. Each is read only when its turn comes."""
     yield from read_rke_states_from_etcd(survey, transport)
-    yield from _rke_sources_in_snapshot(attached())
+    yield from list_rke_sources_in_snapshot(attached())
 
 
-def _rke_sources_in_snapshot(snapshot: Attachments) -> Iterator[RkeSource]:
+def list_rke_sources_in_snapshot(snapshot: Attachments) -> Iterator[RkeSource]:
+    """Yield the sources in and beside a snapshot, the most recent first."""
     if snapshot.rke_state:
         called = _("the RKE state file in the snapshot")
         yield rke_source_from_state_file(called, called, snapshot.rke_state)
@@ -76,7 +77,7 @@ def _rke_sources_in_snapshot(snapshot: Attachments) -> Iterator[RkeSource]:
 def find_state_with_trusted_ca(snapshot: Attachments, survey: Survey) -> bytes | None:
     """Return the first of a snapshot's states that has the CA which etcd trusts. With another, `rke up` would fail."""
     in_use = {authority for node in survey.nodes for each in node.certificates for authority in each.authorities}
-    for source in _rke_sources_in_snapshot(snapshot):
+    for source in list_rke_sources_in_snapshot(snapshot):
         if source.state_file and not in_use.isdisjoint(
             ca_key_fingerprints(source.certificates.get("kube-ca.pem", b""))
         ):
@@ -143,7 +144,7 @@ def read_latest_definitions(survey: Survey, transport: Transport, cache: ReadCac
         except (InputError, RemoteError):
             continue  # another copy, or the snapshot before it, may be readable
         has_members = any(each.runtime == runtime_name_of(survey.fleet) for each in members)
-        if has_members or any(source.settings for source in _rke_sources_in_snapshot(attached)):
+        if has_members or any(source.settings for source in list_rke_sources_in_snapshot(attached)):
             return attached
         break
     return download_latest_attachments(survey, transport, cache)

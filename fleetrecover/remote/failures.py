@@ -493,7 +493,8 @@ def no_password_error(
     if credentials.was_refused(account):
         reason = _("{address} refused the password of {user}", address=target.address, user=target.user)
         hint = _("check the password, and that sshd lets {user} log in with one", user=target.user)
-        return LoginFailed(target.label, reason, hint=join_text("; ", [hint, locked_account_advice(target.user)]))
+        hint = join_text("; ", [hint, locked_account_advice(target.user)])
+        return LoginFailed(target.label, reason, hint=_prepend_user_advice(target, hint))
     if credentials.is_withheld(account):
         return LoginFailed(target.label, _WITHHELD, hint=_("check ${variable}", variable=account.kind.value))
     if credentials.has_accepted(account) and credentials.prompt is not None:
@@ -512,6 +513,18 @@ def no_password_error(
         variable=account.kind.value,
     )
     return LoginFailed(target.label, reason, hint=prepend_ssh_add_advice(target, hint))
+
+
+def _prepend_user_advice(target: Target, hint: str) -> str:
+    """Begin a hint with how to name a user, if the inventory names none for this host."""
+    if target.is_gateway or target.asked is None or target.asked.user is not None:
+        return hint
+    return _(
+        "the inventory names no user, so ssh's default, {user}, was tried. To use another, set `user` under [ssh] in "
+        "hosts.toml or ansible_user in Ansible's inventory, or give the host as USER@HOST. Otherwise {hint}",
+        user=target.user,
+        hint=hint,
+    )
 
 
 def no_proxy_password_error(target: Target) -> LoginFailed:

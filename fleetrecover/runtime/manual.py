@@ -10,7 +10,7 @@ The functions return a line for a shell on the host, unless they say otherwise. 
 from __future__ import annotations
 
 import posixpath
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.pods import MANIFESTS, manifest_file_name
@@ -21,6 +21,9 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, DataDir
 from fleetrecover.runtime.base import ManualCommands
 from fleetrecover.runtime.rancher_container import STANDS_IN_FOR
+
+_NEW_PKI = "/run/new-pki"
+RKE_SNAPSHOTS = "/opt/rke/etcd-snapshots"
 
 
 def _chain_commands(*commands: str) -> str:
@@ -217,25 +220,36 @@ def kubeadm_renew_kubelet(config: str, node: str, address: str) -> str:
 def kubeadm_reissue_peer_cert(certificate: str, key: str, node: str, address: str) -> str:
     """Have kubeadm issue etcd's peer certificate for an address, which only a configuration can give it.
 
-    `kubeadm certs renew` would keep the names of the old one.
+    `kubeadm certs renew` would keep the names of the old one. The key is beside the certificate.
     """
-    issue = _kubeadm_issue_cert("etcd-peer", node, address)
-    return _chain_commands(*(move_file(path, f"{path}.bad") for path in (certificate, key)), issue)
+    return _kubeadm_reissue(posixpath.dirname(certificate or key), node, address, {"peer": ()})
 
 
-def kubeadm_reissue_etcd_certs(directory: str, node: str, address: str) -> str:
-    """Have kubeadm issue etcd's server and peer certificates for a new address. The old ones move to a subdirectory."""
-    # Nothing may be moved on a host that could not issue the new ones.
-    checks = ("kubeadm version -o short", join(("ls", f"{directory}/ca.key")))
-    old = quote(f"before-{address}")
-    move = f"set -e; cd {quote(directory)}; mkdir {old}; mv server.crt server.key peer.crt peer.key {old}"
-    issue = (_kubeadm_issue_cert(name, node, address) for name in ("etcd-server", "etcd-peer"))
-    return _chain_commands(*checks, join(("sh", "-c", move)), *issue)
+def kubeadm_reissue_etcd_certs(
+    directory: str, node: str, address: str, *, server_names: Sequence[str] = (), peer_names: Sequence[str] = ()
+) -> str:
+    """Have kubeadm issue etcd's server and peer certificates for a new address, and for these further names."""
+    return _kubeadm_reissue(directory, node, address, {"server": server_names, "peer": peer_names})
 
 
-def _kubeadm_issue_cert(name: str, node: str, address: str) -> str:
-    edit = quote(f"s/1.2.3.4/{address}/; s/name: node$/name: {node}/")
-    return f"kubeadm config print init-defaults | sed {edit} | kubeadm init phase certs {name} --config /dev/stdin"
+def _kubeadm_reissue(directory: str, node: str, address: str, names: Mapping[str, Sequence[str]]) -> str:
+    """Issue certificates in a directory of their own, and only then copy them over the old ones, which get a suffix.
+
+    The line has no `$`, `"` or backslash, so that it can be printed in double quotes.
+    """
+    new, config = f"{_NEW_PKI}/etcd", f"{_NEW_PKI}/config"
+    edits = [f"s/1.2.3.4/{address}/", f"s/ name: node/ name: {node}/", f"s,/etc/kubernetes/pki,{_NEW_PKI},"]
+    if extra := ", ".join(f"{kind}CertSANs: [{', '.join(more)}]" for kind, more in names.items() if more):
+        edits += [f"s/ local:/& {{{extra}}}/", "/dataDir:/d"]
+    return _chain_commands(
+        make_directory(new),
+        join(("ln", "-sf", f"{directory}/ca.crt", f"{directory}/ca.key", new)),
+        f"kubeadm config print init-defaults >{config}",
+        join(("sed", "-i", "; ".join(edits), config)),
+        *(f"kubeadm init phase certs etcd-{kind} --config {config}" for kind in names),
+        f"cp --backup=numbered {' '.join(f'{new}/{kind}.*' for kind in names)} {quote(directory)}",
+        f"rm -r {_NEW_PKI}",
+    )
 
 
 def change_address_in_manifest(name: str, old: str, new: str) -> str:
@@ -281,9 +295,25 @@ def rke_up() -> str:
     """Reconcile an RKE cluster with cluster.yml; typed where that file is.
 
     Print it only while a quorum of the listed hosts has data. RKE starts a listed host that has none with
-    `--initial-cluster-state=new`, and a majority of such hosts forms an empty cluster.
+    `--initial-cluster-state=new`, and a majority of such hosts forms an empty cluster. It knows a host by its address,
+    and replaces one whose address has changed, for which the others need a quorum.
     """
     return "rke up"
+
+
+def rke_restore_snapshot(name: str) -> str:
+    """Have RKE restore `NAME.zip` and rebuild the cluster; typed where cluster.yml is. It accepts hosts at new addresses."""
+    return join(("rke", "etcd", "snapshot-restore", "--name", name))
+
+
+def receive_private_file(file_name: str) -> str:
+    """Write the standard input to a file in the login's home directory, which only its owner may read."""
+    return f"umask 077; cat >{quote(file_name)}"
+
+
+def place_rke_snapshot(file_name: str) -> str:
+    """Move a zip from the login's home directory to where RKE looks for it."""
+    return _chain_commands(make_directory(RKE_SNAPSHOTS), join(("mv", "-n", file_name, RKE_SNAPSHOTS)))
 
 
 RKE_STATE_FILE = "cluster.rkestate"

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import hashlib
 import sqlite3
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from enum import Enum, auto
 
@@ -39,6 +39,7 @@ class Difference(Enum):
     OTHER_VALUE = auto()
     """Another value under the same revision and version, as from a damaged disk."""
     OLDER = auto()
+    """An older value, or a key that the other member has deleted since it had that same write."""
     MISSING = auto()
     """The member has missed the key's creation, or it alone has deleted the key."""
     HIGHER_REVISION = auto()
@@ -108,12 +109,26 @@ def _recheck_differences(
     except FleetRecoverError:  # a k3s server without etcdctl has no `txn`; the first reading errs on the safe side
         yield from ((key, found[key]) for key in keys)
         return
+    deleted = _find_deleted_keys(other, {key: stored for key, stored in own.items() if key not in theirs})
     for key in keys:
-        if how := _classify_difference(own.get(key), theirs.get(key)):
+        if key in deleted:
+            yield key, Difference.OLDER
+        elif how := _classify_difference(own.get(key), theirs.get(key)):
             is_heartbeat = (
                 key in own and key in theirs and _differs_only_in_node_status(key, own[key].value, theirs[key].value)
             )
             yield key, Difference.NODE_STATUS if is_heartbeat else how
+
+
+def _find_deleted_keys(member: RunningMember, lacking: Mapping[bytes, StoredKey]) -> set[bytes]:
+    """Return those of the keys that a member lacks which its history shows with the same write. A compacted one shows none."""
+    if not lacking:
+        return set()
+    try:
+        earlier = dict(member.read_keys(lacking, revision=max(each.revision for each in lacking.values())))
+    except FleetRecoverError:
+        return set()
+    return {key for key, stored in earlier.items() if stored == lacking[key]}
 
 
 def _differs_only_in_node_status(key: bytes, one: bytes, other: bytes) -> bool:

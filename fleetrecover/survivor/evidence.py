@@ -21,11 +21,15 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.removed_members import describe_missed_removal
 from fleetrecover.cluster.replica import Replica, describe_database_fault
 from fleetrecover.cluster.runs import find_open_run, list_runs
+from fleetrecover.cluster.versions import etcd_version_of
+from fleetrecover.etcd.stores import diff_wal_and_db_members
 from fleetrecover.facts import NodeFacts, RunManifest, Survey
-from fleetrecover.language import _, format_text, join_text
+from fleetrecover.language import N_, _, format_text, join_text
+from fleetrecover.language.message import Message
 from fleetrecover.survivor.candidates import Candidate, Disqualified, rank_candidates
 from fleetrecover.survivor.choice import Choice, NoChoice, ProofKind, choose_survivor
 from fleetrecover.survivor.loss import possible_loss_sentences
+from fleetrecover.util.text import parse_version_numbers
 
 
 def choose_survivor_and_assess_loss(
@@ -145,6 +149,20 @@ def _joined_after_reset(node: NodeFacts, run: str, survivor: str) -> bool:
     )
 
 
+_UNKNOWN_MEMBER = N_(
+    "{node}'s database does not list its own member, as after a restore by an old etcdctl. "
+    'From 3.6 on, etcd then panics with "member unknown"'
+)
+
+
+def _is_unknown_to_own_database(survey: Survey, node: NodeFacts) -> bool:
+    """Return whether etcd reads its membership from a database that does not list it. A reset would panic too."""
+    if node.log is None or node.db is None or node.is_healthy:
+        return False
+    is_missing = any(member.id == node.log.node_id for member in diff_wal_and_db_members(node.log, node.db).missing)
+    return is_missing and parse_version_numbers(etcd_version_of(survey, node), 2) >= (3, 6)
+
+
 def build_survivor_candidates(survey: Survey, options: RecoverOptions) -> tuple[Candidate, ...]:
     """Return a candidate for each node that has a readable log and was not declared dead."""
     dead = resolve_dead_arguments(survey, options).dead
@@ -154,8 +172,8 @@ def build_survivor_candidates(survey: Survey, options: RecoverOptions) -> tuple[
         if node.log is None or node.name in dead:
             continue
         replica, container = Replica.from_node(node), own_container(survey, node)
-        if replica.db_fault is not None:
-            note = describe_database_fault(node)
+        if replica.db_fault is not None or _is_unknown_to_own_database(survey, node):
+            note = describe_database_fault(node) if replica.db_fault else Message(_UNKNOWN_MEMBER, node=node.name)
             found.append(Candidate(node.name, node.log, honest=False, note=note, usable=False, code="no-database"))
             continue
         lost = replica.has_lost_wal_entries

@@ -1,5 +1,6 @@
 """Without a plan, `recover` says all that `diagnose` knows, and advises nothing that leads back to the same screen."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -124,10 +125,44 @@ def test_a_single_member_is_told_who_issues_its_certificates_for_a_new_address(p
     assert [each for each in ("kubeadm", "your CA") if f"have {each} issue" in advice] == issuers
 
 
-@pytest.mark.parametrize(("wiped", "is_named"), [(1, True), (2, False)])
-def test_rke_up_is_named_for_new_addresses_only_while_a_quorum_has_data(wiped, is_named):
-    seen = with_container(lost(wiped=wiped).survey(), "n1", labels={"io.rancher.rke.container.name": "etcd"})
-    assert ("`rke up`" in (new_address_advice(seen) or "")) is is_named
+@pytest.mark.parametrize(
+    ("more", "line"),
+    [("etcd.example.org", "{serverCertSANs: [etcd.example.org]}"), ("*.example.org", "have your CA issue")],
+)
+def test_kubeadms_new_certificates_keep_the_other_names_of_the_old_ones(more, line):
+    names = ("cp1", "localhost", "127.0.0.1", "10.9.0.1")
+    old = tuple(
+        Certificate(f"/etc/kubernetes/pki/etcd/{kind}.crt", "cp1", "", "", False, (*names, *extra), True, True)
+        for kind, extra in {"server": [more], "peer": []}.items()
+    )
+    moved = node(1, lost_addresses=("10.9.0.1",), addresses=("10.0.0.1",), certificates=old, hostname="cp_1")
+    issuing = new_address_advice(with_runtime(survey(moved), "static-pod")).partition("(2)")[0]
+    assert line in issuing and "10.9.0.1" not in issuing and "cp_1" not in issuing
+
+
+def with_rke(seen):
+    return with_container(seen, "n1", labels={"io.rancher.rke.container.name": "etcd"})
+
+
+@pytest.mark.parametrize("wiped", [0, 2])
+def test_without_a_quorum_rke_is_told_to_restore_onto_the_new_addresses(wiped):
+    advice = new_address_advice(with_rke(lost(wiped=wiped).survey()))
+    first, *others = re.findall("`([^`]*)`", advice)
+    assert first.startswith("fleetrecover recover --survivor n") and others == [
+        "fleetrecover snapshot save new-addresses --fetch .",
+        "rke etcd snapshot-restore --name new-addresses",
+        "fleetrecover verify",
+    ]
+    assert all(words in advice for words in ("loses every write after", "keeps no backup", "untested"))
+
+
+@pytest.mark.parametrize(("moved", "is_restored"), [(["n1"], False), (["n1", "n2"], True)])
+def test_rke_up_is_named_for_new_addresses_only_while_a_quorum_serves_at_the_old_ones(moved, is_restored):
+    seen = with_rke(serving().survey())
+    for name in moved:
+        seen = with_node(seen, name, lost_addresses=("10.9.0.1",))
+    advice = new_address_advice(seen)
+    assert ("snapshot-restore" in advice, "`rke up`" in advice) == (is_restored, not is_restored)
 
 
 def test_a_plan_that_is_not_saved_promises_no_undo_under_its_id():

@@ -382,6 +382,30 @@ def test_a_member_left_on_a_temporary_url_is_still_misplaced() -> None:
     assert (found.host, found.named, found.wanted) == ("n1", (address(1),), (url(1),))
 
 
+@pytest.mark.parametrize(
+    ("listed", "advertised", "is_misplaced"),
+    [
+        ("localhost", "10.0.0.1", True),
+        ("10.9.0.1", "10.0.0.1", True),
+        ("10.5.0.1", "10.0.0.1", False),  # the host's second address
+        ("etcd.example.org", "10.0.0.1", False),
+        ("localhost", "localhost", False),
+        ("10.9.0.1", "localhost", False),
+    ],
+)
+def test_the_peer_url_of_a_single_member_that_serves_is_checked(listed, advertised, is_misplaced) -> None:
+    flag = f"--initial-advertise-peer-urls=http://{advertised}:2380"
+    config = EtcdConfig.from_spec(parse_docker_run_argv(["docker", "run", "etcd", "etcd", flag]))
+    one = surveys.node(
+        1,
+        status=surveys.status(1, healthy=True),
+        containers=(surveys.container("running", config=config),),
+        addresses=("10.0.0.1", "10.5.0.1"),
+    )
+    member = ClusterMember(1, "default", (f"http://{listed}:2380",), False, "etcd1")
+    assert bool(find_misplaced_members(surveys.survey(one), [member])) is is_misplaced
+
+
 def test_a_stopped_member_that_advertises_localhost_is_not_misplaced() -> None:
     local = "http://localhost:2380"
     config = EtcdConfig.from_spec(

@@ -128,6 +128,16 @@ def test_a_restart_policy_is_compared_with_the_original() -> None:
     assert "update --restart=always" in none.detail
 
 
+@pytest.mark.parametrize(("runtime", "passes"), [("static-pod", "always"), ("docker", "no")])
+def test_a_manifest_belongs_in_its_place_even_if_it_was_aside_before_the_run(runtime, passes) -> None:
+    before = with_container(healthy_survey(), "n2", restart_policy="no")
+    before = replace(before, fleet=replace(before.fleet, etcd=replace(before.fleet.etcd, runtime=runtime)))
+    wanted = expect_all_hosts_as_members(before)
+    for policy in ("always", "no"):
+        after = with_container(before, "n2", restart_policy=policy)
+        assert check("restart policies", after, expected=wanted).ok is (policy == passes)
+
+
 def test_an_unreachable_host_fails_the_restart_policy_check() -> None:
     away = NodeFacts(healthy_survey().node("n3").host, reachable=False, problem=Problem("unreachable", "n3: no answer"))
     seen = replace(healthy_survey(), nodes=(*healthy_survey().nodes[:2], away))

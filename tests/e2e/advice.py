@@ -11,7 +11,7 @@ from typing import Any, TypeVar
 
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Ran, Tool
-from tests.terminal import Session, commands_in, on_terminal
+from tests.terminal import NESTED_QUOTE, Session, commands_in, on_terminal
 
 T = TypeVar("T")
 
@@ -105,6 +105,7 @@ def type_lines(text: str, **placeholders: str) -> str:
     assert lines, text
     printed = ""
     for line in lines:
+        assert NESTED_QUOTE not in line
         typed = re.sub(r"\b[A-Z]{3,}\b", lambda word: placeholders.get(word[0], word[0]), line)
         done = type_line(typed)
         assert done.code == 0, f"{typed}\n{done.text}"

@@ -240,6 +240,8 @@ def run_rke_up(lab, listed, added=None):
     containers one at a time, because their `--initial-cluster` has changed.
     """
 
+    assert any(host != added for host in listed), "RKE stops if it knows none of the listed etcd hosts"
+
     def run_container(host):
         line = shlex.join(rke.build_etcd_run_argv(host, listed, lab.version, election=ELECTION))
         lab.shell(host.name, line.replace("state=new", "state=existing") if added else line)

@@ -79,9 +79,9 @@ class Tool:
         """The command line."""
         return [sys.executable, "-m", "fleetrecover", *words]
 
-    def run(self, *words: str, timeout: float = 300) -> Ran:
+    def run(self, *words: str, timeout: float = 300, cwd: Path = ROOT) -> Ran:
         """Run it to its end."""
-        return Ran(*forked.run(words, self.environment, ROOT, timeout))
+        return Ran(*forked.run(words, self.environment, cwd, timeout))
 
     def run_anew(self, *words: str, timeout: float = 300) -> Ran:
         """Run it to its end as a person does: in a process that was just started."""

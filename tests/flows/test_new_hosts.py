@@ -235,3 +235,9 @@ def test_a_snapshot_without_definitions_is_downloaded_once_for_all_surveys(tmp_p
     finder = DefinitionFinder(seen.fleet, transport, None)
     assert find_removed_definitions(seen, finder) == find_removed_definitions(seen, finder)
     assert transport.names.count("snapshot-fetch") == 1
+
+
+def test_an_empty_state_file_is_named_as_such(tmp_path):
+    (tmp_path / "cluster.rkestate").write_text('{"desiredState": {}, "currentState": {}}')
+    with pytest.raises(InputError, match="the state in it is empty"):
+        find(new_hosts(), like=tmp_path / "cluster.rkestate")

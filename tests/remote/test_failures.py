@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 from pathlib import Path
+from types import SimpleNamespace
 
 import paramiko
 import pytest
@@ -235,3 +236,10 @@ def test_a_dns_timeout_is_not_reported_as_a_connection_timeout() -> None:
     connection = failures.unreachable_error(target(), TimeoutError("resolved, but silent"), 10)
     assert lookup.message == "etcd1: the DNS lookup of node-1 timed out after 10 s"
     assert connection.message == "etcd1: 10.0.0.1 port 2222 timed out after 10 s"
+
+
+@pytest.mark.parametrize("user", [None, "root"])
+def test_a_refused_password_says_how_to_name_a_user_if_none_was_named(user):
+    credentials = SimpleNamespace(was_refused=lambda account: True)
+    hint = failures.no_password_error(target(asked=Query("node-1", user)), credentials).hint
+    assert hint.startswith("the inventory names no user") is (user is None) and "faillock" in hint

@@ -1,12 +1,18 @@
 """Printed commands for other programs are typed by a lab test, and those that change something are built in one module."""
 
 import ast
+import inspect
 import re
 
 import pytest
 
+from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.model import Fleet, Host
 from fleetrecover.runtime import manual
+from fleetrecover.runtime.containers import ContainerManualCommands
 from tests.advised import advised, typed
+from tests.fakes.surveys import container
+from tests.terminal import NESTED_QUOTE
 from tests.test_layers import MODULES, nodes_of
 
 CHANGING_VERBS = {"stop", "start", "rename", "remove", "autostart", "no_autostart", "copy_out", "get_image"}
@@ -23,6 +29,7 @@ NO_RKE = "RKE's own step: it needs the rke program and Rancher's images. test_pr
 NO_CRICTL = "neither Debian 12 nor conda-forge packages crictl; the same advice is typed for a kubelet on Docker"
 CANNOT_RUN = {
     "manual.rke_up": NO_RKE,
+    "manual.rke_restore_snapshot": NO_RKE.replace("test_printed_commands.py", "test_rke_restore.py"),
     "manual.rke_rotate_certificates": NO_RKE,
     "PodManualCommands.etcdctl with crictl": NO_CRICTL,
     "PodManualCommands.get_image with crictl": NO_CRICTL,
@@ -79,3 +86,29 @@ def test_only_the_manual_commands_module_uses_a_runtimes_changing_commands():
         if node.attr in CHANGING_VERBS and ast.unparse(node.value).rpartition(".")[2] in ("hand", "manual_commands")
     ]
     assert used == []
+
+
+SAMPLES = {
+    "str": "/a/word",
+    "bool": True,
+    "Sequence[str]": ["one", "two"],
+    "ManualCommands": ContainerManualCommands("docker"),
+    "Container": container("running"),
+    "Container | None": container("running"),
+    "DataDir | None": None,
+    "Iterable[tuple[int, Sequence[str]]]": [(1, ["https://10.0.0.1:2380"])],
+}
+"""An argument of each type."""
+COMMANDS = [
+    each
+    for name, each in inspect.getmembers(manual, inspect.isfunction)
+    if (each.__module__, each.__name__) == (manual.__name__, name) and not name.startswith("_")
+]
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_no_printed_line_has_nested_quotes(command):
+    """The lab's tests check the lines that they type, too."""
+    parameters = [each for each in inspect.signature(command).parameters.values() if each.kind != each.VAR_POSITIONAL]
+    text = command(**{each.name: SAMPLES[each.annotation] for each in parameters})
+    assert NESTED_QUOTE not in str(OnHost(Fleet("prod", ()), Host("etcd1", "10.0.0.1", user="ops"), text))

@@ -12,6 +12,7 @@ from fleetrecover.commands.history import StoredKey
 from fleetrecover.commands.shell import printf
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison
+from fleetrecover.diagnosis.verification import describe_unique_writes
 from fleetrecover.errors import FormatError, TooMuch
 from fleetrecover.facts import Hashes, KeyComparison
 from fleetrecover.model import Result
@@ -28,8 +29,8 @@ SAME = dict.fromkeys(("n1", "n2", "n3"), 41)
 class Member:
     """Has `keys` at the compared revision, and `later` when it is read again. Each is (value, version, revision)."""
 
-    def __init__(self, keys, later=None):
-        self.keys, self.later = keys, keys if later is None else later
+    def __init__(self, keys, later=None, earlier=None):
+        self.keys, self.later, self.earlier = keys, keys if later is None else later, earlier
 
     def has_revision(self, revision):
         return True
@@ -37,8 +38,11 @@ class Member:
     def read_all_keys(self, revision):
         return [(key, StoredKey(*stored)) for key, stored in self.keys.items()]
 
-    def read_keys(self, keys):
-        return [(key, StoredKey(*self.later[key])) for key in keys if key in self.later]
+    def read_keys(self, keys, revision=0):
+        known = self.earlier if revision else self.later
+        if known is None:
+            raise FormatError("required revision has been compacted")
+        return [(key, StoredKey(*known[key])) for key in keys if key in known]
 
 
 @pytest.mark.parametrize(
@@ -58,6 +62,24 @@ class Member:
 def test_each_kind_of_difference_is_counted(own, quorum, expected):
     member, other = (Member({b"/same": (b"v", 1, 2)} | ({b"/k": each} if each else {})) for each in (own, quorum))
     assert compare_keys(member, other, 41) == expected
+
+
+@pytest.mark.parametrize(
+    ("earlier", "own"),
+    [
+        pytest.param({b"/k": (b"a", 2, 9)}, 0, id="the quorum had that write"),
+        pytest.param({b"/k": (b"b", 1, 8)}, 1, id="it had only an older one"),
+        pytest.param({}, 1, id="it never had the key"),
+        pytest.param(None, 1, id="its history is compacted"),
+    ],
+)
+def test_a_missed_deletion_is_not_the_members_own_write(earlier, own):
+    assert compare_keys(Member({b"/k": (b"a", 2, 9)}), Member({}, earlier=earlier), 41) == KeyComparison(1, own)
+
+
+def test_both_sides_counts_are_shown():
+    [text] = describe_unique_writes(Hashes(41, {}, keys={"n3": KeyComparison(250, 50)}))
+    assert text == "50 keys are newer on n3 or only there, and 200 keys are missing or outdated there"
 
 
 def test_a_write_in_flight_is_not_the_members_own():

@@ -98,7 +98,7 @@ def save(
         str | None, typer.Option("--from", metavar="HOST", help=_("Take it from this member, if the members differ."))
     ] = None,
 ) -> None:
-    """Take a snapshot now, with or without quorum, and copy it to every reachable node."""
+    """Take a snapshot from a running member now, and copy it to every reachable node."""
     from fleetrecover.errors import StoppedPartWay
     from fleetrecover.report.snapshots import print_save_result, save_result_document
     from fleetrecover.snapshots.save import save_snapshot

@@ -15,6 +15,7 @@ from fleetrecover.cluster.placement import (
     are_temporary_urls,
     find_displaced_members,
     find_misplaced_members,
+    is_loopback,
 )
 from fleetrecover.cluster.removed_members import find_returned_members, hosts_able_to_form_old_quorum
 from fleetrecover.cluster.symptoms import has_fault_outlasting_recovery
@@ -168,6 +169,15 @@ _URL_OUTDATED = WRONG_HOST.with_wording(
 )
 
 
+_URL_OF_DEFAULT_RESTORE = WRONG_HOST.with_wording(
+    N_(
+        "{node} advertises {wanted}, but the member list has {urls}, where no other host can reach it. A restore by "
+        "etcdctl or etcdutl without options leaves that URL. Other hosts that were restored that way are separate clusters"
+    ),
+    N_("add any such hosts to hosts.toml, so that their data is compared. `{recover}` updates the peer URL"),
+)
+
+
 def misplaced_member_finding(survey: Survey, one: MisplacedMember) -> Finding:
     """Return the finding for a member that runs on another host than its peer URL names."""
     node, member = survey.node(one.host), one.member
@@ -175,6 +185,8 @@ def misplaced_member_finding(survey: Survey, one: MisplacedMember) -> Finding:
     declared = WRONG_HOST
     if are_temporary_urls(member.peer_urls):
         declared = URL_SWAP_INTERRUPTED
+    elif one.wanted and is_loopback(one.named):
+        declared = _URL_OF_DEFAULT_RESTORE
     elif one.wanted and not any(other.name in one.named for other in survey.nodes if other is not node):
         declared = _URL_OUTDATED
     return declared.build_finding(

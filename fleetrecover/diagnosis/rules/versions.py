@@ -37,7 +37,7 @@ from fleetrecover.cluster.versions import (
 )
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import format_peer_url_update_line, format_ssh_line
-from fleetrecover.diagnosis.data_advice import save_and_restore_advice
+from fleetrecover.diagnosis.data_advice import restore_database_advice, save_and_restore_advice
 from fleetrecover.diagnosis.finding import (
     Finding,
     FindingType,
@@ -226,6 +226,9 @@ def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Surv
         by = next(iter(survey.healthy_nodes), survey.nodes[0])
         return f"`{format_peer_url_update_line(survey, by, [(member.id, member.peer_urls) for member in members])}`"
     if version >= READS:
+        if not survey.healthy_nodes and kind.code == MISSING:  # a member that etcd does not know cannot start
+            newest = max(survey.nodes, key=lambda node: node.db.revision if node.db else 0)
+            return restore_database_advice(survey, newest)
         if kind.code != GHOST:
             return save_and_restore_advice(serves=True)
         named = join_text(_(" or "), (hex_id(member.id) for member in members))

@@ -46,6 +46,7 @@ from fleetrecover.flows.new_hosts import (
     collect_missing_certificates,
     require_files_and_images,
 )
+from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
 from fleetrecover.flows.rke_sources import read_snapshot_attachments
 from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
 from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
@@ -107,6 +108,7 @@ class RestoreOptions:
     at: Moment | None = None
     accept_missing_keys: bool = False
     bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
+    output_dir: Path | None = field(default=Path(), kw_only=True)  # for the files of RKE's restore; None writes none
 
 
 @dataclass
@@ -194,8 +196,14 @@ class RestorePlanner:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
         # If some hosts are ready, the others are left out.
         if inputs.definitions and all(cannot_run_etcd(survey.node(name)) for name in inputs.definitions):
+            like = self.options.like
+            if self.file is not None:
+                attached = self.read_attachments_once(survey)
+                refuse_hosts_unknown_to_rke(
+                    survey, list(inputs.definitions), self.file, attached, like, self.options.output_dir
+                )
             require_files_and_images(
-                survey, self.env.transport, inputs.definitions, supplied=read_like_certificates(self.options.like)
+                survey, self.env.transport, inputs.definitions, supplied=read_like_certificates(like)
             )
         self.require_etcd_auth_access(survey, inputs)
         inputs = self.collect_encryption_keys(survey, self.collect_restore_tools(survey, inputs))

@@ -16,8 +16,9 @@ from fleetrecover.etcd.log import V2Left
 from fleetrecover.etcd.membership import Member, VoterChange
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.planning.conclusion import diagnose_and_verify
+from fleetrecover.survivor.evidence import build_survivor_candidates
 from tests.fakes.logs import log
-from tests.fakes.surveys import database, members, node, status, survey
+from tests.fakes.surveys import container, database, members, node, status, survey
 
 
 def stored(*learners: int, more: tuple[int, ...] = (), version: str = "3.5.0") -> DbFacts:
@@ -91,6 +92,17 @@ def test_the_advice_depends_on_the_etcd_version(version: str, code: str, says: s
     assert found.code == code
     assert says in found.advice
     assert ("That is harmless in etcd 3.5" in found.message) is version.startswith("3.5")
+
+
+@pytest.mark.parametrize(("version", "is_usable"), [("3.6.14", False), ("3.5.30", True)])
+def test_a_stopped_member_that_its_database_does_not_list_is_restored_and_not_reset(version, is_usable) -> None:
+    db = replace(stored(version=f"{version[:3]}.0"), members=stored().members[1:])
+    seen = survey(node(1, log(1, [(2, 20)]), db=db, containers=(container("exited", image=f"etcd:v{version}"),)))
+    [candidate] = build_survivor_candidates(seen, RecoverOptions())
+    advice = only(upgrade_findings(seen)).advice
+    assert candidate.usable is is_usable
+    assert ("`fleetrecover snapshot restore etcd1:/var/lib/etcd/member/snap/db`" in advice) is not is_usable
+    assert "snapshot save" not in advice
 
 
 def test_the_peer_url_update_is_advised_on_a_healthy_member() -> None:

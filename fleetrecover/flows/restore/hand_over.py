@@ -1,0 +1,152 @@
+"""Hand a restore over to RKE when the hosts are at addresses for which it has issued no certificates.
+
+Certificates from anyone else would bring back etcd, but `rke up` then stops, because it knows none of the hosts. RKE's own
+restore accepts them. It needs the cluster's state file, and a zip with the entry `/backup/NAME` as `NAME.zip` on a host.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import os
+import posixpath
+import re
+import shutil
+import tempfile
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import IO
+
+from fleetrecover import bounds
+from fleetrecover.commands.shell import quote
+from fleetrecover.diagnosis.installers import rke_restore_advice
+from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.errors import InputError, Refused
+from fleetrecover.etcd.snapshot import has_checksum_trailer
+from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.flows.rke_sources import list_rke_sources_in_snapshot
+from fleetrecover.language import _
+from fleetrecover.runtime import manual
+from fleetrecover.snapshots.archive import ArchiveKind, Attachments, strip_archive_suffix, write_snapshot_zip
+from fleetrecover.snapshots.transfer import Obtained
+from fleetrecover.survey.rke_state import RkeSource, rke_source_from_state_file
+from fleetrecover.util.files import read_bytes
+from fleetrecover.util.signals import scratch_directory
+
+_CA = "kube-ca.pem"
+
+
+def refuse_hosts_unknown_to_rke(
+    survey: Survey,
+    hosts: Sequence[str],
+    file: Obtained,
+    attached: Attachments,
+    like: Path | None,
+    directory: Path | None,
+) -> None:
+    """Raise Refused with the steps of RKE's restore if its state has a certificate for none of these hosts.
+
+    The files that RKE needs are written to `directory` first. Without one, as in a dry run, no steps are printed.
+    """
+    nodes = [survey.node(name) for name in hosts]
+    given = [_read_state_file(like)] if like is not None else []
+    states = [
+        each
+        for each in (*given, *list_rke_sources_in_snapshot(attached))
+        if each.state_file and _CA in each.certificates
+    ]
+    if not states or not all(_is_unknown_to_rke(node, states) for node in nodes):
+        return
+    message = _(
+        "the snapshot is intact, but RKE has issued no certificate for the address of {hosts}. No host was changed",
+        hosts=", ".join(hosts),
+    )
+    title = _("give the hosts their old addresses, and run the same command again. If that is impossible:")
+    if directory is None:
+        raise Refused(message, hint=_("run the command without --dry-run: it prepares the files for RKE's own restore"))
+    directory = directory.absolute()
+    name, placing = _prepare_zip(survey, nodes[0], file, directory)
+    zip_has_state = not placing and bool(attached.rke_state)
+    steps = [
+        *([] if zip_has_state else [_prepare_state_file(states[0], directory)]),
+        _("list only the new hosts in cluster.yml"),
+        *placing,
+    ]
+    raise Refused(message, hint=rke_restore_advice(title, steps, name))
+
+
+def _is_unknown_to_rke(node: NodeFacts, states: Sequence[RkeSource]) -> bool:
+    absent = {posixpath.basename(fault.path) for each in node.certificates for fault in each.faults if fault.absent}
+    issued = {name for state in states for name in state.certificates}
+    return any(name.startswith("kube-etcd-") for name in absent - issued)
+
+
+def _read_state_file(path: Path) -> RkeSource:
+    return rke_source_from_state_file(str(path), str(path), read_bytes(path, bounds.JSON))
+
+
+def _prepare_state_file(state: RkeSource, directory: Path) -> str:
+    """Write RKE's state unless the directory has it, and return the step that puts it in place. Raises InputError."""
+    usual = directory / manual.RKE_STATE_FILE
+    own = _read_state_file(usual).certificates.get(_CA) if usual.exists() else None
+    if own is not None and own.strip() == state.certificates[_CA].strip():
+        return _("keep {path} beside cluster.yml. It holds the cluster's private keys", path=usual)
+    is_taken = usual.exists()
+    path = directory / f"cluster-{hashlib.sha256(state.state_file).hexdigest()[:8]}.rkestate" if is_taken else usual
+    _write_once(path, lambda sink: sink.write(state.state_file))
+    step = _(
+        "RKE's state was written to {path}, and holds the cluster's private keys. Put it beside cluster.yml as {name}",
+        path=path,
+        name=manual.RKE_STATE_FILE,
+    )
+    if not is_taken:
+        return step
+    if own is None:
+        return _("{step}. {path} is empty, as a failed restore by RKE leaves it", step=step, path=usual)
+    return _("{step}. {path} has another cluster's CA", step=step, path=usual)
+
+
+def _prepare_zip(survey: Survey, node: NodeFacts, file: Obtained, directory: Path) -> tuple[str, list[str]]:
+    """Return the name to give RKE, and the step that places a repacked zip unless a host has one that RKE accepts."""
+    copy, own_name = file.original, strip_archive_suffix(posixpath.basename(file.name))
+    is_rkes_zip = file.content.kind is ArchiveKind.ZIP and not file.content.notes  # a note names a misnamed entry
+    if is_rkes_zip and copy and copy.node and copy.path == f"{manual.RKE_SNAPSHOTS}/{own_name}.zip":
+        return own_name, []
+    stem = re.sub(r"[^\w.-]+", "-", own_name, flags=re.ASCII).strip("-.")
+    name = f"{stem}-{file.sha256[:8]}"
+    path = directory / f"{name}.zip"
+    _write_once(path, partial(_repack, file.path, name))
+    receiving = OnHost(survey.fleet, node.host, manual.receive_private_file(path.name), as_login=True)
+    step = _(
+        "the snapshot was repacked for RKE as {path}, which holds the cluster's secrets. Copy it to {node}: "
+        "`{send}`, then `{place}`",
+        path=path,
+        node=node.name,
+        send=f"{receiving} <{quote(str(path))}",
+        place=OnHost(survey.fleet, node.host, manual.place_rke_snapshot(path.name)),
+    )
+    return name, [step]
+
+
+def _repack(database: Path, name: str, sink: IO[bytes]) -> None:
+    """Write a zip for RKE, whose etcdctl rejects a database without a checksum."""
+    with scratch_directory() as scratch:
+        if not has_checksum_trailer(database.stat().st_size):
+            database = Path(shutil.copy(database, scratch))
+            with database.open("r+b") as copy:
+                copy.write(hashlib.file_digest(copy, "sha256").digest())
+        with database.open("rb") as source:
+            write_snapshot_zip(source, sink, name, database.stat().st_size)
+
+
+def _write_once(path: Path, write: Callable[[IO[bytes]], object]) -> None:
+    """Create a file of mode 0600, which appears only when it is complete. One that exists stays. Raises InputError."""
+    if path.exists():
+        return
+    try:
+        with tempfile.NamedTemporaryFile(dir=path.parent, prefix=f".{path.name}.") as sink:
+            write(sink)
+            sink.flush()
+            os.link(sink.name, path)
+    except OSError as error:
+        raise InputError(_("{path} cannot be written: {reason}", path=path, reason=error.strerror)) from error

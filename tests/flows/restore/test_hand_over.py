@@ -1,0 +1,103 @@
+"""A restore onto hosts that RKE does not know ends with the files and the steps for RKE's own restore."""
+
+import json
+import zipfile
+from dataclasses import replace
+
+import pytest
+
+from fleetrecover.errors import Refused
+from fleetrecover.facts import Certificate, FileFault
+from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
+from fleetrecover.snapshots.archive import ArchiveKind, Attachments
+from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
+from fleetrecover.snapshots.transfer import Content, Obtained
+from tests.fakes.surveys import node, survey
+from tests.snapshots.files import snapshot
+
+DATABASE = snapshot()
+
+
+def state(authority="ours"):
+    bundle = {
+        "kube-ca": {"certificatePEM": f"-----BEGIN {authority}"},
+        "kube-etcd-10-9-0-1": {"certificatePEM": "-----BEGIN old"},
+    }
+    return json.dumps({"currentState": {"certificatesBundle": bundle}}).encode()
+
+
+def host(number, address):
+    path = f"/etc/kubernetes/ssl/kube-etcd-{address}.pem"
+    fault = FileFault(path, "is missing", absent=True)
+    return node(number, certificates=(Certificate(path, "", "", "", False, (), None, None, faults=(fault,)),))
+
+
+NEW, OLD = host(1, "10-0-0-1"), host(2, "10-9-0-1")
+
+
+@pytest.fixture
+def desk(tmp_path):
+    (tmp_path / "desk").mkdir()
+    return tmp_path / "desk"
+
+
+def hand_over(desk, *, nodes=(NEW,), kind=ArchiveKind.ZIP, notes=(), stored=state(), like=None, writes=True):  # noqa: B008
+    """Return the advice, or None if our own restore goes on."""
+    path = desk.with_name("db")
+    path.write_bytes(DATABASE[:-32] if kind is ArchiveKind.RAW else DATABASE)
+    content = Content(kind, SnapshotState.WHOLE, "", 0, 1, 0, 1, "", False, notes=notes)
+    name = "nightly.zip" if kind is ArchiveKind.ZIP else "db"
+    copy = SnapshotCopy("etcd1", f"/opt/rke/etcd-snapshots/{name}", name, 0, 0, SnapshotState.WHOLE)
+    file = replace(Obtained(path, name, 0, "ab" * 32, content, name), original=copy)
+    names, attached = [each.name for each in nodes], Attachments(rke_state=stored)
+    try:
+        refuse_hosts_unknown_to_rke(survey(*nodes), names, file, attached, like, desk if writes else None)
+    except Refused as refusal:
+        return refusal.hint
+    return None
+
+
+def test_rkes_own_zip_on_a_host_needs_no_other_file(desk):
+    advice = hand_over(desk)
+    assert "`rke etcd snapshot-restore --name nightly`" in advice and "--like" not in advice
+    assert list(desk.iterdir()) == []
+
+
+@pytest.mark.parametrize("shape", [{"nodes": (OLD,)}, {"nodes": (NEW, OLD)}, {"stored": b""}])
+def test_our_own_restore_goes_on_if_rke_knows_a_host_or_there_is_no_state(desk, shape):
+    assert hand_over(desk, **shape) is None
+
+
+@pytest.mark.parametrize("shape", [{"kind": ArchiveKind.RAW}, {"kind": ArchiveKind.BARE}, {"notes": ("renamed",)}])
+def test_any_other_file_is_repacked_with_a_checksum_and_the_state_is_written(desk, shape):
+    advice = hand_over(desk, **shape)
+    [packed] = desk.glob("*.zip")
+    assert zipfile.ZipFile(packed).read(f"/backup/{packed.stem}") == DATABASE
+    assert (desk / "cluster.rkestate").read_bytes() == state()
+    assert f"--name {packed.stem}`" in advice
+    assert all(str(path) in advice and path.stat().st_mode & 0o777 == 0o600 for path in desk.iterdir())
+
+
+@pytest.mark.parametrize(
+    ("there", "says", "files"),
+    [
+        (b'{"desiredState": {}, "currentState": {}}', "is empty", 2),
+        (state("theirs"), "another cluster's CA", 2),
+        (state() + b"\n", "keep ", 1),
+    ],
+)
+def test_a_state_file_that_is_there_is_named_and_not_overwritten(desk, there, says, files):
+    (desk / "cluster.rkestate").write_bytes(there)
+    assert says in hand_over(desk, kind=ArchiveKind.BARE)
+    assert ((desk / "cluster.rkestate").read_bytes(), len(list(desk.glob("*.rkestate")))) == (there, files)
+
+
+def test_a_state_file_that_was_given_is_not_advised_again(desk):
+    (like := desk / "cluster.rkestate").write_bytes(state())
+    advice = hand_over(desk, stored=b"", like=like)
+    assert "snapshot-restore" in advice and "--like" not in advice
+
+
+def test_a_dry_run_writes_no_file(desk):
+    assert "without --dry-run" in hand_over(desk, kind=ArchiveKind.BARE, writes=False)
+    assert list(desk.iterdir()) == []
