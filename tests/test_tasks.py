@@ -171,9 +171,13 @@ def test_a_task_shows_only_what_it_does_and_ends_with_the_next(
     assert not re.search(r"\b(OpenRun|KeepData|AddMember)\b", shown.out + shown.err)
 
 
-def test_typing_each_suggested_task_completes_the_runbook() -> None:
+@pytest.mark.parametrize(
+    ("version", "joining"),
+    [("3.4.23", ("member-add", "join", "start", "promote") * 2), ("3.2.24", (*("member-add", "join") * 2, "promote"))],
+)
+def test_typing_each_suggested_task_completes_the_runbook(version, joining) -> None:
     """Only the task that was named last is typed: each does something, and the last one leaves nothing to do."""
-    fleet = FakeFleet.broken(3, wiped=2)
+    fleet = FakeFleet.broken(3, wiped=2, version=version)
     typed: list[str] = []
     task = "fence"
     for _ in range(20):
@@ -188,7 +192,7 @@ def test_typing_each_suggested_task_completes_the_runbook() -> None:
         if told is None:
             break
         task = told.group(1)
-    assert typed == ["fence", "keep-data", "reset", "start", *("member-add", "join", "start", "promote") * 2]
+    assert typed == ["fence", "keep-data", "reset", "start", *joining]
 
 
 @pytest.mark.parametrize("task", ["member-add", "join", "promote", "start"])

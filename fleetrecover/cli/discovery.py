@@ -53,7 +53,7 @@ def draft_inventory_from_host(
     survey = found.search.survey
     if survey.nodes[0].problem is not None:
         raise build_unreachable_node_error(source.bare_origin, survey.nodes[0])
-    draft = _draft_from_search(found, source)
+    draft = replace(_draft_from_search(found, source), has_read_data=survey.nodes[0].log is not None)
     if asks_others and found.snapshot is not None and draft.candidates:
         return _survey_and_add_snapshot_hosts(draft, found, source)
     return draft

@@ -49,6 +49,7 @@ class Draft:
     candidates: tuple[HostRow, ...] = field(default=(), kw_only=True)
     snapshot: str = field(default="", kw_only=True)
     routine: tuple[str, ...] = field(default=(), kw_only=True, compare=False)
+    has_read_data: bool = field(default=False, kw_only=True, compare=False)  # the login has proved its permissions
 
     def with_routine_note(self, note: str) -> Draft:
         """Return the draft with one more note that calls for no action."""
@@ -75,7 +76,9 @@ def hoist_shared_settings(draft: Draft) -> Draft:
     if etcd.get("runtime") == "static-pod" and "snapshots" not in etcd:
         etcd["snapshots"] = KUBEADM_SNAPSHOTS
         notes.append(_("if you already save snapshots in another directory, set it as `snapshots` under [etcd]"))
-    notes += _non_root_login_notes(rows, ssh, needs_root=etcd.get("runtime") in ("static-pod", "systemd"))
+    needs_root = etcd.get("runtime") in ("static-pod", "systemd")
+    if needs_root or not draft.has_read_data:
+        notes += _non_root_login_notes(rows, ssh, needs_root=needs_root)
     return replace(draft, ssh=ssh, etcd=etcd, rows=rows, notes=tuple(notes))
 
 

@@ -385,7 +385,7 @@ _SCHEDULE = (
     Column(_("run by"), 5),
     Column(_("last"), 2),
     Column(_("newest good"), 3),
-    Column(_("RKE's own"), 4),
+    Column(_("RKE's schedule"), 4),
 )
 
 
@@ -417,6 +417,8 @@ def _build_schedule_row(row: ScheduleRow) -> TableRow:
         if status.good is None
         else _("{duration} ago: {outcome}", duration=format_interval(status.clock - status.good), outcome=status.name)
     )
+    if status.good is not None and status.good == status.last:
+        good = status.name
     return TableRow((row.node, wanted, status.means, last, good, rolling), note=row.problem or row.note)
 
 

@@ -68,7 +68,7 @@ def _compute_step_spans(session: Session) -> list[tuple[StepRecord, float, float
 def draw_timeline(parent: Element, story: Timeline) -> None:
     """Add the timeline: a lane for each node, a bar for each step in the journal, and a named row for each stage."""
     bars, begins, length = lay_out_step_bars(story)
-    nodes = list(dict.fromkeys(bar.act.node for bar in bars))
+    nodes = sorted({bar.act.node for bar in bars})
     if not nodes:
         return
     stages = _group_bars_by_stage(bars)

@@ -132,15 +132,14 @@ def install_schedules(
     for node in survey.healthy_nodes[:1]:
         warn_of_unsaved_v2_keys(survey, transport, events, node)
     rows = query_schedule_statuses(fleet, transport, survey)
-    for row in rows:
-        if row.rolling is not None and row.rolling.is_running:
-            events.note(
-                _(
-                    "{node}: RKE's {rolling} also runs there. Each schedule removes only its own snapshots",
-                    node=row.node,
-                    rolling=ROLLING,
-                )
+    if shared := [row.node for row in rows if row.rolling is not None and row.rolling.is_running]:
+        events.note(
+            _(
+                "{node}: RKE's {rolling} also runs there. Each schedule removes only its own snapshots",
+                node=", ".join(shared),
+                rolling=ROLLING,
             )
+        )
     if failed:
         reasons = join_text("; ", (format_text("{}: {}", name, why) for name, why in failed.items()))
         raise StoppedPartWay(

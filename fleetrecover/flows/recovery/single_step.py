@@ -283,6 +283,10 @@ def list_step_nodes(steps: Sequence[s.Step]) -> list[str]:
 def describe_command_for_step(step: s.Step, options: str = "") -> str:
     """Return the command that runs a step, with the step's name: a `fab` task, or else `fleetrecover recover`."""
     typed = f"`fab {step.tasks[0]}{options}`" if step.tasks else "`fleetrecover recover`"
+    return _describe_typed_step(typed, step)
+
+
+def _describe_typed_step(typed: str, step: s.Step) -> str:
     return _("{commands} ({step}, on {node})", commands=typed, step=step.words, node=step.node)
 
 
@@ -290,12 +294,12 @@ def describe_next_command(plan: Plan, finished_steps: Sequence[s.Step], options:
     """Return the next command after these steps of the plan are done. A task repeats `options`."""
     left = [step for step in plan.steps if all(step is not each for each in finished_steps)]
     if left:
-        return _(
-            "next: {command}",
-            command=describe_command_for_step(
-                next((step for step in left if not isinstance(step, s.OwnAffair)), left[0]), options
-            ),
-        )
+        following = next((step for step in left if not isinstance(step, s.OwnAffair)), left[0])
+        command = describe_command_for_step(following, options)
+        has_joined = any(isinstance(step, s.Join) for step in finished_steps)
+        if following.tasks == ("start",) and has_joined and not any(isinstance(step, s.Promote) for step in left):
+            command = _describe_typed_step(f"`fab promote{options}`", following)  # it ends the runbook's loop
+        return _("next: {command}", command=command)
     return _("every step is done; next: `fleetrecover recover` verifies the cluster and finishes the run")
 
 
