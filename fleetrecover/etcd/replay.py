@@ -107,9 +107,9 @@ _Message = dict[int, Field]
 
 
 class Bump(NamedTuple):
-    """A raise of the revision by `amount`, on data at `revision` whose WAL ended at `index`. No entry records it."""
+    """A raise of the revision by `amount`, on data at `revision` whose WAL ended at `last_index`. No entry records it."""
 
-    index: int
+    last_index: int
     revision: int
     amount: int
 
@@ -145,7 +145,7 @@ def replay_wal(
         if history.last == until:
             return
         for bump in bumps:
-            if index > bump.index and history.last == bump.revision:
+            if index > bump.last_index and history.last == bump.revision:
                 history.last += bump.amount
         state.apply_request(request)
         on_applied(index)

@@ -448,7 +448,7 @@ class HistoryReader:
 
 def _list_bumps_of_undos(survey: Survey) -> list[Bump]:
     """Return the bumps that undos have made. They kept every write, so the history goes on across them."""
-    bumps = set()
+    bumps = set[Bump]()
     for run in list_runs(survey):
         if run.undoes and not run.is_undone_anywhere:
             proofs = [run_dir.reset_proof for __, run_dir in run.dirs if run_dir.reset_proof]
