@@ -15,7 +15,7 @@ copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
-free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
@@ -30,6 +30,40 @@ undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === keep_elsewhere
 keep-elsewhere: at most 7200.0 s, 8388608 bytes, exit codes 0
+shown: umask 077
+[ -L /d.keep/r1/original ] || [ ! -e /d.keep/r1/original ] || exit 65
+if [ ! -e /d/member ]; then
+  [ -e /d.keep/r1/original/member ] || exit 1
+  exit 0
+fi
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+mkdir -p /w/r1
+chmod 700 /w/r1
+[ -L /d.keep/r1/original ] || ln -s /w/r1/original /d.keep/r1/original
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/null; then
+  if [ -e /w/r1/original ]; then n=/w/r1/superseded; while [ -e "$n" ]; do n=$n-; done; mv /w/r1/original "$n"; fi
+  rm -rf -- /w/r1/original.new
+  free=$(stat -f -c '%a %S' /w/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+  case $free in ""|*[!0-9]*) free=unknown ;; esac
+  if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /w/r1 >&2; exit 69; fi
+  mkdir /w/r1/original.new
+  cp -a /d/member /w/r1/original.new/member
+  sync -f /w/r1 2>/dev/null || { dirname /w/r1; find -H /w/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  diff -rq /d/member /w/r1/original.new/member >&2 || exit 70
+  mv /w/r1/original.new /w/r1/original
+  sync -f /w/r1 2>/dev/null || { dirname /w/r1; find -H /w/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
+mkdir /d.keep/r1/partial
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
+chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
+mv /d/member /d.keep/r1/partial/member
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 set -eu
 umask 077
 umask 077
@@ -38,29 +72,17 @@ if [ ! -e /d/member ]; then
   [ -e /d.keep/r1/original/member ] || exit 1
   exit 0
 fi
-data=$(readlink -f /d 2>/dev/null) || data=/d
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=''
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p /w/r1
 chmod 700 /w/r1
 [ -L /d.keep/r1/original ] || ln -s /w/r1/original /d.keep/r1/original
@@ -68,7 +90,7 @@ sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev
 if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/null; then
   if [ -e /w/r1/original ]; then n=/w/r1/superseded; while [ -e "$n" ]; do n=$n-; done; mv /w/r1/original "$n"; fi
   rm -rf -- /w/r1/original.new
-  free=$(df -Pk /w/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+  free=$(stat -f -c '%a %S' /w/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
   case $free in ""|*[!0-9]*) free=unknown ;; esac
   if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /w/r1 >&2; exit 69; fi
   mkdir /w/r1/original.new
@@ -90,33 +112,30 @@ undo: copy the data back from /w/r1/original and verify it
 
 === move_aside
 keep-data: at most 60.0 s, 8388608 bytes, exit codes 0
+shown: if [ -e /d.keep/r1/original/member ]; then { ! [ -e /d/member ]; } || exit 65; exit 0; fi
+[ -e /d/member ] || exit 0
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+mkdir -p /d.keep/r1/original
+chmod 700 /d.keep/r1/original
+mv /d/member /d.keep/r1/original/member
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 set -eu
 umask 077
 if [ -e /d.keep/r1/original/member ]; then { ! [ -e /d/member ]; } || exit 65; exit 0; fi
 [ -e /d/member ] || exit 0
-data=$(readlink -f /d 2>/dev/null) || data=/d
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=''
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p /d.keep/r1/original
 chmod 700 /d.keep/r1/original
 mv /d/member /d.keep/r1/original/member
@@ -125,41 +144,19 @@ undo: mv /d.keep/r1/original/member /d/member
 
 === put_data_back
 put-data-back: at most 7200.0 s, 8388608 bytes, exit codes 0
-set -eu
-umask 077
-if [ -L /d.keep/r1/original ]; then
+shown: if [ -L /d.keep/r1/original ]; then
   there=$(readlink /d.keep/r1/original)
   away=${there%/original}; [ "${away##*/}" = r1 ] || exit 72
   [ -e "$there/member" ] || exit 0
-  data=$(readlink -f /d 2>/dev/null) || data=/d
-  for _ in 1 2 3; do
-    running=$(docker ps -q --no-trunc)
-    said=
-    [ -n "$running" ] || break
-    if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-    said=is=etcd
-  done
-  [ "$said" != is=etcd ] || exit 71
-  other=0
-  printf '%s\n' "$said" | while read -r rw source; do
-    case $rw in
-      true|false) ;;
-      is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-      *) source="$rw${source:+ $source}"; rw=true ;;
-    esac
-    [ -n "$source" ] || continue
-    real=$(readlink -f "$source" 2>/dev/null) || real=$source
-    real=${real%/}
-    case $real/ in "$data"/*) echo "$source"; break ;; esac
-    [ "$rw" = true ] && [ "$other" = 0 ] || continue
-    case $data/ in "$real"/*) echo "$source"; break ;; esac
-  done | grep -q . && exit 71 || true
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
   rm -rf -- /d.keep/r1/withdrawn-copied /d.keep/r1/back
   t=$away/withdrawn; while [ -e "$t" ]; do t=$t-; done
   if [ -e /d/member ] && ! diff -rq "$there/member" /d/member >/dev/null; then
     rm -rf -- "$t.new"
     need=$(( $(du -sk /d/member | cut -f1) + 1024 ))
-    free=$(df -Pk "$away" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+    free=$(stat -f -c '%a %S' "$away" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
     case $free in ""|*[!0-9]*) free=unknown ;; esac
     if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
     mkdir "$t.new"; chmod 700 "$t.new"
@@ -173,7 +170,7 @@ if [ -L /d.keep/r1/original ]; then
   if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
   if [ ! -e /d/member ]; then
     need=$(( $(du -sk "$there/member" | cut -f1) + 1024 ))
-    free=$(df -Pk /d | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+    free=$(stat -f -c '%a %S' /d | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
     case $free in ""|*[!0-9]*) free=unknown ;; esac
     if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
     mkdir /d.keep/r1/back; chmod 700 /d.keep/r1/back
@@ -188,29 +185,83 @@ if [ -L /d.keep/r1/original ]; then
 fi
 [ -e /d.keep/r1/original/member ] || [ -e /d.keep/r1/no-data ] || exit 0
 [ -e /d.keep/r1/original/member ] || [ -e /d/member ] || exit 0
-data=$(readlink -f /d 2>/dev/null) || data=/d
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+if [ -e /d/member ]; then
+  away=/d.keep/r1/withdrawn
+  while [ -e "$away/member" ]; do away=$away-; done
+  mkdir -p "$away"; chmod 700 "$away"
+  mv /d/member "$away/member"
+  sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+[ -e /d.keep/r1/original/member ] || exit 0
+mv /d.keep/r1/original/member /d/member
+rmdir /d.keep/r1/original 2>/dev/null || true
+sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+set -eu
+umask 077
+if [ -L /d.keep/r1/original ]; then
+  there=$(readlink /d.keep/r1/original)
+  away=${there%/original}; [ "${away##*/}" = r1 ] || exit 72
+  [ -e "$there/member" ] || exit 0
+  # find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=''
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rm -rf -- /d.keep/r1/withdrawn-copied /d.keep/r1/back
+  t=$away/withdrawn; while [ -e "$t" ]; do t=$t-; done
+  if [ -e /d/member ] && ! diff -rq "$there/member" /d/member >/dev/null; then
+    rm -rf -- "$t.new"
+    need=$(( $(du -sk /d/member | cut -f1) + 1024 ))
+    free=$(stat -f -c '%a %S' "$away" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+    case $free in ""|*[!0-9]*) free=unknown ;; esac
+    if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
+    mkdir "$t.new"; chmod 700 "$t.new"
+    cp -a /d/member "$t.new/member"
+    diff -rq /d/member "$t.new/member" >&2 || exit 70
+    sync -f "$away" 2>/dev/null || { dirname "$away"; find -H "$away" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; mv "$t.new" "$t"; sync -f "$away" 2>/dev/null || { dirname "$away"; find -H "$away" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /d/member /d.keep/r1/withdrawn-copied
+    rm -rf -- /d.keep/r1/withdrawn-copied
+  fi
+  rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted /d.keep/r1/reset
+  if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+  if [ ! -e /d/member ]; then
+    need=$(( $(du -sk "$there/member" | cut -f1) + 1024 ))
+    free=$(stat -f -c '%a %S' /d | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+    case $free in ""|*[!0-9]*) free=unknown ;; esac
+    if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
+    mkdir /d.keep/r1/back; chmod 700 /d.keep/r1/back
+    cp -a "$there/member" /d.keep/r1/back/member
+    diff -rq "$there/member" /d.keep/r1/back/member >&2 || exit 70
+    sync -f /d.keep/r1/back 2>/dev/null || { dirname /d.keep/r1/back; find -H /d.keep/r1/back -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /d.keep/r1/back/member /d/member; rmdir /d.keep/r1/back
+  fi
+  mv /d.keep/r1/original /d.keep/r1/original-elsewhere
+  sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  exit 0
+fi
+[ -e /d.keep/r1/original/member ] || [ -e /d.keep/r1/no-data ] || exit 0
+[ -e /d.keep/r1/original/member ] || [ -e /d/member ] || exit 0
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=''
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 if [ -e /d/member ]; then
   away=/d.keep/r1/withdrawn
   while [ -e "$away/member" ]; do away=$away-; done
@@ -294,7 +345,7 @@ if [ -e /d.keep/r1/reset/member/wal ]; then
     chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
     rm -rf -- /fast/wal.fleetrecover/r1/incoming
     need=$(( $(du -sk /d.keep/r1/reset/member/wal | cut -f1) + 1024 ))
-    free=$(df -Pk /fast | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+    free=$(stat -f -c '%a %S' /fast | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
     case $free in ""|*[!0-9]*) free=unknown ;; esac
     if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed, $free KiB free in" /fast >&2; exit 69; fi
     cp -a /d.keep/r1/reset/member/wal /fast/wal.fleetrecover/r1/incoming
@@ -320,7 +371,7 @@ copy: at most 3600.005 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
-free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial
@@ -341,41 +392,16 @@ undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === keep_elsewhere wal apart
 keep-elsewhere: at most 7200.0 s, 8388608 bytes, exit codes 0
-set -eu
-umask 077
-umask 077
+shown: umask 077
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
 for link in /d.keep/*/wal-of-*; do
   part=${link%/wal-of-*}/${link##*/wal-of-}; run=${link%/*}; aside=$(readlink "$link") || continue
   [ -d "$aside" ] && [ -e /d/member ] || continue
   [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
   [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
-  data=$(readlink -f /d 2>/dev/null) || data=/d
-  wal=/fast/wal
-  for _ in 1 2 3; do
-    running=$(docker ps -q --no-trunc)
-    said=
-    [ -n "$running" ] || break
-    if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-    said=is=etcd
-  done
-  [ "$said" != is=etcd ] || exit 71
-  other=0
-  printf '%s\n' "$said" | while read -r rw source; do
-    case $rw in
-      true|false) ;;
-      is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-      *) source="$rw${source:+ $source}"; rw=true ;;
-    esac
-    [ -n "$source" ] || continue
-    real=$(readlink -f "$source" 2>/dev/null) || real=$source
-    real=${real%/}
-    case $real/ in "$data"/*) echo "$source"; break ;; esac
-    case $real/ in "$wal"/*) echo "$source"; break ;; esac
-    [ "$rw" = true ] && [ "$other" = 0 ] || continue
-    case $data/ in "$real"/*) echo "$source"; break ;; esac
-    case $wal/ in "$real"/*) echo "$source"; break ;; esac
-  done | grep -q . && exit 71 || true
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
   rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
   mv "$aside" /fast/wal
   sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -386,32 +412,9 @@ if [ ! -e /d/member ]; then
   if [ -d /d.keep/r1/partial/wal ]; then rm -rf -- /d.keep/r1/partial/member/wal; mv /d.keep/r1/partial/wal /d.keep/r1/partial/member/wal; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
   exit 0
 fi
-data=$(readlink -f /d 2>/dev/null) || data=/d
-wal=/fast/wal
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  case $real/ in "$wal"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-  case $wal/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p /w/r1
 chmod 700 /w/r1
 [ -L /d.keep/r1/original ] || ln -s /w/r1/original /d.keep/r1/original
@@ -419,7 +422,90 @@ sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev
 if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/null; then
   if [ -e /w/r1/original ]; then n=/w/r1/superseded; while [ -e "$n" ]; do n=$n-; done; mv /w/r1/original "$n"; fi
   rm -rf -- /w/r1/original.new
-  free=$(df -Pk /w/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+  free=$(stat -f -c '%a %S' /w/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+  case $free in ""|*[!0-9]*) free=unknown ;; esac
+  if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /w/r1 >&2; exit 69; fi
+  mkdir /w/r1/original.new
+  cp -a /d/member /w/r1/original.new/member
+  sync -f /w/r1 2>/dev/null || { dirname /w/r1; find -H /w/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  diff -rq /d/member /w/r1/original.new/member >&2 || exit 70
+  [ ! -L /fast/wal.fleetrecover ] || exit 72
+  mkdir -p /fast/wal.fleetrecover/r1
+  [ "$(stat -c %u /fast/wal.fleetrecover)" = "$(id -u)" ] || exit 72
+  chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
+  ln -sfn /fast/wal.fleetrecover/r1/original /d.keep/r1/wal-of-original
+  if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
+    [ ! -e /fast/wal.fleetrecover/r1/original ] || exit 65
+    sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /fast/wal /fast/wal.fleetrecover/r1/original
+    sync -f /fast/wal.fleetrecover/r1/original 2>/dev/null || { dirname /fast/wal.fleetrecover/r1/original; find -H /fast/wal.fleetrecover/r1/original -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  fi
+  mv /w/r1/original.new /w/r1/original
+  sync -f /w/r1 2>/dev/null || { dirname /w/r1; find -H /w/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
+mkdir /d.keep/r1/partial
+owner=$(stat -L -c %u:%g /d)
+[ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ] || { chown "$owner" /d.keep/r1/partial && [ "$(stat -L -c %u:%g /d.keep/r1/partial | sort -u)" = "$owner" ]; } || { echo "cannot change the owner to $owner:" /d.keep/r1/partial >&2; exit 1; }
+chmod "$(stat -L -c %a /d)" /d.keep/r1/partial
+chcon --reference=/d /d.keep/r1/partial 2>/dev/null || true
+rm -rf -- /d.keep/r1/partial/wal
+if [ -d /fast/wal.fleetrecover/r1/original ]; then
+  cp -a --reflink=auto /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/wal 2>/dev/null || { rm -rf -- /d.keep/r1/partial/wal; cp -a /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/wal; }
+  diff -rq /fast/wal.fleetrecover/r1/original /d.keep/r1/partial/wal >&2 || exit 70
+fi
+mv /d/member /d.keep/r1/partial/member
+if [ -d /d.keep/r1/partial/wal ]; then rm -rf -- /d.keep/r1/partial/member/wal; mv /d.keep/r1/partial/wal /d.keep/r1/partial/member/wal; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+set -eu
+umask 077
+umask 077
+[ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
+for link in /d.keep/*/wal-of-*; do
+  part=${link%/wal-of-*}/${link##*/wal-of-}; run=${link%/*}; aside=$(readlink "$link") || continue
+  [ -d "$aside" ] && [ -e /d/member ] || continue
+  [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
+  [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
+  # find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+  mv "$aside" /fast/wal
+  sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+done
+[ -L /d.keep/r1/original ] || [ ! -e /d.keep/r1/original ] || exit 65
+if [ ! -e /d/member ]; then
+  [ -e /d.keep/r1/original/member ] || exit 1
+  if [ -d /d.keep/r1/partial/wal ]; then rm -rf -- /d.keep/r1/partial/member/wal; mv /d.keep/r1/partial/wal /d.keep/r1/partial/member/wal; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+  exit 0
+fi
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+mkdir -p /w/r1
+chmod 700 /w/r1
+[ -L /d.keep/r1/original ] || ln -s /w/r1/original /d.keep/r1/original
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+if ! [ -e /w/r1/original ] || ! diff -rq /w/r1/original/member /d/member >/dev/null; then
+  if [ -e /w/r1/original ]; then n=/w/r1/superseded; while [ -e "$n" ]; do n=$n-; done; mv /w/r1/original "$n"; fi
+  rm -rf -- /w/r1/original.new
+  free=$(stat -f -c '%a %S' /w/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
   case $free in ""|*[!0-9]*) free=unknown ;; esac
   if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /w/r1 >&2; exit 69; fi
   mkdir /w/r1/original.new
@@ -458,6 +544,40 @@ undo: copy the data back from /w/r1/original and verify it
 
 === move_aside wal apart
 keep-data: at most 60.0 s, 8388608 bytes, exit codes 0
+shown: [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
+for link in /d.keep/*/wal-of-*; do
+  part=${link%/wal-of-*}/${link##*/wal-of-}; run=${link%/*}; aside=$(readlink "$link") || continue
+  [ -d "$aside" ] && [ -e /d/member ] || continue
+  [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
+  [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+  mv "$aside" /fast/wal
+  sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+done
+if [ -e /d.keep/r1/original/member ]; then { ! { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; } || exit 65; exit 0; fi
+{ [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+mkdir -p /d.keep/r1/original
+chmod 700 /d.keep/r1/original
+[ -e /d/member ] || : > /d.keep/r1/original/no-member
+[ ! -L /fast/wal.fleetrecover ] || exit 72
+mkdir -p /fast/wal.fleetrecover/r1
+[ "$(stat -c %u /fast/wal.fleetrecover)" = "$(id -u)" ] || exit 72
+chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
+ln -sfn /fast/wal.fleetrecover/r1/original /d.keep/r1/wal-of-original
+if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
+  [ ! -e /fast/wal.fleetrecover/r1/original ] || exit 65
+  sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  mv /fast/wal /fast/wal.fleetrecover/r1/original
+  sync -f /fast/wal.fleetrecover/r1/original 2>/dev/null || { dirname /fast/wal.fleetrecover/r1/original; find -H /fast/wal.fleetrecover/r1/original -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+[ ! -e /d/member ] || mv /d/member /d.keep/r1/original/member
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 set -eu
 umask 077
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
@@ -466,64 +586,34 @@ for link in /d.keep/*/wal-of-*; do
   [ -d "$aside" ] && [ -e /d/member ] || continue
   [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
   [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
-  data=$(readlink -f /d 2>/dev/null) || data=/d
-  wal=/fast/wal
-  for _ in 1 2 3; do
-    running=$(docker ps -q --no-trunc)
-    said=
-    [ -n "$running" ] || break
-    if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-    said=is=etcd
-  done
-  [ "$said" != is=etcd ] || exit 71
-  other=0
-  printf '%s\n' "$said" | while read -r rw source; do
-    case $rw in
-      true|false) ;;
-      is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-      *) source="$rw${source:+ $source}"; rw=true ;;
-    esac
-    [ -n "$source" ] || continue
-    real=$(readlink -f "$source" 2>/dev/null) || real=$source
-    real=${real%/}
-    case $real/ in "$data"/*) echo "$source"; break ;; esac
-    case $real/ in "$wal"/*) echo "$source"; break ;; esac
-    [ "$rw" = true ] && [ "$other" = 0 ] || continue
-    case $data/ in "$real"/*) echo "$source"; break ;; esac
-    case $wal/ in "$real"/*) echo "$source"; break ;; esac
-  done | grep -q . && exit 71 || true
+  # find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
   rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
   mv "$aside" /fast/wal
   sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 done
 if [ -e /d.keep/r1/original/member ]; then { ! { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; } || exit 65; exit 0; fi
 { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
-data=$(readlink -f /d 2>/dev/null) || data=/d
-wal=/fast/wal
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  case $real/ in "$wal"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-  case $wal/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p /d.keep/r1/original
 chmod 700 /d.keep/r1/original
 [ -e /d/member ] || : > /d.keep/r1/original/no-member
@@ -544,38 +634,26 @@ undo: mv /d.keep/r1/original/member /d/member; mv /fast/wal.fleetrecover/r1/orig
 
 === put_data_back wal apart
 put-data-back: at most 7200.0 s, 8388608 bytes, exit codes 0
-set -eu
-# the first 37 lines are those of move_aside wal apart
+shown: [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
+for link in /d.keep/*/wal-of-*; do
+  part=${link%/wal-of-*}/${link##*/wal-of-}; run=${link%/*}; aside=$(readlink "$link") || continue
+  [ -d "$aside" ] && [ -e /d/member ] || continue
+  [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
+  [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+  mv "$aside" /fast/wal
+  sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+done
 if [ -L /d.keep/r1/original ]; then
   there=$(readlink /d.keep/r1/original)
   away=${there%/original}; [ "${away##*/}" = r1 ] || exit 72
   [ -e "$there/member" ] || exit 0
-  data=$(readlink -f /d 2>/dev/null) || data=/d
-  wal=/fast/wal
-  for _ in 1 2 3; do
-    running=$(docker ps -q --no-trunc)
-    said=
-    [ -n "$running" ] || break
-    if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-    said=is=etcd
-  done
-  [ "$said" != is=etcd ] || exit 71
-  other=0
-  printf '%s\n' "$said" | while read -r rw source; do
-    case $rw in
-      true|false) ;;
-      is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-      *) source="$rw${source:+ $source}"; rw=true ;;
-    esac
-    [ -n "$source" ] || continue
-    real=$(readlink -f "$source" 2>/dev/null) || real=$source
-    real=${real%/}
-    case $real/ in "$data"/*) echo "$source"; break ;; esac
-    case $real/ in "$wal"/*) echo "$source"; break ;; esac
-    [ "$rw" = true ] && [ "$other" = 0 ] || continue
-    case $data/ in "$real"/*) echo "$source"; break ;; esac
-    case $wal/ in "$real"/*) echo "$source"; break ;; esac
-  done | grep -q . && exit 71 || true
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
   rm -rf -- /d.keep/r1/withdrawn-copied /d.keep/r1/back
   t=$away/withdrawn; while [ -e "$t" ]; do t=$t-; done
   if [ -d /fast/wal.fleetrecover/r1/original ] && [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
@@ -589,7 +667,7 @@ if [ -L /d.keep/r1/original ]; then
   if [ -e /d/member ] && ! diff -rq "$there/member" /d/member >/dev/null; then
     rm -rf -- "$t.new"
     need=$(( $(du -sk /d/member | cut -f1) + 1024 ))
-    free=$(df -Pk "$away" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+    free=$(stat -f -c '%a %S' "$away" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
     case $free in ""|*[!0-9]*) free=unknown ;; esac
     if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
     mkdir "$t.new"; chmod 700 "$t.new"
@@ -603,7 +681,7 @@ if [ -L /d.keep/r1/original ]; then
   if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
   if [ ! -e /d/member ]; then
     need=$(( $(du -sk "$there/member" | cut -f1) + 1024 ))
-    free=$(df -Pk /d | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+    free=$(stat -f -c '%a %S' /d | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
     case $free in ""|*[!0-9]*) free=unknown ;; esac
     if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
     mkdir /d.keep/r1/back; chmod 700 /d.keep/r1/back
@@ -623,32 +701,114 @@ if [ -L /d.keep/r1/original ]; then
 fi
 { [ -e /d.keep/r1/original/member ] || [ -d /fast/wal.fleetrecover/r1/original ]; } || [ -e /d.keep/r1/no-data ] || exit 0
 { [ -e /d.keep/r1/original/member ] || [ -d /fast/wal.fleetrecover/r1/original ]; } || { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
-data=$(readlink -f /d 2>/dev/null) || data=/d
-wal=/fast/wal
-for _ in 1 2 3; do
-  running=$(docker ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  case $real/ in "$wal"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-  case $wal/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+if { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; then
+  away=/d.keep/r1/withdrawn
+  while [ -e "$away" ]; do away=$away-; done
+  mkdir -p "$away"; chmod 700 "$away"
+  [ -e /d/member ] || : > "$away/no-member"
+  [ ! -L /fast/wal.fleetrecover ] || exit 72
+  mkdir -p /fast/wal.fleetrecover/r1
+  [ "$(stat -c %u /fast/wal.fleetrecover)" = "$(id -u)" ] || exit 72
+  chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
+  to=/fast/wal.fleetrecover/r1/"${away##*/}"
+  [ ! -e "$to" ] || exit 65
+  ln -sfn "$to" /d.keep/r1/wal-of-"${away##*/}"
+  if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
+    sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /fast/wal "$to"
+    sync -f "$to" 2>/dev/null || { dirname "$to"; find -H "$to" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  fi
+  [ ! -e /d/member ] || mv /d/member "$away/member"
+  sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+[ ! -e /d.keep/r1/original/member ] || mv /d.keep/r1/original/member /d/member
+if [ -d /fast/wal.fleetrecover/r1/original ]; then
+  rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+  mv /fast/wal.fleetrecover/r1/original /fast/wal
+  sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+rm -f /d.keep/r1/original/no-member
+rmdir /d.keep/r1/original 2>/dev/null || true
+sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+set -eu
+# the first 22 lines are those of move_aside wal apart
+if [ -L /d.keep/r1/original ]; then
+  there=$(readlink /d.keep/r1/original)
+  away=${there%/original}; [ "${away##*/}" = r1 ] || exit 72
+  [ -e "$there/member" ] || exit 0
+  # find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rm -rf -- /d.keep/r1/withdrawn-copied /d.keep/r1/back
+  t=$away/withdrawn; while [ -e "$t" ]; do t=$t-; done
+  if [ -d /fast/wal.fleetrecover/r1/original ] && [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
+    [ ! -e /fast/wal.fleetrecover/r1/"${t##*/}" ] || exit 65
+    mkdir -p /d.keep/r1/"${t##*/}"; : > /d.keep/r1/"${t##*/}"/no-member
+    ln -sfn /fast/wal.fleetrecover/r1/"${t##*/}" /d.keep/r1/wal-of-"${t##*/}"
+    sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /fast/wal /fast/wal.fleetrecover/r1/"${t##*/}"
+    sync -f /fast/wal.fleetrecover/r1/"${t##*/}" 2>/dev/null || { dirname /fast/wal.fleetrecover/r1/"${t##*/}"; find -H /fast/wal.fleetrecover/r1/"${t##*/}" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  fi
+  if [ -e /d/member ] && ! diff -rq "$there/member" /d/member >/dev/null; then
+    rm -rf -- "$t.new"
+    need=$(( $(du -sk /d/member | cut -f1) + 1024 ))
+    free=$(stat -f -c '%a %S' "$away" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+    case $free in ""|*[!0-9]*) free=unknown ;; esac
+    if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
+    mkdir "$t.new"; chmod 700 "$t.new"
+    cp -a /d/member "$t.new/member"
+    diff -rq /d/member "$t.new/member" >&2 || exit 70
+    sync -f "$away" 2>/dev/null || { dirname "$away"; find -H "$away" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; mv "$t.new" "$t"; sync -f "$away" 2>/dev/null || { dirname "$away"; find -H "$away" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /d/member /d.keep/r1/withdrawn-copied
+    rm -rf -- /d.keep/r1/withdrawn-copied
+  fi
+  rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted /d.keep/r1/reset
+  if [ -e /d.keep/r1/proof.json ]; then mv -f /d.keep/r1/proof.json /d.keep/r1/proof.json.undone; sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done; fi
+  if [ ! -e /d/member ]; then
+    need=$(( $(du -sk "$there/member" | cut -f1) + 1024 ))
+    free=$(stat -f -c '%a %S' /d | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
+    case $free in ""|*[!0-9]*) free=unknown ;; esac
+    if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed there, $free KiB free" >&2; exit 69; fi
+    mkdir /d.keep/r1/back; chmod 700 /d.keep/r1/back
+    cp -a "$there/member" /d.keep/r1/back/member
+    diff -rq "$there/member" /d.keep/r1/back/member >&2 || exit 70
+    sync -f /d.keep/r1/back 2>/dev/null || { dirname /d.keep/r1/back; find -H /d.keep/r1/back -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+    mv /d.keep/r1/back/member /d/member; rmdir /d.keep/r1/back
+  fi
+  if [ -d /fast/wal.fleetrecover/r1/original ]; then
+    rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+    mv /fast/wal.fleetrecover/r1/original /fast/wal
+    sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  fi
+  mv /d.keep/r1/original /d.keep/r1/original-elsewhere
+  sync -f /d 2>/dev/null || { dirname /d; find -H /d -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  exit 0
+fi
+{ [ -e /d.keep/r1/original/member ] || [ -d /fast/wal.fleetrecover/r1/original ]; } || [ -e /d.keep/r1/no-data ] || exit 0
+{ [ -e /d.keep/r1/original/member ] || [ -d /fast/wal.fleetrecover/r1/original ]; } || { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 if { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; then
   away=/d.keep/r1/withdrawn
   while [ -e "$away" ]; do away=$away-; done
@@ -685,7 +845,7 @@ undo: -
 reunite: at most 60.0 s, 8388608 bytes, exit codes 0
 shown: check that the WAL is in place
 set -eu
-# the first 37 lines are those of move_aside wal apart
+# the first 22 lines are those of move_aside wal apart
 undo: nothing to undo
 
 === remove_run wal apart
@@ -754,6 +914,40 @@ undo: mv 'it'"'"'s $HOME; a b/member' to /d.keep/r1/withdrawn, then mv the origi
 
 === move_aside another part
 keep-data: at most 60.0 s, 8388608 bytes, exit codes 0
+shown: [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
+for link in /d.keep/*/wal-of-*; do
+  part=${link%/wal-of-*}/${link##*/wal-of-}; run=${link%/*}; aside=$(readlink "$link") || continue
+  [ -d "$aside" ] && [ -e /d/member ] || continue
+  [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
+  [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
+  # find_data_users: print the containers or processes that use '/d'
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+  rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
+  mv "$aside" /fast/wal
+  sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+done
+if [ -e /d.keep/r1/withdrawn/member ]; then { ! { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; } || exit 65; exit 0; fi
+{ [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
+# find_data_users: print the containers or processes that use '/d'
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+mkdir -p /d.keep/r1/withdrawn
+chmod 700 /d.keep/r1/withdrawn
+[ -e /d/member ] || : > /d.keep/r1/withdrawn/no-member
+[ ! -L /fast/wal.fleetrecover ] || exit 72
+mkdir -p /fast/wal.fleetrecover/r1
+[ "$(stat -c %u /fast/wal.fleetrecover)" = "$(id -u)" ] || exit 72
+chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
+ln -sfn /fast/wal.fleetrecover/r1/withdrawn /d.keep/r1/wal-of-withdrawn
+if [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; then
+  [ ! -e /fast/wal.fleetrecover/r1/withdrawn ] || exit 65
+  sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+  mv /fast/wal /fast/wal.fleetrecover/r1/withdrawn
+  sync -f /fast/wal.fleetrecover/r1/withdrawn 2>/dev/null || { dirname /fast/wal.fleetrecover/r1/withdrawn; find -H /fast/wal.fleetrecover/r1/withdrawn -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+fi
+[ ! -e /d/member ] || mv /d/member /d.keep/r1/withdrawn/member
+sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 set -eu
 umask 077
 [ ! -L /d.keep/r1/wal-of-original ] || [ "$(readlink /d.keep/r1/wal-of-original)" = /fast/wal.fleetrecover/r1/original ] || exit 74
@@ -762,64 +956,34 @@ for link in /d.keep/*/wal-of-*; do
   [ -d "$aside" ] && [ -e /d/member ] || continue
   [ ! -e "$part/member" ] && [ ! -e "$part/no-member" ] || continue
   [ ! -e "$run/finished" ] && [ ! -e "$run/undone" ] || continue
-  data=$(readlink -f /d 2>/dev/null) || data=/d
-  wal=/fast/wal
-  for _ in 1 2 3; do
-    running=$(podman ps -q --no-trunc)
-    said=
-    [ -n "$running" ] || break
-    if said=$(podman inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-    said=is=etcd
-  done
-  [ "$said" != is=etcd ] || exit 71
-  other=0
-  printf '%s\n' "$said" | while read -r rw source; do
-    case $rw in
-      true|false) ;;
-      is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-      *) source="$rw${source:+ $source}"; rw=true ;;
-    esac
-    [ -n "$source" ] || continue
-    real=$(readlink -f "$source" 2>/dev/null) || real=$source
-    real=${real%/}
-    case $real/ in "$data"/*) echo "$source"; break ;; esac
-    case $real/ in "$wal"/*) echo "$source"; break ;; esac
-    [ "$rw" = true ] && [ "$other" = 0 ] || continue
-    case $data/ in "$real"/*) echo "$source"; break ;; esac
-    case $wal/ in "$real"/*) echo "$source"; break ;; esac
-  done | grep -q . && exit 71 || true
+  # find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=podman FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+  data_users=$(find_data_users) || exit 1
+  [ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
   rmdir /fast/wal 2>/dev/null || [ ! -e /fast/wal ] || exit 65
   mv "$aside" /fast/wal
   sync -f /fast/wal 2>/dev/null || { dirname /fast/wal; find -H /fast/wal -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 done
 if [ -e /d.keep/r1/withdrawn/member ]; then { ! { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; }; } || exit 65; exit 0; fi
 { [ -e /d/member ] || [ -n "$(ls -A /fast/wal 2>/dev/null)" ]; } || exit 0
-data=$(readlink -f /d 2>/dev/null) || data=/d
-wal=/fast/wal
-for _ in 1 2 3; do
-  running=$(podman ps -q --no-trunc)
-  said=
-  [ -n "$running" ] || break
-  if said=$(podman inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-  said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-  case $rw in
-    true|false) ;;
-    is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-    *) source="$rw${source:+ $source}"; rw=true ;;
-  esac
-  [ -n "$source" ] || continue
-  real=$(readlink -f "$source" 2>/dev/null) || real=$source
-  real=${real%/}
-  case $real/ in "$data"/*) echo "$source"; break ;; esac
-  case $real/ in "$wal"/*) echo "$source"; break ;; esac
-  [ "$rw" = true ] && [ "$other" = 0 ] || continue
-  case $data/ in "$real"/*) echo "$source"; break ;; esac
-  case $wal/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=podman FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p /d.keep/r1/withdrawn
 chmod 700 /d.keep/r1/withdrawn
 [ -e /d/member ] || : > /d.keep/r1/withdrawn/no-member
@@ -924,7 +1088,7 @@ sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev
 undo: rm -rf /d.keep/r1/partial (a temporary copy), ends with the connection
 
 === enough
-free=$(df -Pk /d.keep | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep >&2; exit 69; fi
 
@@ -1309,7 +1473,7 @@ fi
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/partial /d.keep/r1/work /d.keep/r1/booted
-free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir /d.keep/r1/partial

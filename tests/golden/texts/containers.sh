@@ -437,10 +437,10 @@ docker inspect --type container etcd
 containers: at most 40.0 s, 8388608 bytes, exit codes 0,1,125
 export GOMAXPROCS=1
 listed=$(docker ps -a --no-trunc --format '{{.ID}} {{.Image}} {{.Names}} {{.Command}} {{.Labels}}') || exit 1
-ids=$(printf '%s\n' "$listed" | grep -i -F -e etcd -e etcd -e fleetrecover.run -e /rancher: -e ' "entrypoint.sh' | sed -n 's/^\([0-9a-f][0-9a-f]*\) .*/\1/p')
+ids=$(printf '%s\n' "$listed" | grep -i -F -e etcd -e etcd -e fleetrecover.run -e /rancher: -e ' "entrypoint.sh' | NAME=etcd awk '$1 ~ /^[0-9a-f]+$/ && ($0 !~ /io\.kubernetes\.pod\.uid[=:][0-9a-f]+-/ || $3 == ENVIRON["NAME"] || index($3, ENVIRON["NAME"] ".") == 1) { print $1 }')
 [ -n "$ids" ] || { echo '[]'; exit 0; }
 docker inspect --type container $ids && code=0 || code=$?
-runs=$(grep -ohsE '(/|docker-|libpod-)[0-9a-f]{64}' /proc/[0-9]*/cgroup | sort -u) || :
+runs=$(grep -hsF "$ids" /proc/[0-9]*/cgroup | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :
 printf '%s\n' "runs: $runs"
 exit "$code"
 
@@ -461,55 +461,28 @@ images: at most 30.0 s, 8388608 bytes, exit codes 0,1,125
 echo '[]'
 
 === refuse_running
-data=$(readlink -f /d 2>/dev/null) || data=/d
-for _ in 1 2 3; do
-running=$(docker ps -q --no-trunc)
-said=
-[ -n "$running" ] || break
-if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-case $rw in
-true|false) ;;
-is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-*) source="$rw${source:+ $source}"; rw=true ;;
-esac
-[ -n "$source" ] || continue
-real=$(readlink -f "$source" 2>/dev/null) || real=$source
-real=${real%/}
-case $real/ in "$data"/*) echo "$source"; break ;; esac
-[ "$rw" = true ] && [ "$other" = 0 ] || continue
-case $data/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=''
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 
 === refuse_running wal apart
-data=$(readlink -f /d 2>/dev/null) || data=/d
-wal=/fast/wal
-for _ in 1 2 3; do
-running=$(docker ps -q --no-trunc)
-said=
-[ -n "$running" ] || break
-if said=$(docker inspect --type container -f 'is={{json .Path}} {{json .Args}} {{.Config.Image}} {{println .Name}}{{range .Mounts}}{{println .RW .Source}}{{end}}' $running 2>/dev/null); then break; fi
-said=is=etcd
-done
-[ "$said" != is=etcd ] || exit 71
-other=0
-printf '%s\n' "$said" | while read -r rw source; do
-case $rw in
-true|false) ;;
-is=*) case $rw$source in *[Ee][Tt][Cc][Dd]*) other=0 ;; *) other=1 ;; esac; continue ;;
-*) source="$rw${source:+ $source}"; rw=true ;;
-esac
-[ -n "$source" ] || continue
-real=$(readlink -f "$source" 2>/dev/null) || real=$source
-real=${real%/}
-case $real/ in "$data"/*) echo "$source"; break ;; esac
-case $real/ in "$wal"/*) echo "$source"; break ;; esac
-[ "$rw" = true ] && [ "$other" = 0 ] || continue
-case $data/ in "$real"/*) echo "$source"; break ;; esac
-case $wal/ in "$real"/*) echo "$source"; break ;; esac
-done | grep -q . && exit 71 || true
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 

@@ -126,11 +126,16 @@ shown: cp -a /d.keep/r1/server-files/* 'it'"'"'s $HOME; a b'/   (if the run has 
 set -eu
 umask 077
 [ -d /d.keep/r1/server-files ] || exit 0
-data=$(readlink -f /s/db/etcd 2>/dev/null) || data=/s/db/etcd
-pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
-  exit 71
-fi
+# find_data_users: print the containers or processes that use '/s/db/etcd'
+find_data_users() (
+set +e
+FR_DATA=/s/db/etcd FR_WAL=''
+… data-users.sh
+FR_ONLY_ETCD=''
+… data-users-processes.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 mkdir -p 'it'"'"'s $HOME; a b'; cd 'it'"'"'s $HOME; a b'
 away=/d.keep/r1/server-files-withdrawn; while [ -e "$away" ]; do away=$away-; done
   rm -rf -- "$away".new; mkdir "$away".new

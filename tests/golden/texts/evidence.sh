@@ -64,6 +64,7 @@ curl -q --silent --globoff --noproxy '*' --max-time 5 --cacert /ca.pem --cert /c
 
 === stoppers
 stoppers: at most 20.0 s, 8388608 bytes, exit codes 0
+… local-paths.sh
 FR_SECONDS=300
 … stoppers.sh
 
@@ -286,15 +287,18 @@ done
 
 === other_databases
 other-databases: at most 20.0 s, 8388608 bytes, exit codes 0
+… local-paths.sh
 d=/d
+find_remote_mounts "$(readlink -f "$d")"
 for o in "$d" "$d"?* "${d%/*}"/*etcd* /m 'it'"'"'s $HOME; a b'; do
-  for f in "$o"/snap/db "$o"/*/snap/db "$o"/*/member/snap/db; do
+  resolve "$o" || continue
+  for inner in "$o" "$o"/*; do for f in "$inner"/snap/db "$inner"/member/snap/db; do
     case $f in *.fleetrecover/*|*[!A-Za-z0-9._:+/-]*) continue ;; esac
-    [ -f "$f" ] && [ -r "$f" ] || continue
+    resolve "$f" && [ -f "$f" ] && [ -r "$f" ] || continue
     if command -v flock >/dev/null; then flock -n -s 0 <"$f" || continue
     elif grep -qs ":$(stat -L -c %i "$f") " /proc/locks; then continue; fi
     stat -L -c "%s %n" "$f"
-  done
+  done; done
 done
 
 === ports

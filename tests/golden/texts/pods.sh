@@ -29,6 +29,11 @@ FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==et
 … pod-engine.sh
 kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
 manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+flush_manifests() {
+for directory in "$manifests" "$fenced_dir"; do
+sync -f "$directory" 2>/dev/null || { dirname "$directory"; find -H "$directory" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
+done
+}
 FR_KUBELET=kubelet-to-start FR_GRACE=30 FR_TAKE_OVER=6 FR_SLOW_START=90
 … pod-changes.sh
 engine_responds
@@ -36,7 +41,7 @@ find_manifest 1f
 target="$fenced_dir"/etcd.fleetrecover-r1.yaml
 mkdir -p "$fenced_dir"
 if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
-if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 stop_kubelet_etcd || exit 71
 ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
 for port in $ports; do
@@ -93,14 +98,14 @@ it's $HOME; a b
 === let_start
 restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 if [ ! -e "$manifests"/etcd.yaml ]; then
   remove_temporary etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$fenced_dir"/etcd.yaml
   mkdir -p "$manifests"
   mv "$fenced_dir"/etcd.yaml "$manifests"/etcd.yaml
   rm -f "$fenced_dir"/etcd.log
-  sync
+  flush_manifests
 fi
 start_pod
 undo: -
@@ -109,11 +114,11 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and on Docker, or if etcd runs on: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 31 lines are those of fence
+# the first 36 lines are those of fence
 target="$fenced_dir"/etcd.yaml
 mkdir -p "$fenced_dir"
 if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
-if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 stop_kubelet_etcd || exit 71
 ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
 for port in $ports; do
@@ -244,9 +249,9 @@ fi
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 31 lines are those of fence
+# the first 36 lines are those of fence
 target="$manifests"/etcd.yaml
-if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 start_pod
 undo: move the manifest out of the kubelet's directory again
 
@@ -254,31 +259,30 @@ undo: move the manifest out of the kubelet's directory again
 put-container-back: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 if kubelet_runs; then systemctl stop kubelet; fi
 find_manifest 1f
 target="$manifests"/etcd.yaml
-if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; sync; fi
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
 undo: move the manifest out of the kubelet's directory again
 
 === quiet
-data_id=$(stat -L -c %d:%i /d 2>/dev/null) || data_id=none
-for process in $(grep -lx etcd /proc/[0-9]*/comm 2>/dev/null); do
-process=${process%/comm}
-data_flag=$(tr "\000" "\n" 2>/dev/null <"$process/cmdline" | sed -n "s/^--*data-dir=//p" | tail -n 1)
-if [ -d "$process" ] && [ "$(stat -L -c %d:%i "$process/root/$data_flag" 2>/dev/null)" = "$data_id" ]; then
-exit 71
-fi
-for data_file in /d/member/snap/db /fast/wal/*.wal; do
-for opened in "$process"/fd/*; do [ ! "$opened" -ef "$data_file" ] || exit 71; done
-done
-done
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+FR_ONLY_ETCD=1
+… data-users-processes.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 comma=; running=$(kubelet_etcd_pids)
 pod_state() {
@@ -309,7 +313,7 @@ undo: nothing to undo
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 for manifest in "$manifests"/etcd-quarantine-r1.yaml "$fenced_dir"/etcd-quarantine-r1.yaml; do
   [ -e "$manifest" ] || continue
   grep -qF 'fleetrecover.run: r1' "$manifest" || exit 68
@@ -324,7 +328,7 @@ undo: the run created this container and can create it again
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 find_manifest 1f 2>/dev/null || exit 0
 [ "$manifest" = "$fenced_dir"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$manifest"
@@ -333,7 +337,7 @@ undo: cannot be undone
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 for manifest in "$fenced_dir"/*.yaml; do
   if [ -e "$manifest" ] && grep -qF 'fleetrecover.run: trial-' "$manifest"; then
     file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"
@@ -345,7 +349,7 @@ undo: only temporary copies are removed
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then
   kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   start_pod
@@ -359,7 +363,7 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 if [ "$engine" = Docker ]; then puller=docker; else puller=crictl; fi
 has_image etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
 mkdir -p "$fenced_dir"
@@ -419,7 +423,7 @@ undo: -
 start-neighbours: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b); systemctl restart kubelet
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 set -- kube-apiserver 'it'"'"'s $HOME; a b'
 … pod-restart-dependents.sh
 undo: -
@@ -427,7 +431,7 @@ undo: -
 === start
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then start_pod; exit 0; fi
 if running_containers | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
 start_temporary etcd
@@ -437,7 +441,7 @@ undo: -
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 [ ! -e "$manifests"/etcd.yaml ]
 stop_container etcd
 undo: -
@@ -463,14 +467,14 @@ fi
 === write_manifest
 run etcd: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 30 lines are those of fence
+# the first 35 lines are those of fence
 mkdir -p "$fenced_dir" "$manifests"
 target="$manifests"/etcd.yaml
 [ ! -e "$target" ] || exit 68
 { printf '«kind: Pod
 »'; } >"$fenced_dir/new"
 mv "$fenced_dir/new" "$target"
-sync
+flush_manifests
 start_pod
 undo: the manifest is removed
 

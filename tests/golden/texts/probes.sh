@@ -21,8 +21,9 @@ printf 'who=%s (uid %s)\n' "$(id -un 2>/dev/null)" "$(id -u)"
 echo "no-engine=${FLEETRECOVER_NO_ENGINE:-}"
 }
 free_kib() {
-df -Pk "$1" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
+stat -f -c '%a %S' "$1" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }'
 }
+… local-paths.sh
 p=/d wal='' spare=/var/lib/d.absent.fleetrecover
 … data-listing.sh
 
@@ -47,8 +48,9 @@ printf 'who=%s (uid %s)\n' "$(id -un 2>/dev/null)" "$(id -u)"
 echo "no-engine=${FLEETRECOVER_NO_ENGINE:-}"
 }
 free_kib() {
-df -Pk "$1" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }'
+stat -f -c '%a %S' "$1" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }'
 }
+… local-paths.sh
 p=/d wal=/fast/wal spare=/var/lib/d.absent.fleetrecover
 … data-listing.sh
 
@@ -95,7 +97,7 @@ if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kub
 
 === missing_programs
 programs: at most 20.0 s, 8388608 bytes, exit codes 0
-unset -f command awk basename cat cut date df dirname du env find grep head id ls od readlink sed sha256sum sh sleep sort stat tail tr uname wc chmod chown cp dd ln mkdir mkfifo mktemp mv rm rmdir sync touch truncate diff tar base64 pgrep timeout openssl perl gzip cmp filefrag nsenter setsid bash nc flock curl ip chcon restorecon dmesg journalctl
+unset -f command awk basename cat cut date dirname du env find grep head id ls od readlink sed sha256sum sh sleep sort stat tail tr uname wc chmod chown cp dd ln mkdir mkfifo mktemp mv rm rmdir sync touch truncate diff tar base64 pgrep timeout openssl perl gzip cmp filefrag nsenter setsid bash nc flock curl ip chcon restorecon dmesg journalctl
 eval '_works() {
 command -v "$1" >/dev/null || return 1
 case $1 in
@@ -104,7 +106,6 @@ case $1 in
   cat) [ "$(echo a | cat)" = a ] ;;
   cut) [ "$(echo ab | cut -c 1)" = a ] ;;
   date) [ "$(date +%s)" -ge 0 ] ;;
-  df) [ -n "$(df -k /)" ] ;;
   dirname) [ "$(dirname a/b)" = a ] ;;
   du) [ -n "$(du -sk /dev/null)" ] ;;
   env) env true ;;
@@ -141,7 +142,7 @@ case $1 in
 esac </dev/null >/dev/null 2>&1
 }
 '
-for name in awk basename cat cut date df dirname du env find grep head id ls od readlink sed sha256sum sh sleep sort stat tail tr uname wc chmod chown cp dd ln mkdir mkfifo mktemp mv rm rmdir sync touch truncate diff tar base64 pgrep timeout openssl perl gzip cmp filefrag nsenter setsid bash nc flock curl ip chcon restorecon dmesg journalctl; do _works "$name" || echo "$name"; done
+for name in awk basename cat cut date dirname du env find grep head id ls od readlink sed sha256sum sh sleep sort stat tail tr uname wc chmod chown cp dd ln mkdir mkfifo mktemp mv rm rmdir sync touch truncate diff tar base64 pgrep timeout openssl perl gzip cmp filefrag nsenter setsid bash nc flock curl ip chcon restorecon dmesg journalctl; do _works "$name" || echo "$name"; done
 
 === api_server
 api-server: at most 70.0 s, 65536 bytes, exit codes 0
@@ -402,7 +403,7 @@ r=$(readlink -f "$p")
 case $r in *"
 "*) exit 1 ;; esac
 echo "real=$r"
-echo "free=$(df -Pk "$r" | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')"
+echo "free=$(stat -f -c '%a %S' "$r" | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')"
 [ "$(stat -c %u "$r")" = "$(id -u)" ] || { echo "problem=it belongs to somebody else"; exit 0; }
 case $(stat -c %A "$r") in ????????w?) echo "problem=everybody may write there" ;; esac
 

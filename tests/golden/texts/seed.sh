@@ -3,7 +3,7 @@ seed-begin: at most 600.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/work /d.keep/r1/booted
-free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal
@@ -90,7 +90,7 @@ seed-begin: at most 600.0 s, 8388608 bytes, exit codes 0
 set -eu
 umask 077
 rm -rf -- /d.keep/r1/work /d.keep/r1/booted
-free=$(df -Pk /d.keep/r1 | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /d.keep/r1 | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt 1028 ]; then echo "1028 KiB needed, $free KiB free in" /d.keep/r1 >&2; exit 69; fi
 mkdir -p /d.keep/r1/partial/member/snap /d.keep/r1/partial/member/wal

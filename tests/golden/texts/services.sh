@@ -213,16 +213,16 @@ done
 true
 
 === quiet
-data=$(readlink -f /d 2>/dev/null) || data=/d
-pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
-exit 71
-fi
-data=$(readlink -f /fast/wal 2>/dev/null) || data=/fast/wal
-pattern=$(printf '%s' "$data" | sed 's/[][*?\\]/\\&/g')
-if find /proc/[0-9]*/fd -maxdepth 1 -lname "$pattern/*" 2>/dev/null | grep -q .; then
-exit 71
-fi
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+FR_ONLY_ETCD=''
+… data-users-processes.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
 
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0

@@ -101,7 +101,7 @@ mkdir -p /fast/wal.fleetrecover/r1
 chmod 700 /fast/wal.fleetrecover /fast/wal.fleetrecover/r1
 rm -rf -- /fast/wal.fleetrecover/r1/incoming
 need=$(( $(du -sk /d.keep/r1/original/member/wal | cut -f1) + 1024 ))
-free=$(df -Pk /fast | awk 'END { for (i = 2; i + 3 <= NF; i++) if ($i ~ /^[0-9]+$/ && $(i+1) ~ /^[0-9]+$/ && $(i+2) ~ /^-?[0-9]+$/ && $(i+3) ~ /^([0-9]+%|-)$/) { print ($(i+2) < 0 ? 0 : $(i+2)); exit } }')
+free=$(stat -f -c '%a %S' /fast | awk '/^-?[0-9]+ [0-9]+$/ { printf "%.0f\n", ($1 < 0 ? 0 : $1 * $2 - $1 * $2 % 1024) / 1024 }')
 case $free in ""|*[!0-9]*) free=unknown ;; esac
 if [ "$free" = unknown ] || [ "$free" -lt "$need" ]; then echo "$need KiB needed, $free KiB free in" /fast >&2; exit 69; fi
 cp -a /d.keep/r1/original/member/wal /fast/wal.fleetrecover/r1/incoming
