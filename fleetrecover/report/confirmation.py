@@ -185,8 +185,9 @@ def _describe_write_pauses(survey: Survey, steps: Sequence[Step]) -> list[str]:
 
 def _describe_rollback(plan: Plan) -> str:
     if not plan.undoable and plan.remedy is Remedy.REPAIR:
-        if not any(isinstance(step, AddMember | KeepData | RemoveMember | UpdateMember) for step in plan.steps):
-            return _("not needed")
+        if not any(isinstance(step, AddMember | KeepData | RemoveMember) for step in plan.steps):
+            updates_urls = any(isinstance(step, UpdateMember) for step in plan.steps)
+            return _("not possible, but only peer URLs change") if updates_urls else _("not needed")
         if plan.lost_objects is not None and plan.lost_objects.backed_up:
             return _("not possible, but no key leaves the running cluster")
         return _("not possible, because etcd never takes a removed member back")

@@ -11,6 +11,7 @@ from fleetrecover.report.confirmation import build_consequence_rows, print_summa
 from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
+from tests.planning import builders as planning
 from tests.report.test_console import RUN, Screen, fleet
 
 
@@ -62,6 +63,21 @@ def test_a_repair_loses_nothing_and_promises_no_rollback():
     lines = summary(down, diagnosis, plan)
     assert (lines["Data loss"], lines["Downtime"]) == ("none", "none (the cluster stays available)")
     assert lines["Rollback"].startswith("not possible")
+
+
+@pytest.mark.parametrize(("address", "warns"), [("localhost", True), ("10.9.0.1", False)])
+def test_a_plan_that_corrects_the_url_of_a_default_restore_warns_of_separate_clusters(address, warns):
+    url = f"http://{address}:2380"
+    single = planning.healthy_survey(1)
+    [node] = single.nodes
+    members = (replace(node.members[0], peer_urls=(url,)),)
+    survey = with_node_facts(single, node.name, members=members, addresses=(node.host.address,))
+    diagnosis = diagnose(survey, RecoverOptions())
+    plan = make_plan(survey, diagnosis, RecoverOptions(), run=RUN, started="2026-01-02T12:00:00Z")
+    lines = summary(survey, diagnosis, plan)
+    note = lines.get("Note", "")
+    assert (url in note and "separate clusters" in note) is warns
+    assert lines["Rollback"] == "not possible, but only peer URLs change"
 
 
 def test_a_healthy_member_that_is_stopped_is_named():

@@ -34,6 +34,7 @@ from fleetrecover.cluster.placement import (
     closed_ports_between,
     find_displaced_members,
     find_misplaced_members,
+    is_loopback,
     plan_peer_url_changes,
 )
 from fleetrecover.cluster.replica import Replica, find_rebootstrapped_hosts, uninstalled_snapshot_index
@@ -291,7 +292,18 @@ def _plan_peer_url_updates(ctx: PlanContext, contact: NodeFacts, work: _Work) ->
     sole = (run.survivor,) if run is not None and run.kind == Remedy.RESET else ()
     gone = {step.member_id for step in work.removing}
     members = [member for member in ctx.members if member.id not in gone]
-    made, blocked = plan_peer_url_changes(find_misplaced_members(ctx.survey, members, sole), members)
+    misplaced = find_misplaced_members(ctx.survey, members, sole)
+    made, blocked = plan_peer_url_changes(misplaced, members)
+    for one in misplaced:
+        if one.wanted and is_loopback(one.named):  # correcting this URL in silence would hide the other clusters
+            ctx.notes.append(
+                _(
+                    "{node} has the peer URL {urls}, which a restore by etcdctl or etcdutl without options leaves. Other "
+                    "hosts that were restored that way are separate clusters. Add them to hosts.toml before you continue",
+                    node=one.host,
+                    urls=", ".join(one.member.peer_urls),
+                )
+            )
     for one, other in blocked:
         ctx.notes.append(
             _(
