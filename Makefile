@@ -111,7 +111,7 @@ deb: $(READY)  ## dist/fleetrecover_VERSION_ARCH.deb: for a Debian or Ubuntu wor
 
 docs: $(READY) .venv-docs/.ready  ## the site, in English and Chinese: site/index.html
 	@$(BIN)/python scripts/pages.py
-	@.venv-docs/bin/mkdocs build --strict --quiet
+	@NO_MKDOCS_2_WARNING=1 .venv-docs/bin/mkdocs build --strict --quiet
 	@echo "site/index.html"
 
 .venv-docs/.ready: docs/requirements.txt

@@ -15,6 +15,8 @@ ANSWER = 8 * MIB
 """The default for each output stream of a command. `inspect` of a hundred containers prints 3 MB."""
 LISTING = 32 * MIB
 """The listing of a data directory. It includes `containers.json` of every run not yet cleaned, at 30 kB each."""
+SNAPSHOT_FILES = 2000
+"""The newest files of a snapshot directory that are listed."""
 NOISE = MIB
 """What a login shell may print on each stream before `sh` starts. A message of the day has a few kB."""
 IMAGE = 16 * GIB

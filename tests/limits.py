@@ -43,6 +43,17 @@ SHOWN = {
             "If a host becomes unreachable while the cluster accepts no writes, and the recovery can safely continue "
             "without that host, fleetrecover waits only this long for it."
         ),
+        "LISTING": (
+            "A node has this long to list its etcd containers, its snapshots or its data directory. Pods of your "
+            "workloads are not inspected, so their number does not matter on a worker."
+        ),
+        "BRIEF_LISTING": (
+            "If a member has its data, `diagnose` and `recover` wait only this long for a listing of the snapshots. A "
+            "snapshot directory on a network mount that hangs therefore does not hold up the recovery."
+        ),
+        "CHANGE": (
+            "A change that copies no data, such as moving a data directory into its backup, must finish within this time."
+        ),
         "STOP_GRACE": (
             "When fleetrecover stops etcd, it sends SIGTERM and waits this long before it sends SIGKILL, so that etcd "
             "can save its data and hand over leadership."
@@ -82,6 +93,14 @@ SHOWN = {
         ),
     },
     bounds: {
+        "ANSWER": (
+            "A command on a node may print this much, which is enough for the settings of a few hundred containers. "
+            'Only containers with "etcd" in their name, image, command or labels count, and pods of your workloads do not.'
+        ),
+        "SNAPSHOT_FILES": (
+            "fleetrecover lists only this many of the newest files in a host's snapshot directory. To restore an older "
+            "file, give it as `NODE:PATH`."
+        ),
         "NOISE": (
             "Your login shell on a node may print this much text, such as a message of the day, before fleetrecover's "
             "commands start. The limit applies to stdout and stderr separately."
@@ -104,8 +123,7 @@ SHOWN = {
         ),
         "JSON": "A JSON document from a node, or a file that you give to `--like`, may be at most this large.",
         "INVENTORY_FILE": (
-            "An inventory file may have at most this many bytes. For comparison, an inventory with 200 hosts has "
-            "about 20 kB."
+            "An inventory file may be at most this large. For comparison, an inventory with 200 hosts has about 20 kB."
         ),
         "SOURCE_FILE": (
             "An RKE or Ansible file that you give to `init --from` may be at most this large. The same limit applies "
@@ -127,6 +145,9 @@ OTHER_UNITS = {
     "ELECTIONS": "election timeouts",
     "BYTES_A_SECOND": "bytes a second",
     "LINE": "bytes a second",
+    "SNAPSHOT_FILES": "files",
+    "INVENTORY_FILE": "bytes",
+    "INI_HOST_LINE": "characters",
 }
 """What is not seconds; in `bounds`, seconds are floats and all else are bytes or counts."""
 
@@ -172,7 +193,7 @@ def told(name: str, value: object, module: ModuleType) -> str:
         return ", ".join(f"{each:g}" for each in value) + " s"
     if isinstance(value, int) and module is bounds:
         unit = next((size for size in UNITS if value % size == 0), 1)
-        return f"{value // unit} {UNITS[unit]}" if unit > 1 else f"{value:,}"
+        return f"{value // unit} {UNITS[unit]}" if unit > 1 else f"{value:,} {OTHER_UNITS.get(name, '')}".strip()
     if isinstance(value, int):
         return f"{value:,} {OTHER_UNITS.get(name, 's')}"
     return f"{value:,g} {OTHER_UNITS.get(name, 's')}" if isinstance(value, float) else str(value)

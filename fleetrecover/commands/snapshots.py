@@ -28,7 +28,7 @@ NOT_ON_HOST = 64
 """The etcd container's data directory is not on the host."""
 EXISTS = 63
 """A file of that name already exists with different content."""
-MAX_FILES = 2000
+MAX_FILES = bounds.SNAPSHOT_FILES
 CLOCK_SKEW = 300
 """The seconds by which a snapshot may be dated in the future before its time counts as wrong."""
 _REGULAR_FILE = 8  # the type, in the highest four bits of a mode
