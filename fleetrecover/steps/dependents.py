@@ -82,3 +82,6 @@ class StartDelayed(ActionStep):
             _("it has exited, and was not stopped on purpose"),
             rt=rt,
         )
+
+    def describe_result(self) -> str:
+        return ", ".join(self.names)

@@ -10,7 +10,7 @@ from functools import lru_cache
 def parse_iso_timestamp(text: str) -> float | None:
     """Convert an ISO 8601 time to Unix time; None if it is invalid or in year 1, the runtime's value for "never".
 
-    The result is in whole seconds. Docker reports UTC, and podman the host's zone. A time without a zone is in UTC.
+    The result is in whole seconds. A runtime may report the host's zone, and a time without a zone is in UTC.
 
     >>> parse_iso_timestamp("2026-01-02T11:04:05.123456789+08:00")
     1767323045.0

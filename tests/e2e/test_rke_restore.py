@@ -65,7 +65,7 @@ def finish_with_rke(cluster, advice, client):
     assert cluster.tool.run(*shlex.split(verify)[1:]).code == 0
 
 
-@types(manual.receive_private_file, manual.place_rke_snapshot)
+@types(manual.receive_private_file, "{} <{}", manual.place_rke_snapshot)
 def test_new_machines_get_the_state_and_a_repacked_database(cluster):
     lab, tool, desk = cluster.lab, cluster.tool, cluster.desk
     bare = desk / "db"

@@ -185,7 +185,7 @@ def hosts_with_snapshot(directory, kind="state", **settings):
     """One host without a container, whose snapshot says in one of three ways that the data is below /opt/rke."""
     members, content = MEMBERS.replace(b"/var/lib/etcd", b"/opt/rke/var/lib/etcd"), Random(1).randbytes(1 << 19)
     if kind == "sidecar":
-        (directory / "s").write_bytes(content)
+        (directory / "s").write_bytes(snapshot() + content)
         Path(sidecar_path(str(directory / "s"))).write_bytes(members)
     else:
         with zipfile.ZipFile(directory / "s.zip", "w") as packed:

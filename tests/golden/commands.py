@@ -19,6 +19,7 @@ from fleetrecover.commands import (
     busy,
     causes,
     containers,
+    data_users,
     distributions,
     election,
     etcdctl,
@@ -128,6 +129,7 @@ def _containers() -> Iterator[Made]:
     c = containers
     for odd, paths in PLACES:
         yield f"record_containers{odd}", c.record_containers("docker", paths, ["c1", "c2"], "/d")
+    yield "data_users", data_users.find_data_users(data_users.refuse_containers_on_data("docker", "/d", "/fast/wal"))
     yield "fence", c.fence_container("docker", "c1", "etcd", "etcd.kept")
     yield "fence paused", c.fence_container("docker", "c1", "etcd", "etcd.kept", paused=True)
     yield "give_name_back", c.restore_container_name("docker", "c1", "etcd.kept", "etcd")
@@ -427,6 +429,9 @@ def _snapshots() -> Iterator[Made]:
     yield "remove_token", kept.remove_token(["/a b", "/c"], ".token")
     yield "receive", s.receive_snapshot("/f", 1 << 20, "ab" * 32)
     yield "remove_file", s.remove_file("/f")
+    yield "remove_staged_parts", restore.remove_staged_parts(PLAIN, with_snapshot=True)
+    yield "inherit_snapshot", restore.inherit_snapshot(PLAIN, RunPaths(PLAIN.keep_root, "r0"))
+    yield "create_stopped_list", restore.create_stopped_list(PLAIN)
     yield "remove_part", restore.remove_run_subdirs(PLAIN, "restored", "trial")
     yield "install_schedule first", schedule.install_schedule(WHERE, "echo\n", "cron", 300, db_size=10**8)
     yield "mark_snapshots", schedule.mark_snapshots(WHERE, "etcd", [schedule.LostRevisions(7)])

@@ -73,7 +73,8 @@ def test_a_plan_can_be_done_task_by_task_as_each_says_which_is_next() -> None:
             task = told.split("`")[1].removeprefix("fab ")
             left = [step for step in plan.steps if not any(step is each for each in done)]
             first = next((step for step in left if not isinstance(step, OwnAffair)), left[0])
-            assert task in first.tasks
+            # `promote` also starts a member that has joined as a voter
+            assert task in first.tasks or (task, first.tasks) == ("promote", ("start",))
             done.append(first)
             told = single_step.describe_next_command(plan, done)
         assert len(done) == len(plan.steps)

@@ -29,7 +29,7 @@ describe() {
   name=$(printf '%s' "${1##*/}" | od -An -v -tx1 | tr -d ' \n')
   head=$(head -c 128 "$1" 2>/dev/null | od -An -v -tx1 | tr -d ' \n')
   ok=1; [ -r "$1" ] || ok=0
-  case $1 in ./*) key='file' ;; *) key=kept-file ;; esac
+  case $1 in ./*) key='file' ;; *) key='kept-file' ;; esac
   stat -L -c "$key=$name %s %Y $ok $head" "$1" || true
 }
 if [ "$#" -gt "$FR_MOST" ]; then

@@ -22,6 +22,20 @@ mv /d.keep/r1/containers.json.new /d.keep/r1/containers.json
 sync -f /d.keep/r1 2>/dev/null || { dirname /d.keep/r1; find -H /d.keep/r1 -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
 undo: nothing to undo
 
+=== data_users
+data-users: at most 40.0 s, 8388608 bytes, exit codes 0,71
+# find_data_users: print the containers or processes that use '/d'
+find_data_users() (
+set +e
+FR_DATA=/d FR_WAL=/fast/wal
+… data-users.sh
+… local-paths.sh
+cli=docker FR_TEMPLATE='is={{json .Path}} {{json .Args}} {{println .Config.Image}}{{range .Mounts}}{{println .RW .Source}}{{end}}'
+… data-users-containers.sh
+)
+data_users=$(find_data_users) || exit 1
+[ -z "$data_users" ] || { printf '%s\n' "$data_users" | sort -u; exit 71; }
+
 === fence
 fence: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: docker update --restart=no c1 >/dev/null

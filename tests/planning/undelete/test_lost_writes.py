@@ -266,5 +266,7 @@ def test_a_long_list_of_keys_can_be_shown_as_a_few_and_a_count():
 
 def test_a_replay_goes_on_across_a_recorded_bump():
     wal, history = wal_with(put("/a"), put("/b"), put("/c")), Story().history
-    replay_wal(history, wal, wal.log.entries.last, lambda index: None, bumps=[Bump(index=5, revision=3, amount=1000)])
+    replay_wal(
+        history, wal, wal.log.entries.last, lambda index: None, bumps=[Bump(last_index=5, revision=3, amount=1000)]
+    )
     assert [history.get(key).revision for key in (b"/a", b"/b", b"/c")] == [2, 3, 1004]

@@ -120,7 +120,7 @@ def test_only_members_of_the_recovered_cluster_count_as_what_was_written_since()
     plan = u.make_undo_plan(survey, RUN)
     assert (plan.written_since, plan.gains) == (0, 46)
     assert not any("LOSES" in text for text in plan.warnings)
-    assert any("46 revisions ahead" in text and "recovers those writes" in text for text in plan.warnings)
+    assert any("46 revisions ahead" in text and "recovers those writes" in text for text in plan.notes)
 
 
 def replace_id(node: NodeFacts, number: int) -> Log:

@@ -24,9 +24,7 @@ PLAN = UndoPlan("r1", "prod", "n1", (Stage("stop", "", ()),), finished=False, wr
         ({"entries_since": 1}, ["the Raft log has grown by 1 entry since the recovery"]),
         ({"entries_since": 3}, ["the Raft log has grown by 3 entries"]),
         ({"entries_since": 3, "stages": ()}, []),
-        ({"gains": 1}, ["1 revision ahead of the live cluster, so the undo recovers those writes"]),
-        ({"gains": 2}, ["2 revisions ahead of the live cluster, so the undo recovers those writes"]),
-        ({"gains": 2, "stages": ()}, []),
+        ({"gains": 2}, []),
         ({"finished": True}, ["will lose quorum again"]),
         ({"finished": True, "serves_on": True}, []),
         ({"finished": True, "kind": RESTORE}, ["returns it to its state before the restore"]),
@@ -41,6 +39,12 @@ def test_each_warning_appears_only_when_it_applies(more: dict[str, object], told
     said = replace(PLAN, **more).warnings  # type: ignore[arg-type]
     assert len(said) == len(told)
     assert all(part in text for part, text in zip(told, said, strict=True))
+
+
+def test_writes_that_the_undo_brings_back_are_a_note():
+    [note] = replace(PLAN, gains=2).notes
+    assert "2 revisions ahead of the live cluster, so the undo recovers those writes" in note
+    assert replace(PLAN, gains=2, stages=()).notes == ()
 
 
 @pytest.mark.parametrize(
