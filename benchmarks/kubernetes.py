@@ -9,8 +9,8 @@
 | runbook-kubelet | the same script, followed by a restart of the survivor's kubelet |
 
 Needs root and the lab, and takes about 20 minutes a round, mostly waiting. The real kubeadm makes one cluster of three nodes, of
-which the first has the API server and etcd's leader. Before each contender, one client writes ten keys a second and another
-watches them. Between two of those writes every etcd is killed, and the other two nodes lose their etcd disks. The API server is
+which the first has the API server and etcd's leader. Before each contender, one client writes keys without a pause and another
+watches them. After ten seconds every etcd is killed, and the other two nodes lose their etcd disks. The API server is
 then ended until the kubelet reports a delay of 5 minutes. The contender starts as that delay begins, which is the worst moment
 for one that waits it out.
 
@@ -49,8 +49,8 @@ from tests.e2e.stacked import Stacked, programs
 T = TypeVar("T")
 
 SURVIVOR, LOST = "etcd1", ("etcd2", "etcd3")
-WRITES, PACE = 100, 0.1
-"""How many keys are written before the outage, and the seconds after each."""
+WRITING = 10
+"""Seconds for which the client writes before the outage."""
 PATIENCE = 900
 """Seconds for a first write, and for the cluster to be whole again."""
 
@@ -187,20 +187,31 @@ def await_whole_cluster(cluster: Cluster, number: int) -> None:
 
 
 def lose_two_disks(cluster: Cluster, prefix: str) -> set[str]:
-    """Kill every etcd between two writes, and empty two disks. Return the keys whose writes were acknowledged."""
+    """Kill every etcd while a client writes, and empty two disks. Return the keys whose writes were acknowledged."""
     lab, etcd, acknowledged = cluster.lab, cluster.etcd(), set()
     for host in lab.hosts:  # the backups of earlier rounds
         lab.shell(host.name, "rm -rf /var/lib/etcd.fleetrecover /var/lib/etcd-before-*")
     for name in LOST:  # otherwise the last node joins again on its empty disk
         lab.shell(name, "systemctl stop kubelet")
     pids = [pid for host in lab.hosts for pid in lab_host.find_etcd_pids(host)]
-    for key in (f"{prefix}before/{number}" for number in range(WRITES)):
-        with suppress(EtcdFailed):
-            etcd.put(key, "", SURVIVOR)
-            acknowledged.add(key)
-        time.sleep(PACE)
-    for pid in pids:
-        os.kill(pid, signal.SIGKILL)
+    is_down = threading.Event()
+
+    def write() -> None:
+        for key in (f"{prefix}before/{number}" for number in count()):
+            if is_down.is_set():
+                return
+            with suppress(EtcdFailed):
+                etcd.put(key, "", SURVIVOR)
+                acknowledged.add(key)
+
+    # The client must not pause first, because etcd saves its database 0.1 s after a write, and a reset then keeps that write.
+    with ThreadPoolExecutor() as pool:
+        writing = pool.submit(write)
+        time.sleep(WRITING)
+        for pid in pids:
+            os.kill(pid, signal.SIGKILL)
+        is_down.set()
+        writing.result()
     for name in LOST:
         lab.shell(name, "rm -rf /var/lib/etcd/*")
     return acknowledged
