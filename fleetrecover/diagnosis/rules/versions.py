@@ -201,7 +201,13 @@ def _stale_membership_finding(
         stale = stale.with_wording(
             N_("{database} {difference}. etcd {running} reads the membership from the database and {effect}")
         )
-    advice = _stale_membership_advice(kind, version, survey, meant.values())
+    # A member that etcd does not know cannot start, so no command that needs a running etcd can work.
+    cannot_start = version >= READS and not survey.healthy_nodes and any(each.missing for each in found.values())
+    if cannot_start:
+        newest = max(survey.nodes, key=lambda node: node.db.revision if node.db else 0)
+        advice = restore_database_advice(survey, newest)
+    else:
+        advice = _stale_membership_advice(kind, version, survey, meant.values())
     return stale.build_finding(
         None, database=database, difference=difference, running=format_version(version), effect=kind.then, advice=advice
     )
@@ -226,9 +232,6 @@ def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Surv
         by = next(iter(survey.healthy_nodes), survey.nodes[0])
         return f"`{format_peer_url_update_line(survey, by, [(member.id, member.peer_urls) for member in members])}`"
     if version >= READS:
-        if not survey.healthy_nodes and kind.code == MISSING:  # a member that etcd does not know cannot start
-            newest = max(survey.nodes, key=lambda node: node.db.revision if node.db else 0)
-            return restore_database_advice(survey, newest)
         if kind.code != GHOST:
             return save_and_restore_advice(serves=True)
         named = join_text(_(" or "), (hex_id(member.id) for member in members))

@@ -96,13 +96,14 @@ def test_the_advice_depends_on_the_etcd_version(version: str, code: str, says: s
 
 @pytest.mark.parametrize(("version", "is_usable"), [("3.6.14", False), ("3.5.30", True)])
 def test_a_stopped_member_that_its_database_does_not_list_is_restored_and_not_reset(version, is_usable) -> None:
-    db = replace(stored(version=f"{version[:3]}.0"), members=stored().members[1:])
+    db = replace(stored(version=f"{version[:3]}.0"), members=stored(more=(4,)).members[1:])
     seen = survey(node(1, log(1, [(2, 20)]), db=db, containers=(container("exited", image=f"etcd:v{version}"),)))
     [candidate] = build_survivor_candidates(seen, RecoverOptions())
-    advice = only(upgrade_findings(seen)).advice
     assert candidate.usable is is_usable
-    assert ("`fleetrecover snapshot restore etcd1:/var/lib/etcd/member/snap/db`" in advice) is not is_usable
-    assert "snapshot save" not in advice
+    stale, missing = upgrade_findings(seen)
+    for advice in (stale.advice, missing.advice):
+        assert ("`fleetrecover snapshot restore etcd1:/var/lib/etcd/member/snap/db`" in advice) is not is_usable
+        assert "snapshot save" not in advice
 
 
 def test_the_peer_url_update_is_advised_on_a_healthy_member() -> None:
