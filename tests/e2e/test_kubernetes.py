@@ -30,8 +30,11 @@ def lose_disks(lab, *names):
         lab.wipe(name)
 
 
-def lose_all_but_a_lagging_member(lab, watcher):
-    """etcd3 misses objects that the API server and the watcher have seen. Then the other two disks are lost."""
+def lose_all_but_a_lagging_member(lab, watcher, *, survivor_exits=False):
+    """etcd3 misses objects that the API server and the watcher have seen. Then the other two disks are lost.
+
+    A running member without a leader cancels the watches that reach it, and the API server then reloads its cache.
+    """
     lab.cut("etcd3")
     lab.wait_healthy(["etcd1", "etcd2"])
     writer = lab.client().writer(prefix="/lag/", threads=4, timeout=30, hosts=["etcd1", "etcd2"])
@@ -41,6 +44,8 @@ def lose_all_but_a_lagging_member(lab, watcher):
     workload.deploy_workload(lab, "late")
     wait_until(lambda: "late" in watcher.names, "the watcher to see the late config map", workload.PROOF_TIMEOUT)
     lose_disks(lab, "etcd1", "etcd2")
+    if survivor_exits:
+        lab.shell("etcd3", "docker kill etcd")
     lab.reconnect("etcd3")
 
 
@@ -79,7 +84,7 @@ def test_without_the_bump_the_lagging_case_fails_and_verify_says_so(fleet, tmp_p
     tool.inventory.write_text(lab.inventory.read_text() + "\n[kubernetes]\nrestart = []\n")
     workload.deploy_workload(lab, "before")
     with Watcher(control_plane.create_api_client(lab.state)) as watcher:
-        lose_all_but_a_lagging_member(lab, watcher)
+        lose_all_but_a_lagging_member(lab, watcher, survivor_exits=True)
         recovered = tool.run("recover", "--json", "--yes", lab.name, "--keep-revision")
         assert (recovered.code, recovered.document["outcome"]) == (10, "recovered"), recovered.err
         proof = workload.verify_kubernetes(lab, watcher, timeout=15)
