@@ -45,7 +45,8 @@ SHOWN = {
         ),
         "LISTING": (
             "A node has this long to list its etcd containers, its snapshots or its data directory. Pods of your "
-            "workloads are not inspected, so their number does not matter on a worker."
+            "workloads are listed but not inspected, so even [thousands of them](testing.md#hosts-that-are-also-workers) "
+            "add only seconds on a worker."
         ),
         "BRIEF_LISTING": (
             "If a member has its data, `diagnose` and `recover` wait only this long for a listing of the snapshots. A "
