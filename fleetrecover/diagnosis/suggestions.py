@@ -92,6 +92,11 @@ class Rerun:
         return (*self.arguments, *dead, *self.typed)
 
     @property
+    def is_restore(self) -> bool:
+        """Whether it is a `snapshot restore`."""
+        return self.arguments[:2] == ("snapshot", "restore")
+
+    @property
     def survivor(self) -> str | None:
         """The host that a `recover --survivor` names."""
         return self.arguments[2] if self.arguments[:2] == ("recover", "--survivor") else None

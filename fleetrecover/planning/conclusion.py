@@ -20,9 +20,10 @@ from fleetrecover.diagnosis.installers import REINSTALLED
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.diagnosis.rules.disks import DISK_GIVEN_UP
 from fleetrecover.diagnosis.rules.elections import EXITS
-from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER
+from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, NO_SURVIVOR
+from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
-from fleetrecover.diagnosis.suggestions import suggests_recover, widen_advice_to_hosts
+from fleetrecover.diagnosis.suggestions import suggested_commands, suggests_recover, widen_advice_to_hosts
 from fleetrecover.diagnosis.verification import (
     CheckResult,
     Verification,
@@ -378,14 +379,25 @@ def drop_recover_promises(diagnosis: Diagnosis) -> Diagnosis:
 
 def _drop_recover_promise(diagnosis: Diagnosis, finding: Finding) -> Finding:
     declared = finding_type_of(finding.code)
-    is_promise = declared.fixed_in_passing or (declared.needs_repair and not finding.waits)
-    if not is_promise or not suggests_recover(finding.advice):
-        return finding
+    is_fixable = declared.fixed_in_passing or (declared.needs_repair and not finding.waits)
+    is_promise = is_fixable and suggests_recover(finding.advice)
     run = diagnosis.open_run
-    if finding.code == RUN_OPEN.code and run is not None:
+    if is_promise and finding.code == RUN_OPEN.code and run is not None:
         undoable = run.kind != Remedy.REPAIR or diagnosis.verdict is Verdict.QUORUM_LOST
         back = _("; `fleetrecover undo {run}` rolls it back", run=run.run) if undoable else ""
         return replace(
             finding, advice=_("`recover` resumes it once nothing blocks the recovery{rollback}", rollback=back)
         )
-    return replace(finding, advice=_("`recover` fixes this too, once nothing blocks the recovery"))
+    # The advice of NO_DATABASE is for a disk that a recovery from another member leaves behind.
+    if (is_promise or declared is NO_DATABASE) and _is_restore_the_only_way(diagnosis):
+        return replace(finding, advice="")
+    if is_promise:
+        return replace(finding, advice=_("`recover` fixes this too, once nothing blocks the recovery"))
+    return finding
+
+
+def _is_restore_the_only_way(diagnosis: Diagnosis) -> bool:
+    """Return whether no member can be the survivor, and the advice for that is a restore."""
+    cause = diagnosis.cause
+    commands = suggested_commands(cause.advice) if cause is not None and cause.code == NO_SURVIVOR.code else []
+    return bool(commands) and all(command.is_restore for command in commands)

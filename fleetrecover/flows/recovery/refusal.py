@@ -57,7 +57,7 @@ def with_restore_options(advice: str, options: RecoverOptions) -> str:
     typed = tuple(word for option, value in values.items() if value for word in (option, str(value)))
 
     def add_options_to_restore(command: object) -> object:
-        if not isinstance(command, Rerun) or command.arguments[:2] != ("snapshot", "restore"):
+        if not isinstance(command, Rerun) or not command.is_restore:
             return command
         return replace(command, dead=command.dead or tuple(sorted(options.dead)), typed=typed)
 

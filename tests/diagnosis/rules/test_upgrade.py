@@ -106,6 +106,19 @@ def test_a_stopped_member_that_its_database_does_not_list_is_restored_and_not_re
         assert "snapshot save" not in advice
 
 
+@pytest.mark.parametrize("has_survivor", [False, True])
+def test_no_advice_competes_with_the_restore_if_that_is_the_only_way_out(has_survivor) -> None:
+    renamed = (replace(container("exited", image="etcd:v3.6.14"), name="etcd-old"),)
+    db = stored(version="3.6.0")
+    unknown = node(1, log(1, [(2, 20)]), db=replace(db, members=db.members[1:]), containers=renamed)
+    other = node(2, log(2, [(2, 20)]), db=db, containers=renamed) if has_survivor else node(2)
+    diagnosis = diagnose_and_verify(survey(unknown, other, node(3)), RecoverOptions()).diagnosis
+    advice = {each.code: each.advice for each in diagnosis.findings}
+    assert ("snapshot restore etcd1:" in advice.get("no-survivor", "")) is not has_survivor
+    assert ("keep its disk" in advice["no-database"]) is has_survivor
+    assert ("recover`" in advice["renamed-container"]) is has_survivor
+
+
 def test_the_peer_url_update_is_advised_on_a_healthy_member() -> None:
     """Without a healthy member, the first host is used."""
     db = stored()
