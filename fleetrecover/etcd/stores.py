@@ -64,6 +64,11 @@ def diff_wal_and_db_members(log: Log, db: DbFacts, promotions_unsaved: bool = Fa
     )
 
 
+def lacks_own_member(log: Log, db: DbFacts) -> bool:
+    """Return whether a database does not list the member that it belongs to."""
+    return any(member.id == log.node_id for member in diff_wal_and_db_members(log, db).missing)
+
+
 WITHOUT_SNAP = (3, 7)
 """The first version that starts without a .snap file."""
 

@@ -22,7 +22,7 @@ from fleetrecover.cluster.removed_members import describe_missed_removal
 from fleetrecover.cluster.replica import Replica, describe_database_fault
 from fleetrecover.cluster.runs import find_open_run, list_runs
 from fleetrecover.cluster.versions import etcd_version_of
-from fleetrecover.etcd.stores import diff_wal_and_db_members
+from fleetrecover.etcd.stores import lacks_own_member
 from fleetrecover.facts import NodeFacts, RunManifest, Survey
 from fleetrecover.language import N_, _, format_text, join_text
 from fleetrecover.language.message import Message
@@ -159,8 +159,7 @@ def _is_unknown_to_own_database(survey: Survey, node: NodeFacts) -> bool:
     """Return whether etcd reads its membership from a database that does not list it. A reset would panic too."""
     if node.log is None or node.db is None or node.is_healthy:
         return False
-    is_missing = any(member.id == node.log.node_id for member in diff_wal_and_db_members(node.log, node.db).missing)
-    return is_missing and parse_version_numbers(etcd_version_of(survey, node), 2) >= (3, 6)
+    return lacks_own_member(node.log, node.db) and parse_version_numbers(etcd_version_of(survey, node), 2) >= (3, 6)
 
 
 def build_survivor_candidates(survey: Survey, options: RecoverOptions) -> tuple[Candidate, ...]:

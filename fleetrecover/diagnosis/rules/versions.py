@@ -46,7 +46,7 @@ from fleetrecover.diagnosis.finding import (
 )
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, hex_id
-from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members
+from fleetrecover.etcd.stores import Differences, diff_wal_and_db_members, lacks_own_member
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
 from fleetrecover.language.message import Message
@@ -201,11 +201,8 @@ def _stale_membership_finding(
         stale = stale.with_wording(
             N_("{database} {difference}. etcd {running} reads the membership from the database and {effect}")
         )
-    # A member that etcd does not know cannot start, so no command that needs a running etcd can work.
-    cannot_start = version >= READS and not survey.healthy_nodes and any(each.missing for each in found.values())
-    if cannot_start:
-        newest = max(survey.nodes, key=lambda node: node.db.revision if node.db else 0)
-        advice = restore_database_advice(survey, newest)
+    if version >= READS and not survey.healthy_nodes:
+        advice = _advice_while_nothing_serves(kind, version, survey, meant.values())
     else:
         advice = _stale_membership_advice(kind, version, survey, meant.values())
     return stale.build_finding(
@@ -224,6 +221,15 @@ def _format_member_name_and_id(member: Member, nodes: Iterable[NodeFacts]) -> st
     names = [m.name for node in nodes for m in node.members or () if m.id == member.id]
     name = member.name or next((each for each in names if each), "")
     return f"{name} ({hex_id(member.id)})" if name else hex_id(member.id)
+
+
+def _advice_while_nothing_serves(
+    kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterable[Member]
+) -> str:
+    """A member that its database does not list cannot start. If that is true of all, only a restore is left."""
+    if all(lacks_own_member(node.log, node.db) for node in survey.nodes if node.log and node.db):
+        return restore_database_advice(survey, max(survey.nodes, key=lambda node: node.db.revision if node.db else 0))
+    return _("after the recovery: {advice}", advice=_stale_membership_advice(kind, version, survey, members))
 
 
 def _stale_membership_advice(kind: _Kind, version: tuple[int, ...], survey: Survey, members: Iterable[Member]) -> str:

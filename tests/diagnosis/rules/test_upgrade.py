@@ -115,6 +115,8 @@ def test_no_advice_competes_with_the_restore_if_that_is_the_only_way_out(has_sur
     diagnosis = diagnose_and_verify(survey(unknown, other, node(3)), RecoverOptions()).diagnosis
     advice = {each.code: each.advice for each in diagnosis.findings}
     assert ("snapshot restore etcd1:" in advice.get("no-survivor", "")) is not has_survivor
+    assert ("member/snap/db" in advice["member-not-stored"]) is not has_survivor
+    assert advice["member-not-stored"].startswith("after the recovery: ") is has_survivor
     assert ("keep its disk" in advice["no-database"]) is has_survivor
     assert ("recover`" in advice["renamed-container"]) is has_survivor
 
