@@ -5,7 +5,8 @@ It runs on a lab host as `python3 kubelet.py MANIFESTS`. Like the real kubelet:
 - It runs the manifests whose names do not begin with ".", on the host's network, with CRI's labels.
 - It restarts exited containers with a growing back-off.
 - A pod whose manifest is removed gets SIGTERM and 30 s. One whose manifest changes is recreated.
-- Its pods keep running when it is stopped, and it adopts them again.
+- Its pods keep running when it is stopped, and it adopts them again. It leaves other pods running, as if the
+  apiserver had assigned them to it.
 - If ALONE exists when it starts, it acts as if it had never reached the apiserver: it keeps running a pod whose
   manifest is removed, and ignores such pods from before its start (kubernetes#112814).
 """
@@ -29,6 +30,8 @@ SYNC_INTERVAL = 0.2
 BACK_OFF, LONGEST = 0.5, 8.0
 """The first and the longest restart back-off in seconds. The real kubelet has 10 and 300."""
 LOGS = Path("/var/log/pods")
+STATIC = "lab.static-pod"
+"""The label of the containers that this kubelet has started."""
 
 
 @dataclass
@@ -80,7 +83,7 @@ def start_pod_container(pod: Pod, container: dict[str, Any]) -> str:
     spec, (namespace, name) = pod.manifest["spec"], pod.names
     container_id = secrets.token_hex(32)
     volumes = {volume["name"]: volume.get("hostPath", {}) for volume in spec.get("volumes", ())}
-    options = ["--net-host"] if spec.get("hostNetwork") else []
+    options = ["--label", f"{STATIC}=true", *(["--net-host"] if spec.get("hostNetwork") else [])]
     for mount in container.get("volumeMounts", ()):
         volume = volumes[mount["name"]]
         if volume.get("type") == "DirectoryOrCreate":
@@ -115,9 +118,9 @@ def delete_exited_container(container_id: str) -> None:
 
 
 def find_existing_containers() -> dict[str, dict[str, str]]:
-    """Return the existing pod containers: uid → name → id."""
+    """Return the existing containers of static pods: uid → name → id."""
     found: dict[str, dict[str, str]] = {}
-    for container_id in run_ctr("containers", "ls", "-q", 'labels."io.kubernetes.pod.uid"').split():
+    for container_id in run_ctr("containers", "ls", "-q", f'labels."{STATIC}"').split():
         labels = yaml.safe_load(run_ctr("containers", "info", container_id))["Labels"]
         found.setdefault(labels["io.kubernetes.pod.uid"], {})[labels["io.kubernetes.container.name"]] = container_id
     return found
