@@ -17,7 +17,8 @@ from tests.e2e.tool import Ran
 from tests.e2e.witness import span
 from tests.terminal import commands_in
 
-pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.usefixtures("labs")]
+# etcd 3.2 has no hash of its keys, so every comparison reads them all. With large data, that row can take half an hour.
+pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600), pytest.mark.usefixtures("labs")]
 
 
 @pytest.mark.parametrize("row", rows.ROWS, ids=str)
