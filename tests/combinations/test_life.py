@@ -17,7 +17,7 @@ from tests.e2e.tool import Ran
 from tests.e2e.witness import span
 from tests.terminal import commands_in
 
-# etcd 3.2 has no hash of its keys, so every comparison reads them all. With large data, that row can take half an hour.
+# On two busy cores, five static pods take over half an hour. So does large data on etcd 3.2, whose keys are read to be hashed.
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600), pytest.mark.usefixtures("labs")]
 
 

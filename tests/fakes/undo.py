@@ -42,6 +42,8 @@ class UndoFleet(FakeFleet):
             case s.MarkUndone():
                 yield lambda: self._together(node)
                 yield lambda: self._keep(node, step.paths, undone=True, undoing=False)
+            case s.WithdrawEarlier():
+                yield lambda: self._keep(node, step.earlier, undone=True)
             case s.RemoveKept():
                 for cid, _ in step.containers:
                     node.others = [c for c in node.others if c.id != cid]
