@@ -153,6 +153,7 @@ def test_no_probe_or_step_waits_for_a_dead_mount_beside_the_data(runtime, tmp_pa
                 lab.shell(spec.name, f"echo 'filer:/etcd {DEAD_MOUNT}/etcd nfs defaults 0 0' >>/etc/fstab")
         tool = Tool(lab.inventory, tmp_path / "state")
         written = lab.client().fill("/before/", 20)
+        lab.remove_etcd("etcd2")  # restarted on an empty disk, it can rejoin and restore the quorum by itself
         lab.wipe("etcd2")
         ran = tool.run("recover", "--yes", lab.name, "-v")
         assert ran.code == 0, ran.err
