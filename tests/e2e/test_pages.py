@@ -143,6 +143,7 @@ ELSEWHERE = {
     "snapshot restore s3://backups/prod/nightly.zip",  # test_bucket.py
     "snapshot restore ./backups/nightly.zip",  # test_new_hosts.py
     "snapshot restore ./backups/nightly.zip --like etcd-inspect.json",  # test_snapshots.py
+    "snapshot save new-addresses --fetch .",  # test_rke_restore.py
     *("plan -o plan.json", "recover --plan plan.json"),  # test_bump.py
     "recover --work-dir /mnt/spare",  # test_data_directories.py
     "diagnose --trial",  # test_trial.py
