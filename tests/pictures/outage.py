@@ -108,5 +108,6 @@ def record_machines_off(lab: Lab, home: Path, language: str) -> dict[str, str]:
         lab.power_on(host)
         screens[name] = shown(COMMANDS[name])
     shown("snapshot save before-upgrade")
+    time.sleep(4)  # the list rounds to tenths of a minute, and shows no age if the last write follows sooner
     renew_leases(lab)
     return screens | {name: shown(COMMANDS[name]) for name in ("snapshot-list", "snapshot-restore")}
