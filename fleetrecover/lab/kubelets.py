@@ -44,9 +44,20 @@ fi
 """Mounts the cgroup v1 hierarchies, if the machine has them, for programs that run containers. The host's systemd sees
 only v2.
 """
+PROTECT_KERNEL = """\
+for name in kernel/panic kernel/panic_on_oops kernel/keys/root_maxkeys kernel/keys/root_maxbytes \\
+  vm/overcommit_memory vm/panic_on_oom; do
+  [ -e "/proc/sys/$name" ] || continue
+  copy=/run/lab-sysctl-${name##*/}
+  cat "/proc/sys/$name" >"$copy" && mount --bind "$copy" "/proc/sys/$name" || exit
+done
+"""
+"""Covers the kernel settings that a kubelet writes with copies. They belong to no namespace, so a kubelet would make the
+whole machine reboot after a kernel oops. It follows GROUPS_SEEN, whose mount namespace it uses.
+"""
 _START = f"""\
 #!/bin/sh
-{GROUPS_SEEN}
+{GROUPS_SEEN}{PROTECT_KERNEL}
 [ ! -e {_FLAGS_FILE} ] || . {_FLAGS_FILE}
 set -- --config=/var/lib/kubelet/config.yaml $KUBELET_KUBEADM_ARGS
 [ ! -e {ALONE} ] || set -- "$@" --kubeconfig=/var/lib/kubelet/nobody

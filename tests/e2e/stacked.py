@@ -31,7 +31,7 @@ WITHOUT_API_SERVER = "--skip-phases control-plane-prepare/control-plane,wait-con
 """Three API servers are too many for two cores."""
 
 KUBELET = """#!/bin/sh
-{groups}
+{isolation}
 [ ! -e /var/lib/kubelet/kubeadm-flags.env ] || . /var/lib/kubelet/kubeadm-flags.env
 exec /usr/local/bin/kubelet --config=/var/lib/kubelet/config.yaml --node-ip={address} $KUBELET_KUBEADM_ARGS \\
   --bootstrap-kubeconfig=/etc/kubernetes/bootstrap-kubelet.conf --kubeconfig=/etc/kubernetes/kubelet.conf
@@ -111,7 +111,7 @@ class Stacked:
         assert not lab.shell(name, "ip route show default")
         lab.shell(name, "rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 >/etc/resolv.conf")
         lab.write(name, "/usr/local/bin/kubeadm", found["kubeadm"].read_bytes(), "755")
-        script = KUBELET.format(groups=kubelets.GROUPS_SEEN, address=spec.address)
+        script = KUBELET.format(isolation=kubelets.GROUPS_SEEN + kubelets.PROTECT_KERNEL, address=spec.address)
         lab.write(name, "/usr/local/sbin/lab-kubelet", script.encode(), "755")
         lab.write(name, "/etc/systemd/system/kubelet.service.d/10-kubeadm.conf", b"[Service]\nRestartSec=10\n")
         network = {"cniVersion": "0.3.1", "name": "lo", "type": "loopback"}  # a node needs one to be Ready

@@ -49,6 +49,14 @@ def three(docker_lab: Lab, tmp_path: Path) -> Iterator[tuple[Lab, Tool]]:
                 assert found["HostConfig"]["RestartPolicy"]["Name"] in ("", "no")
 
 
+def test_the_kubelet_cannot_change_the_kernel_settings_of_this_machine(docker_lab):
+    as_the_kubelet = "nsenter --mount --target $(pgrep -ox kubelet)"
+    for name, wanted in [("kernel/panic_on_oops", "1"), ("kernel/panic", "10"), ("vm/overcommit_memory", "1")]:
+        path = f"/proc/sys/{name}"
+        assert docker_lab.shell("etcd1", f"{as_the_kubelet} cat {path}").strip() == wanted
+        assert docker_lab.shell("etcd1", f"{as_the_kubelet} stat --file-system --format=%T {path}").strip() != "proc"
+
+
 def test_static_pods_on_docker_meet_the_runtime_contract(three):
     pods.test_static_pods_meet_the_runtime_contract(three)
 
