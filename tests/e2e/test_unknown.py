@@ -288,6 +288,7 @@ def test_a_firewall_is_named_after_the_started_members_elect_no_leader(fleet):
     assert stopped.code == 21
     assert "cannot connect to each other" in " ".join(stopped.err.split())
     assert "--survivor" not in stopped.err
+    lab.wait_healthy()  # a member that rejoins between the two surveys would change the plan
     tool.recover(lab.name)
 
 
