@@ -39,9 +39,12 @@ class Breakable(Hosts):
             self._set_link_state(self._find_host_spec(name), "down")
 
     def reconnect(self, name: str) -> None:
-        """Reconnect a host that `cut` has disconnected."""
+        """Reconnect a host that `cut` has disconnected. If it is on, wait until its sshd can be reached."""
         with self._hold_lock():
-            self._set_link_state(self._find_host_spec(name), "up")
+            spec = self._find_host_spec(name)
+            self._set_link_state(spec, "up")
+            if self.host(name).is_running:
+                wait_until(lambda: host.answers_with_ssh_banner(spec.address), f"{name}'s sshd")
 
     mend = reconnect  # the released name
 

@@ -140,6 +140,7 @@ class TestBreaking:
         lab.power_on("etcd1")
         assert lab.status().hosts[0].cable == "cut"
         lab.reconnect("etcd1")
+        assert host.answers_with_ssh_banner(lab.host("etcd1").address)
         lab.wait_healthy()
 
     def test_docker_restarts_a_killed_etcd(self, healthy: Lab) -> None:
