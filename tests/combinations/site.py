@@ -5,12 +5,14 @@ from __future__ import annotations
 import json
 import os
 import secrets
+import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from fleetrecover.etcd.symptoms import WINDOW
 from fleetrecover.lab import Lab, rke
 from fleetrecover.lab.worker import make_worker
 from tests.combinations import rows
@@ -96,7 +98,10 @@ def built(row: Row, directory: Path) -> Iterator[Site]:
             (desk / "hosts.toml").write_text(inventory)
         _add_data(lab, row)
         names = [host.name for host in lab.hosts]
-        give_lead(lab, names[: row.members // 2] if rows.LED in row.twists else names[row.members // 2 :])
+        leaders = names[: row.members // 2] if rows.LED in row.twists else names[row.members // 2 :]
+        has_forced_elections = give_lead(lab, leaders)
+        if has_forced_elections and row.outage == rows.CONTAINERS_REMOVED:
+            time.sleep(WINDOW)  # the members that keep running through the recovery would report these as frequent
         password = ""
         if row.authentication == rows.AUTH:
             password = _enable_authentication(lab)

@@ -18,13 +18,18 @@ _ELECTIONS = 30
 """Each host of three wins at least one election in two, so this many fail once in a billion tries."""
 
 
-def give_lead(lab: Lab, hosts: Collection[str]) -> None:
-    """Make the member on one of these hosts the leader. etcd 3.2 cannot be asked to, so it holds elections until one is."""
+def give_lead(lab: Lab, hosts: Collection[str]) -> bool:
+    """Make the member on one of these hosts the leader.
+
+    etcd 3.2 cannot be asked to, so it holds elections until one is. Return whether that was needed.
+    """
+    has_forced_elections = False
     for _ in range(_ELECTIONS):
         leader = query_leader(lab)
         if leader in hosts:
-            return
+            return has_forced_elections
         if lab.version.startswith("3.2"):
+            has_forced_elections = True
             lab.cut(leader)
             wait_until(lambda: _leader_id(lab, leader) == 0, f"{leader} to step down", 120)  # noqa: B023 - called here
             others = [host.name for host in lab.hosts if host.name != leader]
