@@ -127,6 +127,7 @@ def test_an_object_without_an_earlier_version_gets_the_command_for_a_snapshot_th
     settings = "configmaps/shop/settings"
     kube.make(settings, data={"mode": "old"})
     saved(tool, "old")
+    kube.await_renewals(3)  # they date "new". A later file with a lower revision is kept, as one from after a wipe
     kube.patch(settings, data={"mode": "new"})
     lab.client().compact()
     saved(tool, "new")
