@@ -82,12 +82,20 @@ def test_a_listing_without_heads_has_the_same_files(shell: list[str], tmp_path: 
 
 
 def test_a_listing_without_heads_starts_no_program_for_each_file(tmp_path: Path) -> None:
+    snapshots, programs, calls = tmp_path / "snapshots", tmp_path / "bin", tmp_path / "calls"
+    snapshots.mkdir()
+    programs.mkdir()
+    for name in ("stat", "head", "od", "tr"):  # `sh -x` cannot count them: it mixes the traces of a pipeline
+        (programs / name).write_text(f'#!/bin/sh\necho {name} >>{calls}\nexec {shutil.which(name)} "$@"\n')
+        (programs / name).chmod(0o755)
+
     def count_programs(files: int) -> int:
         for number in range(files):
-            (tmp_path / str(number)).touch()
-        command = commands.glance_at_snapshot_dir(str(tmp_path)).command
-        traced = run(["sh", "-x"], command).stderr.decode().splitlines()
-        return sum(line.split()[1] in ("stat", "head", "od", "tr") for line in traced if line.startswith("+ "))
+            (snapshots / str(number)).touch()
+        calls.write_text("")
+        command = commands.glance_at_snapshot_dir(str(snapshots)).command
+        assert run(["env", f"PATH={programs}:{os.environ['PATH']}", "sh"], command).ok
+        return len(calls.read_text().splitlines())
 
     assert 0 < count_programs(2) == count_programs(50)
 
