@@ -1,10 +1,11 @@
-"""Reads of how a member is doing: its recent log, its flush times, why it stops, and files that its user does not own."""
+"""Reads of how a member is doing: its recent log, its flush times, its callers, why it stops, and files that its user does not own."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from ipaddress import ip_address
 
 from fleetrecover import limits
 from fleetrecover.commands.base import Probe
@@ -59,6 +60,17 @@ _LAST_EXIT = """awk '
 """
 
 
+_SOCKETS = '  cat "${comm%/comm}/net/tcp" "${comm%/comm}/net/tcp6" 2>/dev/null || :\n'
+# State 0A is LISTEN, and 01 ESTABLISHED. A socket for both families shows an IPv4 address behind a prefix.
+_CALLERS = """'
+  { peer = $3; sub(/:.*/, "", peer); sub(/^0000000000000000(FFFF0000|0000FFFF)/, "", peer) }
+  $4 == "0A" && $2 ~ port { listens = 1 }
+  $4 == "01" && $2 ~ port { calls[peer] = 1 }
+  $4 == "01" && $3 ~ port { called[peer] = 1 }
+  END { for (peer in calls) if (!(peer in called) && ++count <= 32) print peer; exit !listens }'
+"""
+
+
 @dataclass(frozen=True)
 class PodStops:
     """Whether the kubelet has replaced the sandbox of etcd's pod. `drivers` are (file, cgroup driver), if the two differ."""
@@ -105,6 +117,32 @@ def query_flush_times(url: str, files: CertificateFiles) -> Probe[FlushTimes | N
     return Probe(
         Command("flush-times", script, timeout=limits.PEEK), lambda result: parse_wal_fsync_metrics(result.text)
     )
+
+
+def find_peer_port_callers(port: int, *, on_host_network: bool) -> Probe[tuple[str, ...]]:
+    """Find the addresses that are connected to etcd's peer port, and to whose own peer port the host is not connected.
+
+    Members call each other, so these are no members, whatever names the peer URLs use. Every etcd keeps a connection open to
+    probe each of its peers, also to one that rejects its requests. The node fails unless it sees the port listen.
+    """
+
+    def parse(result: Result) -> tuple[str, ...]:
+        byte_order, *callers = result.text.split()
+        return tuple(sorted({_decode_socket_address(each, is_swapped=byte_order == "6261") for each in callers}))
+
+    processes = "/proc/self/comm" if on_host_network else "$(grep -lsx etcd /proc/[0-9]*/comm)"
+    script = f"for comm in {processes}; do\n{_SOCKETS}done | awk -v port=:{port:04X} {_CALLERS}"
+    return Probe(Command("peer-callers", f"printf ab | od -An -tx2\n{script}", timeout=limits.PEEK), parse)
+
+
+def _decode_socket_address(digits: str, *, is_swapped: bool) -> str:
+    """Decode an address of /proc/net/tcp or tcp6, which has words of four bytes in the host's byte order.
+
+    >>> _decode_socket_address("0200000A", is_swapped=True)
+    '10.0.0.2'
+    """
+    words = [bytes.fromhex(word) for word in re.findall(".{8}", digits)]
+    return str(ip_address(b"".join(word[::-1] if is_swapped else word for word in words)))
 
 
 def find_what_stops_etcd() -> Probe[tuple[str, ...]]:

@@ -47,9 +47,9 @@ from fleetrecover.util.secrets import redact_secrets
 from fleetrecover.util.text import dump_safe_json
 
 KIND = "fleetrecover-survey"
-SCHEMA = 12
+SCHEMA = 13
 """Version 2 added facts that version 1 readers reject, and is planned with today's defaults (see `plan_from_saved_survey`).
-Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 12 added facts that earlier readers
+Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 13 added facts that earlier readers
 reject.
 """
 MOST = bounds.SAVED_FILE

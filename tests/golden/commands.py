@@ -226,6 +226,7 @@ def _evidence() -> Iterator[Made]:
     yield "with_log_file", symptoms.read_log_and_file(log, SHELL_ODD, 50)
     yield "with_last_cleaned_run", symptoms.read_log_and_last_clean_time(log)
     yield "flush_times", symptoms.query_flush_times("https://127.0.0.1:2379", files)
+    yield "peer_callers", symptoms.find_peer_port_callers(2380, on_host_network=False)
     yield "stoppers", symptoms.find_what_stops_etcd()
     yield "last_exit", symptoms.read_last_unit_exit("k3s")
     yield "pod_stops", symptoms.read_pod_stop_causes()

@@ -62,6 +62,18 @@ flush-times: at most 20.0 s, 8388608 bytes, exit codes 0
 command -v curl >/dev/null || exit 0
 curl -q --silent --globoff --noproxy '*' --max-time 5 --cacert /ca.pem --cert /c.pem --key /k.pem https://127.0.0.1:2379/metrics | grep '^etcd_disk_wal_fsync_duration_seconds' || :
 
+=== peer_callers
+peer-callers: at most 20.0 s, 8388608 bytes, exit codes 0
+printf ab | od -An -tx2
+for comm in $(grep -lsx etcd /proc/[0-9]*/comm); do
+  cat "${comm%/comm}/net/tcp" "${comm%/comm}/net/tcp6" 2>/dev/null || :
+done | awk -v port=:094C '
+  { peer = $3; sub(/:.*/, "", peer); sub(/^0000000000000000(FFFF0000|0000FFFF)/, "", peer) }
+  $4 == "0A" && $2 ~ port { listens = 1 }
+  $4 == "01" && $2 ~ port { calls[peer] = 1 }
+  $4 == "01" && $3 ~ port { called[peer] = 1 }
+  END { for (peer in calls) if (!(peer in called) && ++count <= 32) print peer; exit !listens }'
+
 === stoppers
 stoppers: at most 20.0 s, 8388608 bytes, exit codes 0
 … local-paths.sh
