@@ -6,8 +6,10 @@ A busy member that serves has no such cause.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from ipaddress import ip_address
 
-from fleetrecover.facts import NodeFacts
+from fleetrecover.cluster.members import addresses_of
+from fleetrecover.facts import NodeFacts, Survey
 
 STALLED = 5.0
 """The seconds of stalled flushes from which requests time out. etcd gives up on one after 5 s and two election timeouts."""
@@ -50,6 +52,18 @@ def is_impaired_by_slow_disk(node: NodeFacts) -> bool:
 def was_stopped_repeatedly(node: NodeFacts) -> bool:
     """Return whether a member was stopped several times while it served."""
     return node.has_member_data and node.symptoms is not None and node.symptoms.stops >= SEVERAL_STOPS
+
+
+def has_rejected_other_cluster(node: NodeFacts) -> bool:
+    """Return whether a healthy member has rejected requests of another cluster again and again in the last minute."""
+    return node.is_healthy and node.symptoms is not None and any(not each.address for each in node.symptoms.rejections)
+
+
+def find_callers_outside_inventory(survey: Survey) -> list[str]:
+    """Return the addresses that call a member which rejects another cluster, and that no host of the inventory has."""
+    listed = {address for node in survey.nodes for address in addresses_of(node)}
+    callers = {address for node in survey.nodes for address in node.peer_callers or ()}
+    return sorted(address for address in callers - listed if not ip_address(address).is_loopback)
 
 
 def has_fault_outlasting_recovery(node: NodeFacts) -> bool:

@@ -1,4 +1,4 @@
-"""Reads of how a member is doing: its recent log, its flush times, its callers, why it stops, and files that its user does not own."""
+"""Reads of how a member is doing: its recent log, its flush times, its callers, why it stops, and the owners of its files."""
 
 from __future__ import annotations
 

@@ -32,6 +32,10 @@ _ANY = "0.0.0.0"
 """The placeholder for a host's address while lines are compared."""
 _HOST_NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")
 
+RESTORE_FILE_OR_URL = _(
+    "For a snapshot on this machine or in a bucket, give its path or its s3:// URL: `fleetrecover snapshot restore SNAPSHOT`"
+)
+
 
 def missing_instance_advice(survey: Survey, node: NodeFacts, *, needed: bool = True) -> str:
     """Return the advice for a node without an etcd instance. `needed` means that the recovery waits for one."""
@@ -366,22 +370,27 @@ def describe_live_outside_members(survey: Survey, members: Sequence[ClusterMembe
     )
 
 
+def format_host_entries(addresses: Mapping[str, str]) -> str:
+    """Return the inventory's entries for these names and addresses. Each of their lines follows a line break."""
+    return "".join(f'\n[[hosts]]\nname = "{name}"\naddress = "{address}"' for name, address in addresses.items())
+
+
 def add_to_inventory_advice(survey: Survey, members: Sequence[ClusterMember]) -> str:
     """Return the entries that add these members' hosts to the inventory, and the way past a stranger at an address."""
     sightings, taken = live_members_outside_inventory(survey), {node.name for node in survey.nodes}
-    entries = ""
+    addresses = {}
     for member in members:
         is_usable = _HOST_NAME.fullmatch(member.name) and member.name not in taken
         name = member.name if is_usable else f"member-{member.id:x}"
         taken.add(name)
-        entries += f'\n[[hosts]]\nname = "{name}"\naddress = "{sightings[member.id].address}"'
+        addresses[name] = sightings[member.id].address
     # More advice may follow, so the text must not end in a line that is to be copied.
     advice = ngettext(
         "add this entry to hosts.toml, in place of a host that it has replaced:{entries}\nThen run `fleetrecover diagnose`",
         "add these entries to hosts.toml, in place of hosts that they have replaced:{entries}\nThen run `fleetrecover "
         "diagnose`",
         len(members),
-        entries=entries,
+        entries=format_host_entries(addresses),
     )
     if unidentified := _unidentified_sightings(survey, members):
         # Every reachable node is asked, so each needs the rule.

@@ -38,6 +38,7 @@ from fleetrecover.diagnosis.rules.reachability import (
 )
 from fleetrecover.diagnosis.rules.replicas import restarted_wal_finding, writes_missing_from_wal_finding
 from fleetrecover.diagnosis.rules.runs import BACKUPS_REMAIN, block_if_restore_is_open, open_run_finding
+from fleetrecover.diagnosis.rules.symptoms import rejected_cluster_finding
 from fleetrecover.diagnosis.suggestions import recover_command_with_survivor
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
@@ -59,6 +60,10 @@ def diagnose_with_quorum(
     beside = second_quorum_finding(survey, known)
     if beside is not None:
         return build_blocked_diagnosis(beside, known, None, found, run)
+    # The inventory may be one side of a split. test_a_member_that_more_hosts_call_from_another_cluster_gets_no_plan
+    outside = rejected_cluster_finding(survey)
+    if outside is not None and outside.severity is Severity.ERROR:
+        return build_blocked_diagnosis(outside, known, None, found, run)
     sides = find_split_brain_sides(survey)
     # A repair would replace a disk that has more than the cluster. In a split brain there is no one cluster to compare with.
     better = find_nodes_ahead_of_cluster(survey, hosts_discarded_by_run(survey, run)) if not sides else ()

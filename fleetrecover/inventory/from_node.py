@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
+from ipaddress import ip_address
 
 from fleetrecover.cluster.members import host_of_url, member_id_of
 from fleetrecover.errors import InputError
@@ -11,6 +12,7 @@ from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Container, NodeFacts
 from fleetrecover.inventory.draft import Draft, HostRow, reserve_unique_name
 from fleetrecover.language import _, format_text, join_text
+from fleetrecover.model import EtcdSettings
 from fleetrecover.runtime import is_rancher
 from fleetrecover.runtime.identity import Belongs, ClusterIdentity, SnapshotHost, belongs_to_cluster
 
@@ -21,7 +23,7 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
     """Draft from the node's member list, or else its WAL, or else its `--initial-cluster`.
 
     The node itself is always taken, and hosts that only its flags name become comments, unless their addresses are
-    `answering`. Raises InputError if it shows no member.
+    `answering`. The hosts of another cluster that call it become comments too. Raises InputError if it shows no member.
     """
     found, origin = _discover_members(node)
     if not found:
@@ -30,7 +32,12 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
         )
         raise InputError(
             _("found no etcd members on {address}: {reason}", address=node.host.address, reason=why),
-            hint=_("name another etcd node, or copy hosts.example.toml and fill it in"),
+            hint=_(
+                "name another etcd node. If all are lost, copy a snapshot from its bucket or from this machine to "
+                "{directory} on {address}, then run the same command again",
+                directory=EtcdSettings().snapshots,
+                address=node.host.address,
+            ),
         )
     rows: list[HostRow] = []
     names: set[str] = set()
@@ -69,7 +76,8 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
             why = _("not among those members, but this cluster's etcd answers there")
             draft = _add_hosts_by_address(draft, named, answering, why)
             draft = _add_candidate_hosts(draft, node, named, _("--initial-cluster of {name}", name=container.name))
-    return draft
+    callers = [(address, address) for address in node.peer_callers or () if not ip_address(address).is_loopback]
+    return _add_candidate_hosts(draft, node, callers, _("the connections to etcd's peer port"))
 
 
 def draft_from_snapshot(

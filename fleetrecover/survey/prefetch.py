@@ -22,7 +22,7 @@ AROUND = (
     *("stamps", "signs", "made", "certificates", "peer-ports", "starters", "programs"),
     *("local-addresses", "other-databases", "container-logs", "service-logs"),
     *("launcher", "kubelet-log", "pod-setup", "changed-files", "kubeadm-certificates"),
-    *("recent-log", "flush-times", "stoppers", "foreign-files", "data-users"),
+    *("recent-log", "flush-times", "stoppers", "peer-callers", "foreign-files", "data-users"),
 )
 """Probes about the etcd from before the run and its environment, which `Prefetcher.set_next_survey_commands` drops."""
 

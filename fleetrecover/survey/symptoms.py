@@ -8,7 +8,13 @@ from dataclasses import replace
 from typing import Any
 
 from fleetrecover.cluster.instances import certificate_paths_on_host, own_container_in_fleet
-from fleetrecover.cluster.symptoms import LOG_UNKNOWN, has_unreadable_etcd_log, was_stopped_repeatedly
+from fleetrecover.cluster.members import port_of_url
+from fleetrecover.cluster.symptoms import (
+    LOG_UNKNOWN,
+    has_rejected_other_cluster,
+    has_unreadable_etcd_log,
+    was_stopped_repeatedly,
+)
 from fleetrecover.commands import rancher, symptoms
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.evidence import CertificateFiles
@@ -90,7 +96,7 @@ def collect_symptoms(fleet: Fleet, reader: NodeReader, node: NodeFacts) -> NodeF
     wanted = _cause_probes(fleet, node, own)
     results = reader.run_batch(list(wanted.values())) if wanted else []
     for (fact, each), result in zip(wanted.items(), results, strict=True):
-        if value := reader.try_parse(each, result)[0]:
+        if (value := reader.try_parse(each, result)[0]) is not None:
             node = replace(node, **{fact: value})
     return _collect_last_stop(fleet, reader, node, own) if was_stopped_repeatedly(node) else node
 
@@ -169,6 +175,9 @@ def _cause_probes(fleet: Fleet, node: NodeFacts, own: Container) -> dict[str, Pr
         wanted["flush_times"] = flushes
     if was_stopped_repeatedly(node):
         wanted["stoppers"] = symptoms.find_what_stops_etcd()
+    if has_rejected_other_cluster(node) and own.config is not None:
+        port = port_of_url(next(iter(own.config.listen_peer_urls), ""))
+        wanted["peer_callers"] = symptoms.find_peer_port_callers(port, on_host_network=own.network == "host")
     if owners := _file_ownership_probe(fleet, node, own):
         wanted["foreign_files"] = owners
     return wanted

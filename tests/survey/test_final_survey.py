@@ -93,3 +93,9 @@ def test_membership_changes_or_unseeded_hosts_force_a_full_final_survey() -> Non
     assert reads(*seeds[1:])
     assert reads(*seeds, next(step for step in planned(seen, RESET).steps if isinstance(step, AddMember)))
     assert reads(*(replace(step, seed=replace(step.seed, removed=(9,))) for step in seeds))
+
+
+@pytest.mark.parametrize(("callers", "reads"), [(("10.9.0.1",), True), ((), False)])
+def test_a_full_final_survey_is_needed_while_another_cluster_calls(callers: tuple[str, ...], reads: bool) -> None:
+    seen = broken()
+    assert needs_full_final_survey(with_node(seen, "n1", peer_callers=callers), planned(seen)) is reads
