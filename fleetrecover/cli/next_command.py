@@ -30,7 +30,7 @@ from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import Confirm, RecoverEnvironment
 from fleetrecover.language import _, ngettext
 from fleetrecover.language.message import expand_line_breaks
-from fleetrecover.model import Fleet
+from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.left_out import second_cluster_note
 from fleetrecover.planning.plan import Plan
 from fleetrecover.records.results import RecoveryReport
@@ -72,7 +72,7 @@ def _recover_or_run_suggestion(env: RecoverEnvironment, options: RecoverOptions)
         if not only_declares_dead:
             _announce_command(command)
         # The same environment keeps what the first survey has read.
-        dead, survivor = options.dead | set(refusal.silent), command.survivor or options.survivor
+        dead, survivor = options.dead | set(command.dead), command.survivor or options.survivor
         return _recover_or_run_suggestion(env, replace(options, dead=dead, survivor=survivor))
     except NotConfirmed as cancelled:
         cancelled.hint = refusal.hint
@@ -130,8 +130,14 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
             hosts=", ".join(refusal.silent),
         )
     )
-    hosts = [fleet.host(name) for name in refusal.silent]
-    return confirm_on_terminal(_("Type their names to declare them dead: "), partial(describe_wrong_host_list, hosts))
+    listed = {host.name: host for host in fleet.hosts}
+    hosts = [
+        listed.get(name) or Host(name, name) for name in refusal.silent
+    ]  # a voter without a host goes by its address
+    question = _("Type their names to declare them dead: ")
+    if not listed.keys() >= set(refusal.silent):
+        question = _("Type their addresses to declare them dead: ")
+    return confirm_on_terminal(question, partial(describe_wrong_host_list, hosts))
 
 
 def _confirm_with_undelete(confirm: Confirm, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:

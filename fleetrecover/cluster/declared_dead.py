@@ -208,6 +208,12 @@ def find_responding_dead_hosts(survey: Survey, options: RecoverOptions) -> tuple
     return tuple(node for node in survey.nodes if node.name in dead and ssh_responds(node))
 
 
+def disconnected_members_outside_inventory(survey: Survey) -> dict[int, Sighting]:
+    """Return the members without a host at whose addresses the nodes have found no etcd of this cluster, by their IDs."""
+    alive = live_members_outside_inventory(survey)
+    return {each.member_id: each for each in survey.sightings if not each.host and each.member_id not in alive}
+
+
 def live_members_outside_inventory(survey: Survey) -> dict[int, Sighting]:
     """Return the members that are or may be alive on hosts which the inventory lacks, by their IDs."""
     return {

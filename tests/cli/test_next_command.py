@@ -18,7 +18,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import Refused, StoppedPartWay
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import AbsentDisk, Problem
+from fleetrecover.facts import AbsentDisk, Problem, Sighting
 from fleetrecover.flows.recovery import observe
 from fleetrecover.flows.recovery.refusal import find_harmless_next_command
 from fleetrecover.language.message import join_paragraphs
@@ -31,7 +31,7 @@ from tests.cluster.builders import FIRST_RUN, FORK_PROOF, NEW_TERM, finished_run
 from tests.diagnosis.builders import with_node_facts
 from tests.fakes.logs import log
 from tests.fakes.surveys import database
-from tests.golden.fleets import away, lost, serving
+from tests.golden.fleets import away, lost, serving, wiped_last
 from tests.golden.stage import CHOSEN, Situation
 from tests.terminal import commands_in
 
@@ -310,3 +310,43 @@ def test_the_repair_is_followed_by_its_undelete_which_is_printed_unless_it_has_r
     end = done.text.partition("to continue:")[2]
     assert (done.code, done.asked, done.text.count(LOGIN), done.text.count(left)) == (10, (CONFIRM,), 1, 1)
     assert left in end and (UNDELETE in commands_in(end)) == (refuses or answer == "\n")
+
+
+def replaced_at_another_address(**answers):
+    """The voter n3 is on no host, and the inventory's n3 is an empty machine at another address."""
+    survey = wiped_last(serving()).survey()
+    *listed, lost_voter = survey.nodes[0].members
+    lost_voter = replace(lost_voter, name="lost", peer_urls=("https://10.9.0.3:2380",))
+    for name in ("n1", "n2"):
+        survey = with_node_facts(survey, name, members=(*listed, lost_voter))
+    sighting = Sighting(address="10.9.0.3", member_id=lost_voter.id, witness="n1", **answers)
+    return Situation(replace(survey, sightings=(sighting,) if answers else ()))
+
+
+BY_ADDRESS = "Type their addresses to declare them dead: "
+
+
+def test_a_disconnected_voter_without_a_host_is_asked_about_before_the_plan(tmp_path):
+    situation = replaced_at_another_address(client="silent", peer="silent")
+    done = type_on_terminal(situation, "recover", {BY_ADDRESS: "10.9.0.3\n"}, tmp_path)
+    assert done.asked == (BY_ADDRESS, CONFIRM) and "Remove lost: declared dead; Add n3" in flat(done)
+
+
+def test_without_a_terminal_such_a_voter_gets_no_plan_but_the_command(tmp_path):
+    situation = replaced_at_another_address(client="refused", peer="refused")
+    done = type_on_terminal(situation, "recover --yes fake", {}, tmp_path, has_terminal=False)
+    assert (done.code, "Plan " in done.text, "lost (10.9.0.3)" in flat(done)) == (10, False, True)
+    assert commands_in(done.text)[-1] == "fleetrecover recover --dead lost"
+
+
+@pytest.mark.parametrize("answers", [{"peer": "open", "is_this_cluster": True}, {}], ids=["connected", "unknown"])
+def test_a_voter_without_a_host_that_may_be_connected_stops_no_addition(answers, tmp_path):
+    done = type_on_terminal(replaced_at_another_address(**answers), "recover", {BY_ADDRESS: "\n"}, tmp_path)
+    assert done.asked == (CONFIRM,) and "Add n3" in flat(done)
+
+
+def test_a_disconnected_voter_without_a_host_is_not_asked_about_if_no_host_waits(tmp_path):
+    survey = replaced_at_another_address(client="silent", peer="silent").survey
+    survey = replace(survey, nodes=survey.nodes[:2], fleet=replace(survey.fleet, hosts=survey.fleet.hosts[:2]))
+    done = type_on_terminal(Situation(survey), "recover", {BY_ADDRESS: "\n"}, tmp_path)
+    assert (done.code, done.asked) == (10, ())

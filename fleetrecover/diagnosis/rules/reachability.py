@@ -13,6 +13,7 @@ from dataclasses import dataclass
 
 from fleetrecover.cluster.declared_dead import (
     dead_argument_for,
+    disconnected_members_outside_inventory,
     find_host_sighting,
     find_responding_dead_hosts,
     live_members_outside_inventory,
@@ -231,7 +232,9 @@ def unreachable_member_finding(survey: Survey, member: ClusterMember, dead: froz
         advice = join_text(
             "; ", [*(host_may_hold_member_advice(survey, node, [member.label]) for node in hidden), advice]
         )
-        return MEMBER_WITHOUT_HOST.build_finding(None, member=member.label_with_noun, advice=advice)
+        sighting = disconnected_members_outside_inventory(survey).get(member.id)
+        label = format_text("{} ({})", member.label_with_noun, sighting.address) if sighting else member.label_with_noun
+        return MEMBER_WITHOUT_HOST.build_finding(None, member=label, advice=advice)
     node = survey.node(member.host)
     if node.is_accessible or node.is_healthy:
         return None

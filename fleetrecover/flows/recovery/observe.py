@@ -18,7 +18,12 @@ from fleetrecover.apply.events import Events
 from fleetrecover.checks.kubernetes import with_kubernetes_health
 from fleetrecover.cluster.authentication import has_etcd_denied_access
 from fleetrecover.cluster.certificates import list_tls_file_faults
-from fleetrecover.cluster.declared_dead import resolve_dead_arguments, ssh_responds
+from fleetrecover.cluster.declared_dead import (
+    dead_argument_for,
+    disconnected_members_outside_inventory,
+    resolve_dead_arguments,
+    ssh_responds,
+)
 from fleetrecover.cluster.histories import positions_of_nodes_maybe_ahead
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.leaders import (
@@ -53,8 +58,10 @@ from fleetrecover.flows.recovery.refusal import build_refusal_error, find_harmle
 from fleetrecover.flows.rke_sources import download_latest_attachments
 from fleetrecover.flows.salvage import check_files_and_compare_hashes
 from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
+from fleetrecover.language import _
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.conclusion import (
+    LEFT_OUT,
     Conclusion,
     Diagnosed,
     conclude_from_diagnosis,
@@ -156,24 +163,39 @@ def attach_next_command_to_refusal(survey: Survey, options: RecoverOptions, diag
     except (Degraded, Refused, Undetermined) as refusal:
         refusal.hint = refusal.hint and with_restore_options(refusal.hint, options)
         silent = [node for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead]
-        command = _suggest_recover_with_dead(survey, options, diagnosis, [node.name for node in silent])
+        outside = _find_voters_that_block_additions(survey, diagnosis)
+        command = _suggest_recover_with_dead(survey, options, diagnosis, [node.name for node in silent], list(outside))
         command = command or find_harmless_next_command(survey, options, diagnosis, refusal.hint or "")
         if command is not None:
             declared = [node for node in silent if node.name in command.dead]
+            addresses = [address for word, address in outside.items() if word in command.dead]
+            blocks = (
+                _("etcd accepts no new member while the voter at {address} is disconnected", address=each)
+                for each in addresses
+            )
             refusal.next_command = command
-            refusal.silent = tuple(node.name for node in declared)
-            refusal.reasons = tuple(node.problem.message for node in declared if node.problem)
+            refusal.silent = (*(node.name for node in declared), *addresses)
+            refusal.reasons = (*(node.problem.message for node in declared if node.problem), *blocks)
         raise
 
 
+def _find_voters_that_block_additions(survey: Survey, diagnosis: Diagnosis) -> dict[str, str]:
+    """Return the address of each disconnected voter without a host, by its `--dead` argument, if a host waits to be added."""
+    if not any(each.code == LEFT_OUT and survey.accessible_node(each.node or "") for each in diagnosis.findings):
+        return {}
+    sightings, leaders = disconnected_members_outside_inventory(survey), reported_leader_ids(survey)
+    voters = [each for each in diagnosis.voters if each.host is None and each.id in sightings.keys() - leaders]
+    return {dead_argument_for(survey, each): sightings[each.id].address for each in voters}
+
+
 def _suggest_recover_with_dead(
-    survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, silent: list[str]
+    survey: Survey, options: RecoverOptions, diagnosis: Diagnosis, silent: list[str], outside: list[str]
 ) -> Rerun | None:
-    """Return the `recover` that declares the silent hosts dead, if they are all that it waits for."""
+    """Return the `recover` that declares the `silent` hosts and the voters `outside` dead, if it waits for nothing else."""
     if diagnosis.verdict is Verdict.DEGRADED and diagnosis.remedy is Remedy.NONE:
         # A host that is no member holds nothing up, and the leader is alive.
         removable = {member.host for member in diagnosis.members if member.id not in reported_leader_ids(survey)}
-        silent = [name for name in silent if name in removable]
+        silent = [*(name for name in silent if name in removable), *outside]
     elif diagnosis.cause is None or diagnosis.cause.code != UNACCOUNTED.code:
         return None
     if not silent or options.survivor in silent or not any(map(ssh_responds, survey.nodes)):

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
+from fleetrecover.cluster.declared_dead import disconnected_members_outside_inventory
 from fleetrecover.cluster.distributions import (
     k3s_or_rke2_server_of,
     needs_kubeadm_join,
@@ -323,14 +324,16 @@ def _postpone_additions(ctx: PlanContext, work: _Work) -> None:
     gone = {step.member_id for step in work.removing}
     # Disks get swapped, so an unreachable host may run a member that no known host has.
     silent = {None} if any(not node.is_accessible and not ctx.is_dead(node) for node in ctx.survey.nodes) else set()
-    away = [
-        member
-        for member in voting_members(ctx.members)
-        if member.host in {*ctx.left_out, *silent} and member.id not in gone and not _is_member_healthy(ctx, member)
-    ]
+    outside = disconnected_members_outside_inventory(ctx.survey)
+    away = []
+    for voter in voting_members(ctx.members):
+        is_disconnected = voter.host in {*ctx.left_out, *silent} or (voter.host is None and voter.id in outside)
+        if is_disconnected and voter.id not in gone and not _is_member_healthy(ctx, voter):
+            away.append(voter)
     if not away:
         return
-    names = join_text(", ", (member.label for member in away))
+    # A replacement often has the name of the member that it replaces, so only the address tells them apart.
+    names = join_text(", ", (outside[each.id].address if each.id in outside else each.label for each in away))
     for node, member in list(work.growing):
         if member is not None:
             continue
