@@ -183,8 +183,8 @@ def _has_failed(own: Container) -> bool:
 
 
 def _fixed_listen_addresses(node: NodeFacts, own: Container) -> frozenset[str]:
-    """Return the host's addresses that etcd binds. A login that acts through a container may see another network."""
-    if own.config is None or own.network != "host" or node.through:
+    """Return the host's addresses that etcd binds."""
+    if own.config is None or own.network != "host":
         return frozenset()
     hosts = map(host_of_url, (*own.config.listen_peer_urls, *own.config.listen_client_urls))
     return frozenset(filter(_FIXED_ADDRESS.fullmatch, hosts))
@@ -198,7 +198,7 @@ def _binds_peer_address(own: Container) -> bool:
 
 def _unconfirmed_peer_addresses(node: NodeFacts, own: Container) -> dict[str, int]:
     """Return the peer addresses and ports that etcd does not bind, and at which we have not just reached the host."""
-    if own.network != "host" or node.through:
+    if own.network != "host":
         return {}
     proven = {node.host.address, *_fixed_listen_addresses(node, own)}
     ports = {host_of_url(url): port_of_url(url) for url in own.peer_urls}

@@ -1,5 +1,6 @@
 """A cause is named on the host's own evidence, and a log that could not be read is unknown."""
 
+import socket
 from dataclasses import replace
 
 import pytest
@@ -67,9 +68,35 @@ def test_a_quiet_log_and_that_of_an_etcd_that_has_just_started_are_known():
         pytest.param("10.0.0.1", "192.168.0.1", "nowhere", (), id="ssh-has-reached-it-there"),
     ],
 )
-def test_a_peer_address_is_lost_only_if_the_host_neither_has_nor_reaches_it(advertised, present, reached, lost):
+@pytest.mark.parametrize("through", ["", "docker"])
+def test_a_peer_address_is_lost_only_if_the_host_neither_has_nor_reaches_it(
+    advertised, present, reached, lost, through
+):
     flag = f"--initial-advertise-peer-urls=https://{advertised}:2380"
-    assert surveyed(flag, local_addresses=present, own_address=reached).nodes[0].lost_peer_addresses == lost
+    machine = sound(1)["machine"] + f"\nthrough={through}\n"
+    [node] = surveyed(flag, machine=machine, local_addresses=present, own_address=reached).nodes
+    assert (node.through, node.lost_peer_addresses) == (through, lost)
+
+
+@pytest.mark.parametrize("through", ["", "docker"])
+def test_a_listen_address_that_the_host_lacks_is_lost_under_every_login(through):
+    machine = sound(1)["machine"] + f"\nthrough={through}\n"
+    seen = surveyed("--listen-peer-urls=https://10.0.0.9:2380", machine=machine, local_addresses="10.0.0.1")
+    assert seen.nodes[0].lost_addresses == ("10.0.0.9",)
+
+
+@pytest.mark.parametrize("shell", EACH_SHELL)
+@pytest.mark.parametrize("both_families", [False, True] if socket.has_dualstack_ipv6() else [False])
+def test_a_caller_of_the_peer_port_is_named_unless_the_host_calls_it_too(shell, both_families):
+    """The host calls 127.0.0.1, as a member would call another."""
+    listen = {"address": ("::ffff:127.0.0.1", 0), "family": socket.AF_INET6, "dualstack_ipv6": True}
+    with socket.create_server(**(listen if both_families else {"address": ("127.0.0.1", 0)})) as server:
+        address = ("127.0.0.1", server.getsockname()[1])
+        probe = symptoms.find_peer_port_callers(address[1], on_host_network=True)
+        assert answer(probe, shell) == ()
+        with socket.create_connection(address), socket.create_connection(address, source_address=("127.0.0.9", 0)):
+            assert answer(probe, shell) == ("127.0.0.9",)
+    assert run(list(shell), probe.command, None).returncode != 0, "without a listener the callers are unknown"
 
 
 @pytest.mark.parametrize(
