@@ -1,7 +1,8 @@
-"""Hand a restore over to RKE when the hosts are at addresses for which it has issued no certificates.
+"""Hand a restore over to RKE when its state has the address of none of the hosts.
 
-Certificates from anyone else would bring back etcd, but `rke up` then stops, because it knows none of the hosts. RKE's own
-restore accepts them. It needs the cluster's state file, and a zip with the entry `/backup/NAME` as `NAME.zip` on a host.
+With certificates from anyone, our restore brings back etcd. But `rke up` then stops, because it knows none of the hosts.
+RKE's own restore accepts them. It needs the cluster's state file, and a zip with the entry `/backup/NAME` as `NAME.zip`
+on a host.
 """
 
 from __future__ import annotations
@@ -18,14 +19,16 @@ from pathlib import Path
 from typing import IO
 
 from fleetrecover import bounds
+from fleetrecover.cluster.members import addresses_of
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.installers import rke_restore_advice
-from fleetrecover.diagnosis.suggestions import OnHost
+from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.flows.rke_sources import list_rke_sources_in_snapshot
 from fleetrecover.language import _
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.runtime import manual
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments, strip_archive_suffix, write_snapshot_zip
 from fleetrecover.snapshots.transfer import Obtained
@@ -36,6 +39,21 @@ from fleetrecover.util.signals import scratch_directory
 _CA = "kube-ca.pem"
 
 
+def find_state_without_hosts(nodes: Sequence[NodeFacts], attached: Attachments, like: Path | None) -> RkeSource | None:
+    """Return RKE's state if the hosts get RKE's etcd, and no state has an etcd node at one of their addresses."""
+    paths = [each.path for node in nodes for each in node.certificates]
+    if not any(posixpath.basename(path).startswith("kube-etcd-") for path in paths):
+        return None
+    given = [_read_state_file(like)] if like is not None else []
+    states, known = [], set()
+    for source in (*given, *list_rke_sources_in_snapshot(attached)):
+        if source.state_file and source.settings is not None and _CA in source.certificates:
+            states.append(source)
+            known |= {address for address, __ in source.settings.names}
+    is_unknown = all(known.isdisjoint(addresses_of(node)) for node in nodes)
+    return states[0] if states and is_unknown else None
+
+
 def refuse_hosts_unknown_to_rke(
     survey: Survey,
     hosts: Sequence[str],
@@ -43,42 +61,57 @@ def refuse_hosts_unknown_to_rke(
     attached: Attachments,
     like: Path | None,
     directory: Path | None,
+    *,
+    etcd_only: Rerun | None = None,
 ) -> None:
-    """Raise Refused with the steps of RKE's restore if its state has a certificate for none of these hosts.
+    """Raise Refused with the steps of RKE's restore if its state has the address of none of these hosts.
 
     The files that RKE needs are written to `directory` first. Without one, as in a dry run, no steps are printed.
+    `etcd_only` is the command that restores etcd on the hosts all the same, if they can run it.
     """
     nodes = [survey.node(name) for name in hosts]
-    given = [_read_state_file(like)] if like is not None else []
-    states = [
-        each
-        for each in (*given, *list_rke_sources_in_snapshot(attached))
-        if each.state_file and _CA in each.certificates
-    ]
-    if not states or not all(_is_unknown_to_rke(node, states) for node in nodes):
+    state = find_state_without_hosts(nodes, attached, like)
+    if state is None:
         return
     message = _(
-        "the snapshot is intact, but RKE has issued no certificate for the address of {hosts}. No host was changed",
+        "the snapshot is intact, but RKE's state has no etcd node at the address of {hosts}. No host was changed",
         hosts=", ".join(hosts),
     )
-    title = _("give the hosts their old addresses, and run the same command again. If that is impossible:")
     if directory is None:
         raise Refused(message, hint=_("run the command without --dry-run: it prepares the files for RKE's own restore"))
+    title = _("give the hosts their old addresses, and run the same command again. If that is impossible:")
+    advice = prepare_rke_restore(survey, nodes[0], file, attached, state, directory=directory, title=title)
+    if etcd_only is not None:
+        advice = join_paragraphs(
+            [
+                _("{sentence}.", sentence=advice),
+                _("To restore only etcd, without Kubernetes: `{restore}`", restore=etcd_only),
+            ]
+        )
+    raise Refused(message, hint=advice)
+
+
+def prepare_rke_restore(
+    survey: Survey,
+    node: NodeFacts,
+    file: Obtained,
+    attached: Attachments,
+    state: RkeSource,
+    *,
+    directory: Path,
+    title: str,
+) -> str:
+    """Write the files for RKE's restore to `directory`, and return its steps. `node` gets the zip. Raises InputError."""
     directory = directory.absolute()
-    name, placing = _prepare_zip(survey, nodes[0], file, directory)
+    name, placing = _prepare_zip(survey, node, file, directory)
     zip_has_state = not placing and bool(attached.rke_state)
     steps = [
-        *([] if zip_has_state else [_prepare_state_file(states[0], directory)]),
-        _("list only the new hosts in cluster.yml"),
+        *([] if zip_has_state else [_prepare_state_file(state, directory)]),
+        # RKE tells only the listed workers where the new API servers are.
+        _("in cluster.yml, replace the lost hosts with the new ones, and keep the workers that still run"),
         *placing,
     ]
-    raise Refused(message, hint=rke_restore_advice(title, steps, name))
-
-
-def _is_unknown_to_rke(node: NodeFacts, states: Sequence[RkeSource]) -> bool:
-    absent = {posixpath.basename(fault.path) for each in node.certificates for fault in each.faults if fault.absent}
-    issued = {name for state in states for name in state.certificates}
-    return any(name.startswith("kube-etcd-") for name in absent - issued)
+    return rke_restore_advice(title, steps, name)
 
 
 def _read_state_file(path: Path) -> RkeSource:

@@ -16,6 +16,7 @@ from fleetrecover.apply.actions import read_like_certificates
 from fleetrecover.apply.distributions import predict_restore_tools
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.authentication import describe_missing_root_role
+from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.instances import own_container_in_fleet
 from fleetrecover.cluster.members import ClusterMember
@@ -30,6 +31,7 @@ from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_perm
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import (
     FleetRecoverError,
     FormatError,
@@ -46,7 +48,7 @@ from fleetrecover.flows.new_hosts import (
     collect_missing_certificates,
     require_files_and_images,
 )
-from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
+from fleetrecover.flows.restore.hand_over import find_state_without_hosts, refuse_hosts_unknown_to_rke
 from fleetrecover.flows.rke_sources import read_snapshot_attachments
 from fleetrecover.flows.salvage import check_unresponsive_for_damage, describe_writes_after_snapshot
 from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
@@ -74,10 +76,16 @@ from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_users
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import NodeReader
+from fleetrecover.survey.rke_state import RkeSource
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
 from fleetrecover.util.signals import scratch_directory
+
+_RKE_RESTORES_AGAIN = _(
+    "this brings back only etcd. RKE knows none of these addresses, so it must restore the snapshot again before "
+    "Kubernetes runs. The last screen has the steps"
+)
 
 
 @dataclass(frozen=True)
@@ -109,6 +117,7 @@ class RestoreOptions:
     accept_missing_keys: bool = False
     bump: int = 0  # by how much to raise the revision; 0 lets the plan choose
     output_dir: Path | None = field(default=Path(), kw_only=True)  # for the files of RKE's restore; None writes none
+    suggested_as: Rerun | None = field(default=None, kw_only=True)  # the command, if `recover` has gone on to it
 
 
 @dataclass
@@ -129,6 +138,7 @@ class RestorePlanner:
     later_writes: tuple[str, ...] | None = None
     attached: Attachments | None = field(default=None, kw_only=True)
     snapshot_reads: ReadCache = field(default_factory=ReadCache, kw_only=True)  # of the search, for the run's ending
+    rke_state: RkeSource | None = field(default=None, kw_only=True)  # set if RKE has to restore the snapshot again
 
     def survey_and_plan(self, run: str, token: str) -> tuple[Survey, RestorePlan]:
         """Survey the hosts and make the plan. An empty `run` gets a new id. Raises Refused, Undetermined."""
@@ -194,17 +204,11 @@ class RestorePlanner:
 
     def check_and_make_plan(self, survey: Survey, inputs: RestoreInputs, run: str, token: str) -> RestorePlan:
         """Make the restore plan for a survey. Raises Refused, Undetermined."""
+        self._check_that_rke_knows_hosts(survey, inputs)
         # If some hosts are ready, the others are left out.
         if inputs.definitions and all(cannot_run_etcd(survey.node(name)) for name in inputs.definitions):
-            like = self.options.like
-            if self.file is not None:
-                attached = self.read_attachments_once(survey)
-                refuse_hosts_unknown_to_rke(
-                    survey, list(inputs.definitions), self.file, attached, like, self.options.output_dir
-                )
-            require_files_and_images(
-                survey, self.env.transport, inputs.definitions, supplied=read_like_certificates(like)
-            )
+            supplied = read_like_certificates(self.options.like)
+            require_files_and_images(survey, self.env.transport, inputs.definitions, supplied=supplied)
         self.require_etcd_auth_access(survey, inputs)
         inputs = self.collect_encryption_keys(survey, self.collect_restore_tools(survey, inputs))
         tool = f"fleetrecover {__version__}"
@@ -213,7 +217,24 @@ class RestorePlanner:
             self.later_writes = describe_writes_after_snapshot(
                 survey, self.env.transport, self.file.path, inputs.chosen.index
             )
-        return replace(plan, notes=(*(self.later_writes or ()), *plan.notes))
+        rke_notes = (_RKE_RESTORES_AGAIN,) if self.rke_state is not None else ()
+        return replace(plan, notes=(*rke_notes, *(self.later_writes or ()), *plan.notes))
+
+    def _check_that_rke_knows_hosts(self, survey: Survey, inputs: RestoreInputs) -> None:
+        """Set `rke_state` if RKE knows none of the hosts. Raises Refused unless a restore was asked for, and can run."""
+        nodes = [node for node in survey.nodes if node.is_accessible and node.name not in inputs.dead]
+        # RKE knows a host on which it has made a container, although the state in an old snapshot may lack that host.
+        if self.file is None or any(each.created_by_run is None for node in nodes for each in node.containers):
+            return
+        options, attached = self.options, self.read_attachments_once(survey)
+        lacks_certificates = all(map(list_tls_file_faults, nodes))
+        if lacks_certificates or options.suggested_as is not None:
+            etcd_only = None if lacks_certificates else options.suggested_as
+            hosts = [node.name for node in nodes]
+            refuse_hosts_unknown_to_rke(
+                survey, hosts, self.file, attached, options.like, options.output_dir, etcd_only=etcd_only
+            )
+        self.rke_state = find_state_without_hosts(nodes, attached, options.like)
 
     def collect_encryption_keys(self, survey: Survey, inputs: RestoreInputs) -> RestoreInputs:
         """Add the API servers' encryption keys, if the snapshot has encrypted objects."""

@@ -51,6 +51,7 @@ from fleetrecover.flows.leave_out import (
 )
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, survey_and_plan
 from fleetrecover.flows.recovery.run import RecoveryRun
+from fleetrecover.flows.restore.hand_over import prepare_rke_restore
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestorePlanner
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_for_replanning, verify_until_settled
@@ -230,11 +231,7 @@ class RestoreRun:
             self._left_out.mark_run_finished_on_hosts(survey)
         closed = verification.ok and not self.failures
         writable = driver.moments.get("writable")
-        first_survey = collect_pod_setups(survey, self.env.transport)
-        saved_state = (
-            self._save_rke_state(first_survey, plan.run) if lacks_kubernetes(first_survey, latest_survey) else None
-        )
-        remaining = _describe_work_after_restore(first_survey, latest_survey, plan, self._left_out.errors, saved_state)
+        remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
         return RestoreReport(
@@ -255,6 +252,30 @@ class RestoreRun:
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
             cleaning=compare_backups_for_clean(self.env, survey, latest_survey) if closed and not plan.left_out else "",
         )
+
+    def _prepare_remaining_work(self, survey: Survey, latest_survey: Survey, plan: RestorePlan) -> str:
+        """Write the files that RKE needs next, if it needs any, and return what is left for the operator to do."""
+        planner = self.planner
+        if planner.rke_state is None or planner.file is None:
+            survey = collect_pod_setups(survey, self.env.transport)
+            saved_state = self._save_rke_state(survey, plan.run) if lacks_kubernetes(survey, latest_survey) else None
+            return _describe_work_after_restore(survey, latest_survey, plan, self._left_out.errors, saved_state)
+        try:
+            return prepare_rke_restore(
+                survey,
+                survey.node(plan.targets[0]),
+                planner.file,
+                planner.read_attachments_once(survey),
+                planner.rke_state,
+                directory=planner.options.output_dir or self.handle.journal.path.parent,
+                title=_(
+                    "Kubernetes is not running, and RKE knows none of these hosts. It has to restore the snapshot again:"
+                ),
+            )
+        except InputError as error:  # the restore has succeeded all the same
+            return _(
+                "RKE has to restore the snapshot again before Kubernetes runs, but {problem}.", problem=error.message
+            )
 
     def _save_rke_state(self, survey: Survey, run: str) -> Path | None:
         """Save the snapshot's RKE state beside the journal, and return that file. None if it has none that fits the hosts."""

@@ -3,36 +3,39 @@
 import json
 import zipfile
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 
+from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault
 from fleetrecover.flows.restore.hand_over import refuse_hosts_unknown_to_rke
+from fleetrecover.flows.restore.observe import RestoreOptions, RestorePlanner
 from fleetrecover.snapshots.archive import ArchiveKind, Attachments
 from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
 from fleetrecover.snapshots.transfer import Content, Obtained
-from tests.fakes.surveys import node, survey
+from tests.fakes.surveys import container, node, survey
 from tests.snapshots.files import snapshot
 
 DATABASE = snapshot()
 
 
 def state(authority="ours"):
-    bundle = {
-        "kube-ca": {"certificatePEM": f"-----BEGIN {authority}"},
-        "kube-etcd-10-9-0-1": {"certificatePEM": "-----BEGIN old"},
-    }
-    return json.dumps({"currentState": {"certificatesBundle": bundle}}).encode()
+    bundle = {"kube-ca": {"certificatePEM": f"-----BEGIN {authority}"}}
+    nodes = [{"address": "10.0.0.2", "role": ["etcd", "controlplane"]}, {"address": "10.0.0.3", "role": ["worker"]}]
+    return json.dumps({"currentState": {"certificatesBundle": bundle, "rkeConfig": {"nodes": nodes}}}).encode()
 
 
-def host(number, address):
-    path = f"/etc/kubernetes/ssl/kube-etcd-{address}.pem"
-    fault = FileFault(path, "is missing", absent=True)
-    return node(number, certificates=(Certificate(path, "", "", "", False, (), None, None, faults=(fault,)),))
+def host(number, *, has_certificate=False, name="kube-etcd-a.pem"):
+    path = f"/etc/kubernetes/ssl/{name}"
+    faults = () if has_certificate else (FileFault(path, "is missing", absent=True),)
+    certificate = Certificate(path, "", "", "", False, (), None, None, faults=faults)
+    return node(number, containers=(), certificates=(certificate,))
 
 
-NEW, OLD = host(1, "10-0-0-1"), host(2, "10-9-0-1")
+NEW, OLD, WORKER = host(1), host(2), host(3)
+CERTIFIED = host(1, has_certificate=True)
 
 
 @pytest.fixture
@@ -41,14 +44,18 @@ def desk(tmp_path):
     return tmp_path / "desk"
 
 
-def hand_over(desk, *, nodes=(NEW,), kind=ArchiveKind.ZIP, notes=(), stored=state(), like=None, writes=True):  # noqa: B008
-    """Return the advice, or None if our own restore goes on."""
+def obtained(desk, kind=ArchiveKind.ZIP, notes=()):
     path = desk.with_name("db")
     path.write_bytes(DATABASE[:-32] if kind is ArchiveKind.RAW else DATABASE)
     content = Content(kind, SnapshotState.WHOLE, "", 0, 1, 0, 1, "", False, notes=notes)
     name = "nightly.zip" if kind is ArchiveKind.ZIP else "db"
     copy = SnapshotCopy("etcd1", f"/opt/rke/etcd-snapshots/{name}", name, 0, 0, SnapshotState.WHOLE)
-    file = replace(Obtained(path, name, 0, "ab" * 32, content, name), original=copy)
+    return replace(Obtained(path, name, 0, "ab" * 32, content, name), original=copy)
+
+
+def hand_over(desk, *, nodes=(NEW,), kind=ArchiveKind.ZIP, notes=(), stored=state(), like=None, writes=True):  # noqa: B008
+    """Return the advice, or None if our own restore goes on."""
+    file = obtained(desk, kind, notes)
     names, attached = [each.name for each in nodes], Attachments(rke_state=stored)
     try:
         refuse_hosts_unknown_to_rke(survey(*nodes), names, file, attached, like, desk if writes else None)
@@ -63,8 +70,10 @@ def test_rkes_own_zip_on_a_host_needs_no_other_file(desk):
     assert list(desk.iterdir()) == []
 
 
-@pytest.mark.parametrize("shape", [{"nodes": (OLD,)}, {"nodes": (NEW, OLD)}, {"stored": b""}])
-def test_our_own_restore_goes_on_if_rke_knows_a_host_or_there_is_no_state(desk, shape):
+@pytest.mark.parametrize(
+    "shape", [{"nodes": (OLD,)}, {"nodes": (NEW, OLD)}, {"stored": b""}, {"nodes": (host(1, name="peer.crt"),)}]
+)
+def test_our_own_restore_goes_on_if_rke_knows_a_host_or_has_no_part_in_it(desk, shape):
     assert hand_over(desk, **shape) is None
 
 
@@ -101,3 +110,39 @@ def test_a_state_file_that_was_given_is_not_advised_again(desk):
 def test_a_dry_run_writes_no_file(desk):
     assert "without --dry-run" in hand_over(desk, kind=ArchiveKind.BARE, writes=False)
     assert list(desk.iterdir()) == []
+
+
+def test_the_steps_keep_the_workers_and_a_worker_is_no_etcd_node(desk):
+    advice = hand_over(desk, nodes=(WORKER,))
+    assert "keep the workers" in advice and "only the new hosts" not in advice
+
+
+SUGGESTED = Rerun(("snapshot", "restore", "nightly"))
+
+
+def needs_rke_afterwards(desk, only_host, suggested_as=None):
+    options = RestoreOptions("nightly", output_dir=desk, suggested_as=suggested_as)
+    planner = RestorePlanner(None, options, desk, obtained(desk), attached=Attachments(rke_state=state()))
+    planner._check_that_rke_knows_hosts(survey(only_host), SimpleNamespace(dead=frozenset()))
+    return planner.rke_state is not None
+
+
+@pytest.mark.parametrize(("only_host", "offers_etcd"), [(NEW, False), (CERTIFIED, True)])
+def test_recover_hands_over_whichever_certificates_a_new_host_has(desk, only_host, offers_etcd):
+    with pytest.raises(Refused) as refusal:
+        needs_rke_afterwards(desk, only_host, SUGGESTED)
+    assert "rke etcd snapshot-restore" in refusal.value.hint
+    assert (f"`{SUGGESTED}`" in refusal.value.hint) is offers_etcd
+
+
+def test_a_restore_that_was_typed_goes_on_if_a_new_host_has_certificates(desk):
+    assert needs_rke_afterwards(desk, CERTIFIED)
+    with pytest.raises(Refused):
+        needs_rke_afterwards(desk, NEW)
+
+
+@pytest.mark.parametrize(
+    "only_host", [OLD, host(2, has_certificate=True), replace(CERTIFIED, containers=(container(),))]
+)
+def test_a_host_at_its_old_address_or_with_rkes_container_gets_our_own_restore(desk, only_host):
+    assert not needs_rke_afterwards(desk, only_host, SUGGESTED)
