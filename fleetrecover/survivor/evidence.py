@@ -22,6 +22,7 @@ from fleetrecover.cluster.removed_members import describe_missed_removal
 from fleetrecover.cluster.replica import Replica, describe_database_fault
 from fleetrecover.cluster.runs import find_open_run, list_runs
 from fleetrecover.cluster.versions import etcd_version_of
+from fleetrecover.etcd.log import compare_logs
 from fleetrecover.etcd.stores import lacks_own_member
 from fleetrecover.facts import NodeFacts, RunManifest, Survey
 from fleetrecover.language import N_, _, format_text, join_text
@@ -84,6 +85,8 @@ def weaken_proof_for_earlier_runs(survey: Survey, choice: Choice | NoChoice) -> 
     if not resets or resets[-1][1] == choice.survivor or _joined_after_reset(survey.node(choice.survivor), *resets[-1]):
         return choice
     run, survivor = resets[-1]
+    if _has_wal_of_reset_cluster(chosen, survey.accessible_node(survivor), run):
+        return choice
     text = _(
         "writes since run {run} recovered from {survivor}: they are not in {choice_survivor}'s WAL",
         run=run,
@@ -147,6 +150,19 @@ def _joined_after_reset(node: NodeFacts, run: str, survivor: str) -> bool:
         or (manifest.kind == Remedy.REPAIR and run_dir.run > run)
         for run_dir, manifest in manifests
     )
+
+
+def _has_wal_of_reset_cluster(node: NodeFacts, survivor: NodeFacts | None, run: str) -> bool:
+    """Return whether the WALs show that the node has followed a reset's survivor since, whoever has added it."""
+    if survivor is None or survivor.log is None or node.log is None:
+        return False
+    # Members that were left out can reach any term among themselves, but the reset has removed their IDs.
+    if node.log.node_id not in survivor.log.configuration_at_end.voters or compare_logs(node.log, survivor.log).fork:
+        return False
+    run_dir = survivor.run_dir(run)
+    proof = run_dir.reset_proof if run_dir is not None else None
+    reset_term = proof.term if proof is not None and proof.term else survivor.log.last.term
+    return node.log.last.term >= reset_term
 
 
 _UNKNOWN_MEMBER = N_(

@@ -106,3 +106,19 @@ def test_a_reset_may_have_served_writes_unless_it_was_undone_on_every_host() -> 
     ]
     assert before(node(1, keeps=(by_third,)), node(3, keeps=(undone,))) == [("r1", "etcd3")], "not undone on all"
     assert before(node(1, keeps=(reset_run_dir("r1", finished=True), reset_run_dir("r2")))) == [("r1", "etcd1")]
+
+
+@pytest.mark.parametrize(
+    ("own", "theirs", "is_claimed"),
+    [
+        pytest.param(log(1, [(2, 20), (9, 5)]), log(3, [(2, 20), (9, 5)]), False, id="added by another tool"),
+        pytest.param(log(1, [(2, 20)]), log(3, [(2, 20), (9, 5)]), True, id="not in the new term"),
+        pytest.param(log(1, [(2, 20), (11, 5)]), log(3, [(2, 20), (9, 5)]), True, id="diverged"),
+        pytest.param(log(1, [(2, 20), (9, 5)]), log(3, [(2, 20), (9, 5)], voters=(3,)), True, id="no member there"),
+        pytest.param(log(1, [(2, 20), (9, 5)]), None, True, id="the survivor's WAL is unknown"),
+    ],
+)
+def test_no_write_since_a_reset_is_missing_from_a_wal_that_has_followed_its_survivor(own, theirs, is_claimed) -> None:
+    reset = reset_run_dir("r1", survivor="etcd3", finished=True)
+    __, may_miss = beside(node(1, own), node(3, theirs, keeps=(reset,)))
+    assert bool(may_miss) is is_claimed
