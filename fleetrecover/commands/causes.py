@@ -70,10 +70,11 @@ def read_launcher_state(units: Sequence[str], *, of_kubelet: bool = False) -> Pr
 
     def parse(result: Result) -> Launcher | None:
         first, *log = result.text.strip().split("\n")
-        unit, __, state = first.partition(" ")
+        unit, __, states = first.partition(" ")
+        state, __, at_boot = states.partition(" ")
         if unit not in units:
             return None
-        return Launcher(unit, state, _find_last_unit_error(state, log))
+        return Launcher(unit, state, _find_last_unit_error(state, log), is_disabled=at_boot == "disabled")
 
     return Probe(Command("launcher", script, timeout=limits.PEEK + limits.JUST_STARTED), parse)
 

@@ -16,18 +16,20 @@ from fleetrecover.cluster.instances import (
     own_container,
     replacement_restart_policy,
 )
+from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import Remedy
 from fleetrecover.commands.election import ElectionCandidate
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.diagnosis.advice import can_build_instance, missing_instance_advice
+from fleetrecover.diagnosis.advice import can_build_instance, format_ssh_lines, missing_instance_advice
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Container, Definition, NodeFacts, Role, Survey
-from fleetrecover.language import _, format_text
+from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_leftover_removal
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import manual, runtime_of, uses_systemd_unit
+from fleetrecover.runtime.systemd import ServiceManualCommands
 from fleetrecover.steps import (
     EnsureImage,
     Join,
@@ -193,6 +195,52 @@ def require_reproducible_definition(ctx: PlanContext, node: NodeFacts, own: Cont
     if own.config.opaque:
         raise Unsupported(format_text("{}: {}: {}", node.name, named, own.spec_problem))
     return own.spec
+
+
+def note_why_etcd_is_down(ctx: PlanContext, stages: Sequence[Stage | None]) -> None:
+    """Note why etcd is down on the hosts where the plan only starts it, and what would keep it down after a reboot."""
+    if ctx.rebuilds_cluster or ctx.open_run is not None:  # an open run may have stopped it itself
+        return
+    steps = [step for stage in stages if stage is not None for step in stage.steps]
+    joining = {step.node for step in steps if isinstance(step, Join)}
+    down: dict[str, list[str]] = {}
+    disabled: dict[str, list[NodeFacts]] = {}
+    for name in dict.fromkeys(step.node for step in steps if isinstance(step, StartOriginal)):
+        node = ctx.survey.node(name)
+        own = own_container(ctx.survey, node)
+        if own is None or node.running_containers or name in joining:
+            continue
+        down.setdefault(_describe_why_down(ctx.survey, node, own), []).append(name)
+        if node.launcher is not None and node.launcher.is_disabled:
+            disabled.setdefault(node.launcher.unit, []).append(node)
+        elif uses_systemd_unit(ctx.survey.fleet, node.host) and own.restart_policy == "no":
+            disabled.setdefault(own.name, []).append(node)
+    for why, names in down.items():
+        ctx.notes.append(_("etcd is down on {hosts}: {reason}", hosts=", ".join(names), reason=why))
+    for unit, nodes in disabled.items():
+        enable = manual.set_autostart(ServiceManualCommands(), unit, on=True)
+        lines = format_ssh_lines(ctx.survey.fleet, [(node.host, enable) for node in nodes])
+        ctx.notes.append(
+            _(
+                "the unit {unit} is disabled on {hosts}, so etcd will be down again after a reboot. To enable it: {commands}",
+                unit=unit,
+                hosts=", ".join(node.name for node in nodes),
+                commands=join_text(", ", (format_text("`{}`", line) for line in lines)),
+            )
+        )
+
+
+def _describe_why_down(survey: Survey, node: NodeFacts, own: Container) -> str:
+    instance = describe_instance(survey, node, own)
+    if node.launcher is not None and node.launcher.state == "stopped":
+        return _("the kubelet is not running")
+    if error := unresolved_exit_error(node):
+        return _("{instance} has exited: {error}", instance=instance, error=error)
+    if own.exit_code:
+        return _("{instance} has exited with code {code}", instance=instance, code=own.exit_code)
+    if own.state == "paused":
+        return _("{instance} is paused", instance=instance)
+    return _("{instance} is not running", instance=instance)
 
 
 def plan_start_own_instance(

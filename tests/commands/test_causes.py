@@ -53,3 +53,12 @@ def test_a_unit_that_is_starting_again_after_an_exit_is_failing(tmp_path, substa
 def test_only_a_renewal_between_the_start_and_now_calls_for_a_restart(written, outdated):
     lines = (f"file /etc/kubernetes/scheduler.conf {written} AAAA", "started kube-scheduler 100", "now 200")
     assert parsed(causes.read_kubeadm_certificates(), *lines).outdated == outdated
+
+
+@pytest.mark.parametrize(("at_boot", "is_disabled"), [("disabled", True), ("enabled", False), ("", False)])
+def test_a_unit_is_disabled_only_if_systemd_says_so(tmp_path, at_boot, is_disabled):
+    shown = f"LoadState=loaded SubState=dead MainPID=0 UnitFileState={at_boot}"
+    program(tmp_path, "systemctl", f'[ "$1" = show ] && printf "%s\\n" {shown} | grep "^$3="')
+    probe = causes.read_launcher_state(["kubelet"])
+    launcher = parsed(probe, run(["sh"], probe.command, program(tmp_path, "journalctl", ":")).stdout.decode())
+    assert (launcher.state, launcher.is_disabled) == ("stopped", is_disabled)

@@ -1,4 +1,5 @@
-# Prints the state of the first installed unit of $FR_UNITS (running, stopped, masked or failing), and then its log.
+# Prints the state of the first installed unit of $FR_UNITS (running, stopped, masked or failing) and whether it is
+# enabled, and then its log.
 show() { systemctl show -p "$1" "$unit" 2>/dev/null | cut -d= -f2-; }
 # A `unit` that is already set comes first.
 for unit in ${unit:-} $FR_UNITS ''; do
@@ -20,7 +21,7 @@ case $(show LoadState)/$(show SubState) in
   */start*) case $(show NRestarts) in '' | 0) state=stopped ;; *) state=failing ;; esac ;;
   *) state=stopped ;;
 esac
-echo "$unit $state"
+echo "$unit $state $(show UnitFileState)"
 file=$(systemctl cat "$unit" 2>/dev/null | sed -n 's,^StandardOutput=[a-z]*:/,/,p' | tail -n 1)
 if [ -f "$file" ]; then
   tail -n "$FR_LINES" "$file"

@@ -27,7 +27,12 @@ from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_resume_rolling_snapshots
 from fleetrecover.planning.guards import blocking_finding, check_plan_invariants
-from fleetrecover.planning.instances import note_incomplete_copies, with_create_instance_steps, with_survivor_instance
+from fleetrecover.planning.instances import (
+    note_incomplete_copies,
+    note_why_etcd_is_down,
+    with_create_instance_steps,
+    with_survivor_instance,
+)
 from fleetrecover.planning.left_out import note_second_cluster_risk
 from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.alarms import stale_clients_warning, with_free_space_stage
@@ -152,6 +157,7 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
         if ctx.remedy is not Remedy.START and not (ctx.method is not None and ctx.method.name == RESEED and joins):
             stages = with_dependent_restart_stages(ctx, stages)
         note_incomplete_copies(ctx, stages)
+        note_why_etcd_is_down(ctx, stages)
         ctx.notes.extend(filter(None, [stale_clients_warning(ctx.survey)]))
         control_plane = plan_control_plane_start(ctx)
         opened = [node for node in ctx.reachable_nodes if needs_run_closed(ctx, node, stages)]

@@ -472,7 +472,9 @@ def test_a_run_is_closed_only_where_it_was_opened() -> None:
 def test_a_start_promises_no_repair_of_a_left_out_host(facts: dict[str, Any], dead: set[str]) -> None:
     seen = FakeFleet.broken(3, wiped=1).survey()
     making = replace(plan_context(seen), survey=with_node(seen, "n3", **facts), options=RecoverOptions(frozenset(dead)))
-    assert build_plan(making, diagnose(seen, RecoverOptions())).notes == ()
+    assert build_plan(making, diagnose(seen, RecoverOptions())).notes == (
+        "etcd is down on n1, n2: container etcd is not running",
+    )
 
 
 @pytest.mark.parametrize(("hosts", "said"), [(["n5"], "Stop n5 (it"), (["n4", "n5"], "Stop n4, n5 (they")])

@@ -5,10 +5,11 @@ import pytest
 from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.errors import Refused
-from fleetrecover.facts import AWAITS_QUORUM, Problem
+from fleetrecover.facts import AWAITS_QUORUM, Launcher, Problem
 from tests.fakes.nodes import FakeFleet, make_log
 from tests.planning.builders import (
     NO_STATUS,
+    degraded_fleet,
     healthy_survey,
     plan_for_survey,
     stopped_survey,
@@ -50,3 +51,29 @@ def test_a_member_that_runs_without_data_is_still_stopped():
 def test_a_repair_says_that_it_only_waits_for_a_member_that_runs(state, title):
     plan = plan_for_survey(with_container(with_node(healthy_survey(3), "n3", **NO_STATUS), "n3", state=state))
     assert plan.find_stage("start-n3").title.startswith(title)
+
+
+@pytest.mark.parametrize(
+    ("container", "facts", "why"),
+    [
+        ({}, {}, "container etcd is not running"),
+        ({"exit_code": 137}, {}, "container etcd has exited with code 137"),
+        ({"exit_code": 1}, {"last_error": "too many open files"}, "container etcd has exited: too many open files"),
+        ({}, {"launcher": Launcher("kubelet", "stopped")}, "the kubelet is not running"),
+    ],
+)
+def test_a_plan_that_only_starts_etcd_says_why_it_is_down(container, facts, why):
+    survey = with_node(with_container(healthy_survey(), "n3", state="exited", **container), "n3", **NO_STATUS, **facts)
+    assert plan_for_survey(survey).notes == (f"etcd is down on n3: {why}",)
+
+
+def test_a_plan_that_starts_a_disabled_kubelet_says_how_to_enable_it():
+    launcher = Launcher("kubelet", "stopped", is_disabled=True)
+    survey = with_node(with_container(healthy_survey(), "n3", state="exited"), "n3", **NO_STATUS, launcher=launcher)
+    assert "kubelet is disabled on n3" in plan_for_survey(survey).notes[1]
+    assert "systemctl enable kubelet" in plan_for_survey(survey).notes[1]
+
+
+def test_a_plan_that_replaces_the_data_does_not_say_why_etcd_is_down():
+    for survey in (stopped_survey(3, 2), degraded_fleet(3, 1).survey()):
+        assert not any("etcd is down" in note for note in plan_for_survey(survey).notes)
