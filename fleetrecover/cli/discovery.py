@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from fleetrecover.cli.context import connect_to_hosts, print_message, print_wait_message
 from fleetrecover.cli.source import GIVEN, ClusterSource
-from fleetrecover.errors import InputError, Undetermined, strip_host_prefix
+from fleetrecover.errors import InputError, LoginFailed, Undetermined, strip_host_prefix
 from fleetrecover.language import _, format_text, join_text, pluralize
 
 if TYPE_CHECKING:
@@ -93,7 +93,10 @@ def _survey_and_add_snapshot_hosts(draft: Draft, found: _HostSearch, source: Clu
 
 
 def draft_inventory_from_file(source: ClusterSource) -> Draft:
-    """Draft an inventory from a file, with the sudo and the runtime of the first of its hosts that shows an etcd."""
+    """Draft an inventory from a file, with the sudo and the runtime of the first of its hosts that shows an etcd.
+
+    Raises Undetermined if the hosts refuse the login.
+    """
     from fleetrecover.cluster.instances import own_container
     from fleetrecover.survey.collect import take_survey
 
@@ -102,12 +105,27 @@ def draft_inventory_from_file(source: ClusterSource) -> Draft:
     fleet, searches = _fleet_from_draft(draft, source), []
     with connect_to_hosts(fleet, [host.name for host in fleet.hosts]) as transport:
         survey = take_survey(fleet, transport, logs=False)
+    _refuse_if_no_login_works(survey, source)
     for host in (node.host for node in survey.nodes if node.reachable):
         search = _search_host_for_etcd(replace(survey.fleet, hosts=(host,)), source.instance, None).search
         if own_container(search.survey, search.survey.nodes[0]) is not None:
             return _with_discovered_settings(draft, search, source)
         searches.append(search)
     return _with_discovered_settings(draft, searches[0], source) if searches else draft
+
+
+def _refuse_if_no_login_works(survey: Survey, source: ClusterSource) -> None:
+    """An inventory that was written now would lack sudo and the runtime, and no later run would look for them."""
+    refusing = [node for node in survey.nodes if node.problem is not None and node.problem.kind == LoginFailed.kind]
+    if not refusing or any(node.reachable for node in survey.nodes):
+        return
+    error = build_unreachable_node_error(refusing[0].name, refusing[0])
+    error.hint = _(
+        "set the login's user in {origin} (Ansible's variable is ansible_user) or in ~/.ssh/config, or add --key FILE. "
+        "Then run the same command again",
+        origin=source.origin,
+    )
+    raise error
 
 
 def print_draft_hosts_and_notes(draft: Draft, where: str) -> None:

@@ -8,10 +8,11 @@ import pytest
 
 from fleetrecover.cli import discovery
 from fleetrecover.cli.source import ClusterSource
+from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Problem, Sighting
 from fleetrecover.inventory.draft import Draft, HostRow
-from fleetrecover.inventory.from_node import draft_from_snapshot
+from fleetrecover.inventory.from_node import draft_from_node, draft_from_snapshot
 from fleetrecover.survey import collect, second_opinion
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
@@ -58,3 +59,18 @@ def test_a_host_that_only_flags_name_is_listed_only_if_its_etcd_names_this_clust
     monkeypatch.setattr(second_opinion, "probe_targets_from_nodes", lambda *_: [sighting])
     draft = Draft("prod", (), candidates=(HostRow("etcd2", "10.0.0.2"),))
     assert bool(discovery._probe_candidate_addresses(draft, survey(WITH_DATA))) is is_identified
+
+
+@pytest.mark.parametrize(
+    ("problem", "other", "is_refused"), [("login", False, True), ("login", True, False), ("unreachable", False, False)]
+)
+def test_a_file_whose_login_no_host_accepts_gives_no_inventory(problem, other, is_refused):
+    seen = survey(node(1, reachable=False, problem=Problem(problem, "refused")), node(2, reachable=other))
+    with pytest.raises(Undetermined, match="etcd1: refused") if is_refused else nullcontext():
+        discovery._refuse_if_no_login_works(seen, ClusterSource("hosts.ini"))
+
+
+def test_an_empty_host_is_told_where_a_snapshot_belongs():
+    with pytest.raises(InputError) as refusal:
+        draft_from_node(EMPTY, "prod")
+    assert "/opt/rke/etcd-snapshots on 10.0.0.2" in refusal.value.hint
