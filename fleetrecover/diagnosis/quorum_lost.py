@@ -22,6 +22,7 @@ from fleetrecover.cluster.placement import can_elect_leader, find_misplaced_memb
 from fleetrecover.cluster.replica import By, Replica, find_rebootstrapped_hosts, have_diverged
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun
+from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
 from fleetrecover.diagnosis.data_advice import (
     lost_survivor_advice,
     rebuild_database_advice,
@@ -349,7 +350,9 @@ def _diagnose_without_survivor(
     run: ActiveRun | None,
 ) -> Diagnosis:
     """Diagnose a cluster without an eligible survivor. `other` is the choice that would be made without `--survivor`."""
-    cause = _no_survivor_finding(choice, other, _manual_salvage_advice(survey, options, choice))
+    nodes = [node for node in survey.nodes if node.name not in options.dead]
+    are_empty = all(node.is_accessible and not node.has_member_data and node.db is None for node in nodes)
+    cause = _no_survivor_finding(choice, other, _manual_salvage_advice(survey, options, choice), are_empty=are_empty)
     if not choice.contradiction and not isinstance(other, Choice):
         cause = explain_no_survivor_by_damage(survey, cause)
     unlocated = next((each for each in found if each.code in (IN_CONTAINER, UNKNOWN_DATA_DIR)), None)
@@ -490,15 +493,22 @@ def _manual_salvage_advice(survey: Survey, options: RecoverOptions, choice: NoCh
     )
 
 
-def _no_survivor_finding(choice: NoChoice, other: Choice | NoChoice | None, salvage_advice: str) -> Finding:
+def _no_survivor_finding(
+    choice: NoChoice, other: Choice | NoChoice | None, salvage_advice: str, *, are_empty: bool = False
+) -> Finding:
     """Return the finding for a cluster without an eligible survivor.
 
     `other` is the choice that would be made without `--survivor`. `salvage_advice` is the advice for salvaging data, or "".
+    `are_empty` means that every host was read, and has nothing to inspect.
     """
     advice = _(
         "`fleetrecover snapshot list` shows what can be restored. To see what is left of a member's data, copy it to "
         "this machine and run `fleetrecover inspect DIR`"
     )
+    if are_empty:
+        advice = _(
+            "`fleetrecover snapshot list` shows what can be restored. {elsewhere}", elsewhere=RESTORE_FILE_OR_URL
+        )
     if salvage_advice and not choice.contradiction:
         advice = join_text("; ", (salvage_advice, advice))
     if isinstance(other, Choice):

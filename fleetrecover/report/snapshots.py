@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from rich.console import Console
 
+from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
 from fleetrecover.language import _, code_to_message, join_text, pluralize
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
 from fleetrecover.report.confirmation import build_restore_summary
@@ -93,6 +94,10 @@ _BRIEF = (
 )
 
 
+_UNKNOWN_MEMBERS = _("none of its members is known here")
+"""That does not show another cluster: the hosts may have replaced all of its members."""
+
+
 def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True) -> None:
     """Print one row per distinct snapshot, under its first name. Names are never truncated.
 
@@ -104,6 +109,9 @@ def print_catalogue(out: Console, catalogue: Catalogue, *, verbose: bool = True)
         print_table(out, _BRIEF, [_build_brief_table_row(row) for row in _merge_by_point_in_time(catalogue)])
     if not catalogue.rows:
         out.print(_("No snapshots were found."))
+    if catalogue.best is None and all(row.is_from_other_cluster for row in catalogue.rows):
+        by_name = _("To restore one on these hosts: `fleetrecover snapshot restore NAME`")
+        print_wrapped(out, by_name if catalogue.rows else RESTORE_FILE_OR_URL)
     if catalogue.best is not None and catalogue.rows:
         best = catalogue.best
         out.print(
@@ -141,7 +149,7 @@ def _build_full_table_row(row: SnapshotRow) -> TableRow:
     )
     notes = [
         *([first.reason] if first.reason else []),
-        *([_("of another cluster: none of its members is known here")] if row.is_from_other_cluster else []),
+        *([_UNKNOWN_MEMBERS] if row.is_from_other_cluster else []),
         *([_("also called {names}", names=", ".join(also))] if also else []),
         *_describe_kept_copies(row),
     ]
@@ -163,7 +171,7 @@ def _build_brief_table_row(row: SnapshotRow) -> TableRow:
     name, __, state, loss, revision, nodes, size = _build_full_table_row(row).cells[:7]
     notes = [] if row.state is SnapshotState.WHOLE else [state, *filter(None, [row.first_copy.reason])]
     if row.is_from_other_cluster:
-        notes.append(_("of another cluster: none of its members is known here"))
+        notes.append(_UNKNOWN_MEMBERS)
     notes += _describe_kept_copies(row)
     cells = (name, f"{row.time:%Y-%m-%d %H:%M}", loss, nodes, revision, size)
     return TableRow(cells, {0: _COLOURS[row.state]}, join_text("; ", notes))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import io
+import re
 from dataclasses import replace
 from datetime import UTC, datetime
 from pathlib import Path
@@ -176,3 +177,18 @@ def test_on_a_terminal_each_point_in_time_has_one_line() -> None:
     print_catalogue(out, make_catalogue(files, BEST), verbose=False)
     _title, newest, older, _measured = out.file.getvalue().splitlines()
     assert ("2020-01-02T00:00:03Z (newest)" in newest, "2020-01-01T00:00:03Z" in older) == (True, True)
+
+
+@pytest.mark.parametrize(
+    ("files", "best", "command"),
+    [
+        ([], None, "snapshot restore SNAPSHOT"),
+        ([replace(FILES[0], foreign=True)], None, "snapshot restore NAME"),
+        ([replace(FILES[0], foreign=True)], BEST, None),
+        ([FILES[0]], None, None),
+    ],
+)
+def test_hosts_without_data_or_a_snapshot_of_their_own_are_told_how_to_restore(files, best, command) -> None:
+    out = Console(file=io.StringIO(), width=200)
+    print_catalogue(out, make_catalogue(files, best))
+    assert re.findall(r"snapshot restore \w+", out.file.getvalue()) == ([command] if command else [])
