@@ -8,6 +8,8 @@ import re
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import peer_certificate
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.replica import find_rebootstrapped_hosts
 from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.installers import rke_restore_advice
@@ -16,6 +18,8 @@ from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.language.message import format_numbered_steps
 from fleetrecover.runtime import manual, runtime_name_of
+from fleetrecover.survivor.choice import NoChoice, choose_survivor
+from fleetrecover.survivor.evidence import build_survivor_candidates
 
 
 def new_address_advice(survey: Survey) -> str | None:
@@ -37,6 +41,8 @@ def new_address_advice(survey: Survey) -> str | None:
         edits.append(
             _("put {address} in etcd's URLs: `{edit}`", address=new, edit=OnHost(survey.fleet, node.host, edit))
         )
+    if not edits:  # the last survey of a run may not have read the hosts' addresses
+        return None
     # The kubelet starts etcd as soon as its manifest changes, so the certificates come first.
     steps = [*certificates, *edits, render_advice("run `{recover}`")]
     return format_numbered_steps(join_text(" ", (_OLD_ADDRESS, _("If that is impossible:"))), steps)
@@ -50,9 +56,6 @@ _PLAIN_NAME = re.compile(r"[\w.-]+", re.ASCII)
 
 def _rke_advice(survey: Survey) -> str | None:
     """Return a sequence that has worked with RKE. `rke up` replaces hosts with new addresses only if the others have a quorum."""
-    logs = {node.name: node.log.last for node in survey.nodes if node.log is not None}
-    if not logs:
-        return None
     in_place = [node for node in survey.healthy_nodes if not (node.lost_addresses or node.lost_peer_addresses)]
     if len(in_place) >= quorum(len(survey.nodes)):
         otherwise = render_advice(
@@ -62,9 +65,24 @@ def _rke_advice(survey: Survey) -> str | None:
             rke_up=manual.rke_up(),
         )
         return join_text(" ", (_OLD_ADDRESS, otherwise))
-    latest = recover_command_with_survivor(max(logs, key=logs.__getitem__))
-    steps = [
-        *([] if survey.healthy_nodes else [render_advice("bring one member back: `{recover}`", recover=latest)]),
+    steps = []
+    if not survey.healthy_nodes:
+        rebootstrapped = find_rebootstrapped_hosts(survey)
+        candidates = build_survivor_candidates(survey, RecoverOptions())
+        choice = choose_survivor([each for each in candidates if each.host not in rebootstrapped], {})
+        if isinstance(choice, NoChoice):
+            return None
+        if lost := survey.node(choice.survivor).lost_addresses:
+            add = _(
+                "add {addresses} to any interface of {node}, because its etcd listens there",
+                addresses=", ".join(lost),
+                node=choice.survivor,
+            )
+            steps.append(add)
+        steps.append(
+            render_advice("bring one member back: `{recover}`", recover=recover_command_with_survivor(choice.survivor))
+        )
+    steps += [
         _(
             "save its data: `fleetrecover snapshot save {name} --fetch .`. The restore loses every write after that",
             name=_SNAPSHOT_NAME,

@@ -28,6 +28,7 @@ from fleetrecover.diagnosis.installers import (
     rke_rebuild_advice,
     unfinished_restore_advice,
 )
+from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.rules.disks import given_up_disk_findings
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding, reset_host_findings
 from fleetrecover.diagnosis.rules.rancher_container import temporary_rancher_etcd_findings
@@ -292,6 +293,12 @@ def missing_hosts_advice(
     broken = [name for name, error in (failed or {}).items() if not isinstance(error, Unreachable)]
     unexplained = [name for name in missing if name in hosts and name not in unable and name not in broken]
     absent = [name for name in unexplained if not ssh_responds(last_survey.node(name))]
+    reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
+    left_out = _("Left out: {reasons}.", reasons=join_host_messages(reasons)) if reasons else ""
+    if unable and not absent and _needs_rke_restore_for_moved_hosts(first_survey, last_survey):
+        # RKE's restore brings back every host, so no host has a step of its own.
+        steps_left = _("Left to do: {advice}", advice=new_address_advice(last_survey))
+        return join_paragraphs([_describe_availability(last_survey), left_out, steps_left])
     steps = [each.advice for each in given_up_disk_findings(first_survey)]
     steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
     responding = [name for name in unexplained if name not in absent]
@@ -304,8 +311,6 @@ def missing_hosts_advice(
     if broken:
         advice = render_advice("remove the cause on {hosts}, then run `{recover}`", hosts=", ".join(broken))
         steps.append(add_dead_to_commands(advice, tuple(absent)))
-    reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
-    left_out = _("Left out: {reasons}.", reasons=join_host_messages(reasons)) if reasons else ""
     reset = [each for name in unable for each in reset_host_findings(first_survey, first_survey.node(name))]
     or_not = [_("Or, {advice}.", advice=each.advice) for each in reset]
     installer = _installer_rejoin_advice(first_survey, last_survey, missing, unable, absent)
@@ -326,6 +331,12 @@ def missing_hosts_advice(
             installer_follow_up_advice(first_survey, last_survey, saved_state),
         ]
     )
+
+
+def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey) -> bool:
+    """Return whether hosts have lost their addresses, and too few members serve for `rke up` to replace them."""
+    has_moved = any(node.lost_addresses or node.lost_peer_addresses for node in first_survey.nodes)
+    return has_moved and is_rke(last_survey) and bool(last_survey.healthy_nodes) and _is_healthy_minority(last_survey)
 
 
 def _installer_rejoin_advice(

@@ -6,9 +6,12 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, PeerPort, RunDir, RunManifest
+from fleetrecover.planning.ending import missing_hosts_advice
 from tests.fakes.nodes import make_log
+from tests.fakes.surveys import database
 from tests.planning.builders import (
     degraded_fleet,
     healthy_survey,
@@ -92,3 +95,56 @@ def test_a_host_without_data_and_certificates_may_have_been_reset_on_purpose():
     assert "host-reset" not in {each.code for each in found_in(survey).findings}
     findings = found_in(with_node(survey, "n3", certificates=(missing,))).findings
     assert any("remove n3 from the inventory" in each.advice for each in findings)
+
+
+def cut_off_on_rke(*, moved):
+    """Three members of RKE with intact data, whose peer ports are silent. n1 has the shortest WAL."""
+    survey = with_node(all_intact(), "n1", log=make_log(1, 3, 9))
+    ports = tuple(PeerPort(node.name, node.host.address, 2380, "silent") for node in survey.nodes)
+    for node in survey.nodes:
+        survey = with_container(survey, node.name, state="running", labels={"io.rancher.rke.container.name": "etcd"})
+        survey = with_node(survey, node.name, ports=ports, lost_peer_addresses=(node.host.address,) if moved else ())
+    return survey
+
+
+@pytest.mark.parametrize("moved", [True, False])
+def test_a_firewall_is_blamed_only_while_the_hosts_have_their_addresses(moved):
+    survey = cut_off_on_rke(moved=moved)
+    found = found_in(survey, survivor="n2")
+    left_out = plan_for_survey(survey, RecoverOptions(survivor="n2")).left_out
+    assert any("firewall" in each.advice for each in found.findings) is not moved
+    assert ("firewall" in left_out["n3"]) is not moved
+
+
+@pytest.mark.parametrize("moved", [True, False])
+def test_the_first_step_for_moved_hosts_ends_with_the_others(moved):
+    first = cut_off_on_rke(moved=moved)
+    serving = healthy_survey().node("n2")
+    last = with_node(first, "n2", status=serving.status, members=serving.members[1:2], lost_peer_addresses=())
+    last = replace(last, nodes=tuple(replace(node, log=None) for node in last.nodes))  # a last survey may read no WAL
+    unable = dict.fromkeys(("n1", "n3"), "why")
+    ending = missing_hosts_advice(first, last, missing=list(unable), unable=unable, second_cluster=list(unable))
+    steps = ("snapshot save", "cluster.yml", "rke etcd snapshot-restore", "fleetrecover verify")
+    assert all(step in ending for step in steps) is moved
+    assert ("firewall" in ending, "rebuild" in ending, "--survivor" in ending) == (not moved, not moved, False)
+
+
+def test_no_steps_are_printed_from_a_survey_that_has_not_read_the_addresses():
+    assert new_address_advice(healthy_survey()) is None
+
+
+def test_the_member_that_comes_back_first_is_one_that_can_be_the_survivor():
+    survey = with_node(cut_off_on_rke(moved=True), "n1", log=make_log(1, 3, 29))
+    assert "--survivor n1`" in new_address_advice(survey)
+    survey = with_node(survey, "n1", db=database(5, applied=99))  # its WAL has lost entries
+    assert "--survivor n2`" in new_address_advice(survey)
+
+
+def test_a_survivor_that_listens_on_its_lost_address_gets_that_address_first():
+    advice = new_address_advice(with_node(cut_off_on_rke(moved=True), "n2", lost_addresses=("10.0.0.2",)))
+    assert "(1) add 10.0.0.2 to any interface of n2" in advice and "(2) bring one member back" in advice
+
+
+def test_only_hosts_that_were_read_and_are_empty_get_the_restore_of_a_file_or_a_url():
+    assert "snapshot restore SNAPSHOT" in found_in(stopped_survey(3, 3)).cause.advice
+    assert "snapshot restore" not in found_in(stopped_survey(3, 2, 1)).cause.advice

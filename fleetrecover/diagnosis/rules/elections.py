@@ -133,7 +133,9 @@ def cut_off_findings(survey: Survey, node: NodeFacts, peer: NodeFacts | None) ->
     """Report a host that could not be in one cluster with `peer`, because their peer ports are closed to each other."""
     if peer is not None and not node.is_healthy and (closed := closed_ports_between(survey, node, peer)):
         addresses = ", ".join(f"{each.address}:{each.port}" for each in closed)
-        yield _CUT_OFF.build_finding(node.name, peer=peer.name, addresses=addresses)
+        # No rule of a firewall brings back an address that its host has lost.
+        moved = lost_peer_address_finding([node], survey=survey) or lost_peer_address_finding([peer], survey=survey)
+        yield moved or _CUT_OFF.build_finding(node.name, peer=peer.name, addresses=addresses)
 
 
 def _count_most_reachable_votes(

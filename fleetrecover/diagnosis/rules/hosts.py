@@ -262,6 +262,8 @@ def _peer_port_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         # An etcd without settings advertises this name, under which the node has only tried itself.
         if port.address == "localhost":
             continue
+        if node.lost_peer_addresses or other.lost_peer_addresses:  # that cause has a finding of its own
+            continue
         # A published port is forwarded only while its container runs, and a firewall may drop the rest.
         is_closed = not other.running_containers and any(each.network != "host" for each in other.containers)
         if port.answer == "silent" and other.reachable and not is_closed:
