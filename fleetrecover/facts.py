@@ -807,6 +807,7 @@ class NodeFacts:
     stoppers: tuple[str, ...] = field(default=(), kw_only=True)  # read only after repeated stops
     foreign_files: tuple[str, ...] = field(default=(), kw_only=True)  # denied to its etcd, and owned by another user
     api_server: bool = False  # a kube-apiserver runs on the host, or has a manifest there
+    has_plain_api_server: bool = field(default=False, kw_only=True)  # no component is a static pod or RKE's container
     etcd_user: str = ""  # whom etcd takes this node's etcdctl for; read only if authentication needs it
     missing_paths: tuple[str, ...] = field(default=(), kw_only=True)  # named by its etcd, or by the one it would get
     supplied_files: tuple[str, ...] = field(default=(), kw_only=True)  # missing, but judged as if they were installed
