@@ -219,6 +219,7 @@ def restore(
             at=moment,
             accept_missing_keys=accept_missing_keys,
             bump=bump_revision or 0,
+            suggested_as=getattr(settings.goes_on_from, "next_command", None),
         )
 
         def confirm(survey: Any, plan: Any) -> None:
