@@ -31,13 +31,24 @@ leftover_pids() {
 is_running() {
   pid=$(unit_property "${1%%+*}" MainPID)
   if [ "${pid:-0}" = 0 ]; then [ -n "$(leftover_pids "$1")" ]; return; fi
-  mark=$(tr '\000' '\n' <"/proc/$pid/environ" 2>/dev/null | sed -n "s/^$FR_MARK=//p")
+  # systemd sets MainPID at the fork, and only the exec gives the process its environment. Until then, the unit's files tell.
+  case $(readlink "/proc/$pid/exe" 2>/dev/null) in
+  */systemd | */systemd-executor | */systemd*' (deleted)') variables= ;;
+  *) variables=$(tr '\000' '\n' 2>/dev/null <"/proc/$pid/environ") || variables= ;;
+  esac
+  if [ -n "$variables" ]; then mark=$(printf '%s\n' "$variables" | sed -n "s/^$FR_MARK=//p")
+  elif [ -e "$records/$1/alone" ]; then mark=$1
+  else mark=$(current_instance "${1%%+*}"); fi
   [ "${mark:-${1%%+*}}" = "$1" ]
 }
 instance_status() {
-  if is_running "$1"; then echo running
-  elif [ "$(unit_property "${1%%+*}" SubState)" = auto-restart ] && [ "$(current_instance "${1%%+*}")" = "$1" ]; then echo restarting
-  else echo exited; fi
+  if is_running "$1"; then echo running; return; fi
+  if [ "$(current_instance "${1%%+*}")" != "$1" ]; then echo exited; return; fi
+  case $(unit_property "${1%%+*}" SubState) in
+  auto-restart*) echo restarting ;;
+  condition | start-pre) echo created ;;
+  *) if is_running "$1"; then echo running; else echo exited; fi ;; # it may have been started since the first look
+  esac
 }
 restart_policy() {
   if [ -f "$records/$1/policy" ]; then cat "$records/$1/policy"
