@@ -77,7 +77,8 @@ def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any
         f"[ -n \"$ids\" ] || {{ echo '[]'; exit 0; }}\n"
         f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
         # After the documents, list the containers that have processes.
-        'runs=$(grep -hsF "$ids" /proc/[0-9]*/cgroup'
+        # BusyBox before 1.32 does not split a pattern at newlines, so each id gets its own -e.
+        "runs=$(grep -hsF $(printf -- '-e %s ' $ids) /proc/[0-9]*/cgroup"
         " | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :\n"
         f"printf '%s\\n' \"{RUNS}$runs\"\n"
         'exit "$code"\n'
