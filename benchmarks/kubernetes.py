@@ -1,21 +1,23 @@
-"""How long Kubernetes is without writes after a recovery begins, and what the recovery loses, beside two scripts.
+"""How long Kubernetes is without writes after a recovery begins, and what the recovery loses, beside a script.
 
-    python -m benchmarks.kubernetes [--rounds 3] [--etcd 3.5.30] [--only runbook auto runbook-kubelet]
+    python -m benchmarks.kubernetes [--rounds 3] [--etcd 3.5.30] [--moments late early]
+
+The contenders are `fleetrecover recover` and the fastest script of the manual procedure that we could write
+(runbook-kubeadm.sh). Needs root, the lab and an idle machine, and takes about 11 minutes a round, mostly waiting.
+
+The real kubeadm makes two clusters of three nodes, and the contenders swap them after each round. While one recovers, every
+process of the other cluster is stopped. The first node has the API server and survives, as etcd's leader and as a follower in
+turn. One client writes keys through it without a pause, and another watches them. After ten seconds every etcd is killed, and
+the other two nodes lose their etcd disks. The recovery begins at one of two moments:
 
 | | |
 |-|-|
-| auto | `fleetrecover recover` |
-| runbook | a careful bash script of the manual procedure (runbook-kubeadm.sh) |
-| runbook-kubelet | the same script, followed by a restart of the survivor's kubelet |
+| early | 15 seconds into the outage, while the API server still runs |
+| late | just as the kubelet begins to delay the API server by 5 minutes, its longest delay |
 
-Needs root and the lab, and takes about 20 minutes a round, mostly waiting. The real kubeadm makes one cluster of three nodes, of
-which the first has the API server and etcd's leader. Before each contender, one client writes keys without a pause and another
-watches them. After ten seconds every etcd is killed, and the other two nodes lose their etcd disks. The API server is
-then ended until the kubelet reports a delay of 5 minutes. The contender starts as that delay begins, which is the worst moment
-for one that waits it out.
-
-*Lost* counts the acknowledged writes that etcd no longer has. The watcher resumes as an informer does, and is *blind* if its
-keys then differ from etcd's. *Load* is the machine's load average over the minute before Kubernetes' first write.
+*Without writes* adds the later pauses of over a second, until the command has ended. *Lost* counts the writes that the survivor
+had acknowledged, and that etcd no longer has. The watcher resumes as an informer does, and is *blind* if its keys then differ
+from etcd's. *Load* is the machine's load average when the recovery begins.
 """
 
 from __future__ import annotations
@@ -33,15 +35,15 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import dataclass
-from itertools import count, product
+from itertools import count, pairwise
 from pathlib import Path
 from typing import Self, TypeVar
 
 from benchmarks.recovery import ROOT, Scene, compared, ssh_config
 from fleetrecover.diagnosis.result import Verdict
-from fleetrecover.lab import Lab, host as lab_host, kubelets
+from fleetrecover.lab import Lab, host as lab_host, kubelets, system
 from fleetrecover.lab.client import PORT, EtcdFailed, decode_base64, encode_base64
 from fleetrecover.lab.system import LabError, wait_until
 from tests.e2e.stacked import Stacked, programs
@@ -51,6 +53,8 @@ T = TypeVar("T")
 SURVIVOR, LOST = "etcd1", ("etcd2", "etcd3")
 WRITING = 10
 """Seconds for which the client writes before the outage."""
+EARLY = 15
+"""Seconds from the outage to the early moment."""
 PATIENCE = 900
 """Seconds for a first write, and for the cluster to be whole again."""
 
@@ -65,8 +69,10 @@ class Cluster(Stacked):
 class Taken:
     """One recovery. The times are seconds from its start."""
 
+    was_leader: bool
     etcd_write: float
     kubernetes_write: float
+    without_writes: float
     command_ended: float
     acknowledged: int
     lost: int
@@ -131,14 +137,10 @@ class Informer:
                     self._revision = int(event["kv"]["mod_revision"])
 
 
-def runbook(**environment: str) -> Callable[[Scene], None]:
-    """The script, with these settings."""
-
-    def work(scene: Scene) -> None:
-        script, config = ROOT / "benchmarks/runbook-kubeadm.sh", scene.directory / "ssh_config"
-        scene.run("bash", str(script), str(config), SURVIVOR, *LOST, **environment)
-
-    return work
+def runbook(scene: Scene) -> None:
+    """The script."""
+    script, config = ROOT / "benchmarks/runbook-kubeadm.sh", scene.directory / "ssh_config"
+    scene.run("bash", str(script), str(config), SURVIVOR, *LOST)
 
 
 def recover(scene: Scene) -> None:
@@ -149,12 +151,11 @@ def recover(scene: Scene) -> None:
     scene.require_success(command, 0 if is_recovered else done.returncode, done.stderr + done.stdout)
 
 
-# The kubelet keeps its delay after the first, which spares the second the wait for it.
-CONTENDERS = {"runbook": runbook(), "auto": recover, "runbook-kubelet": runbook(RESTART_KUBELET="1")}
+CONTENDERS = {"fleetrecover": recover, "script": runbook}
 
 
-def await_whole_cluster(cluster: Cluster, number: int) -> None:
-    """Wait until the survivor leads three members, and its kubelet follows the API server."""
+def await_whole_cluster(cluster: Cluster, number: int, leader: str) -> None:
+    """Wait until `leader` leads three members, and the survivor's kubelet follows the API server."""
     etcd, api = cluster.etcd(), cluster.api(SURVIVOR)
     pods, name = "/api/v1/namespaces/kube-system/pods", f"ready-{os.getpid()}-{number}"
     container = {"name": "main", "image": kubelets.PAUSE, "imagePullPolicy": "Never", "command": ["/bin/sleep", "0"]}
@@ -175,15 +176,15 @@ def await_whole_cluster(cluster: Cluster, number: int) -> None:
     def leads() -> bool:
         with suppress(EtcdFailed):
             statuses = {host: etcd.connect(host).request("POST", "/v3/maintenance/status", {}) for host in etcd.members}
-            own, leader = statuses[SURVIVOR]["header"]["member_id"], statuses[SURVIVOR].get("leader")
+            wanted, current = statuses[leader]["header"]["member_id"], statuses[leader].get("leader")
             for host, status in statuses.items():
-                if host != SURVIVOR and status["header"]["member_id"] == leader:
-                    etcd.connect(host).request("POST", "/v3/maintenance/transfer-leadership", {"targetID": own})
-            return leader == own and all(map(etcd.healthy, etcd.members))
+                if host != leader and status["header"]["member_id"] == current:
+                    etcd.connect(host).request("POST", "/v3/maintenance/transfer-leadership", {"targetID": wanted})
+            return current == wanted and all(map(etcd.healthy, etcd.members))
         return False
 
     wait_until(runs_pod, "a new pod on the survivor", PATIENCE, 1)
-    wait_until(leads, "the survivor to lead", PATIENCE, 1)
+    wait_until(leads, f"{leader} to lead", PATIENCE, 1)
 
 
 def lose_two_disks(cluster: Cluster, prefix: str) -> set[str]:
@@ -217,15 +218,37 @@ def lose_two_disks(cluster: Cluster, prefix: str) -> set[str]:
     return acknowledged
 
 
-def time_first_write(write: Callable[[int], object], begun: float, gave_up: threading.Event) -> tuple[float, float]:
-    """Return the seconds until `write` succeeds, and the load at that moment. Its argument counts the attempts."""
+def time_writes(write: Callable[[int], object], ended: threading.Event) -> list[float]:
+    """Return the moments at which `write` succeeds, up to the first after `ended`. Its argument counts the attempts."""
+    moments, deadline = [], time.monotonic() + PATIENCE
     for attempt in count():
+        is_last = ended.is_set()
         with suppress(LabError):
             write(attempt)
-            return time.monotonic() - begun, os.getloadavg()[0]
-        if gave_up.wait(0.2) or time.monotonic() > begun + PATIENCE:
+            moments.append(time.monotonic())
+            if is_last:
+                return moments
+        if time.monotonic() > deadline:
             break
+        time.sleep(0.2)
     raise SystemExit("no write was acknowledged")
+
+
+def signal_lab(lab: Lab, number: signal.Signals) -> None:
+    """Send a signal to every process of a lab. A kubelet's delay goes on while it is stopped."""
+    networks = {system.read_network_namespace(lab.pid(host.name)) for host in lab.hosts}
+    for pid in system.list_all_pids():
+        if system.read_network_namespace(pid) in networks:
+            with suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+
+@contextmanager
+def running(lab: Lab) -> Iterator[None]:
+    """Let a stopped lab run for the block."""
+    signal_lab(lab, signal.SIGCONT)
+    yield
+    signal_lab(lab, signal.SIGSTOP)
 
 
 @contextmanager
@@ -238,97 +261,145 @@ def workstation(lab: Lab) -> Iterator[Path]:
         yield Path(directory)
 
 
-def once(cluster: Cluster, contender: Callable[[Scene], None], number: int) -> Taken:
-    """Cause the outage, and time one recovery from it."""
-    await_whole_cluster(cluster, number)
-    etcd, api, name = cluster.etcd(), cluster.api(SURVIVOR), f"bench-{os.getpid()}-{number}"
-    prefix, gave_up = f"/{name}/", threading.Event()
+class Outage:
+    """An outage of a running cluster, which begins at once. `number` must differ from that of the cluster's other outages."""
 
-    def write_etcd(attempt: int) -> None:
-        with closing(etcd.connect(SURVIVOR, 1)) as link:
-            link.request("POST", "/v3/kv/put", {"key": encode_base64(f"{prefix}after/{attempt}")})
+    def __init__(self, cluster: Cluster, number: int, stack: ExitStack) -> None:
+        self._was_leader = number % 2 == 0
+        await_whole_cluster(cluster, number, SURVIVOR if self._was_leader else LOST[0])
+        self.cluster, self._name = cluster, f"bench-{os.getpid()}-{number}"
+        self._prefix = f"/{self._name}/"
+        self.informer = stack.enter_context(Informer(cluster, self._prefix))
+        self._acknowledged = lose_two_disks(cluster, self._prefix)
 
-    def write_kubernetes(attempt: int) -> None:
-        api.request("POST", "/api/v1/namespaces/default/configmaps", {"metadata": {"name": f"{name}-{attempt}"}})
+    def time_recovery(self, contender: Callable[[Scene], None]) -> Taken:
+        """Let the contender recover the cluster now."""
+        etcd, prefix, ended = self.cluster.etcd(), self._prefix, threading.Event()
+        # A request that an API server without etcd holds must not hide the moment at which another would succeed.
+        api = self.cluster.api(SURVIVOR, timeout=1)
 
-    with Informer(cluster, prefix) as informer:
-        acknowledged = lose_two_disks(cluster, prefix)
-        cluster.delay_api_server()
-        with workstation(cluster.lab) as directory, ThreadPoolExecutor() as pool:
-            begun = time.monotonic()
-            waits = [pool.submit(time_first_write, each, begun, gave_up) for each in (write_etcd, write_kubernetes)]
+        def write_etcd(attempt: int) -> None:
+            with closing(etcd.connect(SURVIVOR, 1)) as link:
+                link.request("POST", "/v3/kv/put", {"key": encode_base64(f"{prefix}after/{attempt}")})
+
+        def write_kubernetes(attempt: int) -> None:
+            body = {"metadata": {"name": f"{self._name}-{attempt}"}}
+            api.request("POST", "/api/v1/namespaces/default/configmaps", body)
+
+        with workstation(self.cluster.lab) as directory, ThreadPoolExecutor() as pool:
+            load, begun = os.getloadavg()[0], time.monotonic()
+            waits = [pool.submit(time_writes, each, ended) for each in (write_etcd, write_kubernetes)]
             try:
-                contender(Scene(cluster.lab, SURVIVOR, directory))
-            except BaseException:
-                gave_up.set()
-                raise
-            ended = time.monotonic() - begun
-            (etcd_write, _), (kubernetes_write, load) = (each.result() for each in waits)
+                contender(Scene(self.cluster.lab, SURVIVOR, directory))
+            finally:
+                ended.set()
+            command_ended = time.monotonic() - begun
+            etcd_writes, kubernetes_writes = (each.result() for each in waits)
 
         # Once the watcher has this key, it has every event that it will ever get.
         def has_caught_up() -> bool:
             insist(lambda: etcd.put(f"{prefix}last", "", SURVIVOR))
-            return f"{prefix}last" in informer.keys
+            return f"{prefix}last" in self.informer.keys
 
         wait_until(has_caught_up, "the watcher to catch up", PATIENCE, 1)
-    stored = set(insist(lambda: etcd.keys(prefix, SURVIVOR)))
-    return Taken(
-        etcd_write=etcd_write,
-        kubernetes_write=kubernetes_write,
-        command_ended=ended,
-        acknowledged=len(acknowledged),
-        lost=len(acknowledged - stored),
-        stale=len(informer.keys - stored),
-        missed=len(stored - informer.keys),
-        load=load,
-    )
+        stored = set(insist(lambda: etcd.keys(prefix, SURVIVOR)))
+        pauses = [later - earlier for earlier, later in pairwise([begun, *kubernetes_writes])]
+        return Taken(
+            was_leader=self._was_leader,
+            etcd_write=etcd_writes[0] - begun,
+            kubernetes_write=kubernetes_writes[0] - begun,
+            without_writes=sum(pause for pause in pauses if pause > 1),
+            command_ended=command_ended,
+            acknowledged=len(self._acknowledged),
+            lost=len(self._acknowledged - stored),
+            stale=len(self.informer.keys - stored),
+            missed=len(stored - self.informer.keys),
+            load=load,
+        )
 
 
-def measure(cluster: Cluster, names: Sequence[str], rounds: int) -> dict[str, list[Taken]]:
-    """Let the contenders take turns."""
-    taken: dict[str, list[Taken]] = {name: [] for name in names}
-    for number, (round_number, name) in enumerate(product(range(1, rounds + 1), names)):
-        taken[name].append(once(cluster, CONTENDERS[name], number))
-        print(f"{round_number} {name}: {taken[name][-1]}", file=sys.stderr, flush=True)
-    return taken
+def measure_early(clusters: Mapping[str, Cluster], number: int) -> Iterator[tuple[str, Taken]]:
+    """Let each contender recover its cluster while the API server still runs."""
+    for name, cluster in clusters.items():
+        with running(cluster.lab), ExitStack() as stack:
+            outage = Outage(cluster, number, stack)
+            time.sleep(EARLY)
+            yield name, outage.time_recovery(CONTENDERS[name])
 
 
-def table(taken: Mapping[str, Sequence[Taken]]) -> str:
-    """Every round's figures, and the median of Kubernetes' first write beside the faster script's."""
-    peer = [each.kubernetes_write for each in taken.get("runbook-kubelet") or next(iter(taken.values()))]
-    heads = "contender | Kubernetes' first write | median | ratio | etcd's first write | command ended | lost | blind | load"
-    lines = [f"| {heads} |", "|-|-|-|-|-|-|-|-|-|"]
+def measure_late(clusters: Mapping[str, Cluster], number: int) -> Iterator[tuple[str, Taken]]:
+    """Let each contender recover its cluster as the longest delay begins. The clusters pass the shorter ones together."""
+    with ExitStack() as stack:
+
+        def begin(cluster: Cluster) -> Outage:
+            with running(cluster.lab):
+                outage = Outage(cluster, number, stack)
+                cluster.delay_api_server("2m40s")
+            return outage
+
+        with ThreadPoolExecutor() as pool:
+            outages = list(pool.map(begin, clusters.values()))
+        for name, outage in zip(clusters, outages, strict=True):
+            with running(outage.cluster.lab):
+                outage.cluster.delay_api_server()
+                yield name, outage.time_recovery(CONTENDERS[name])
+
+
+MOMENTS = {"late": measure_late, "early": measure_early}
+
+
+def table(moment: str, taken: Mapping[str, Sequence[Taken]]) -> str:
+    """Every round's figures, and the median of Kubernetes' first write beside the script's."""
+    peer = [each.kubernetes_write for each in taken["script"]]
+    heads = "survivor | Kubernetes' first write | median | ratio | without writes | etcd's first write | command ended"
+    lines = [f"| {moment} | {heads} | lost | blind | load |", "|-" * 11 + "|"]
     for name, every in taken.items():
         cells = [
             name,
+            ", ".join("leader" if each.was_leader else "follower" for each in every),
             ", ".join(f"{each.kubernetes_write:.1f}" for each in every),
             compared([each.kubernetes_write for each in every], peer),
+            ", ".join(f"{each.without_writes:.1f}" for each in every),
             ", ".join(f"{each.etcd_write:.1f}" for each in every),
             ", ".join(f"{each.command_ended:.1f}" for each in every),
-            ", ".join(str(each.lost) for each in every),
+            ", ".join(f"{each.lost} of {each.acknowledged}" for each in every),
             ", ".join("yes" if each.is_blind else "no" for each in every),
             ", ".join(f"{each.load:.1f}" for each in every),
         ]
         lines.append(f"| {' | '.join(cells)} |")
-    return "\n".join(lines)
+    return "\n".join([*lines, ""])
+
+
+def build_stopped_cluster(name: str, etcd: str, stack: ExitStack) -> Cluster:
+    """Build a cluster that lasts as long as `stack`, and stop its processes."""
+    lab = Lab.up(name, etcd=etcd, runtime="static-pod")
+    stack.callback(lab.down)
+    stack.callback(signal_lab, lab, signal.SIGCONT)
+    cluster = Cluster(lab, Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="bench-"))))
+    with running(lab):
+        cluster.build()
+    return cluster
 
 
 def main() -> None:
-    """Measure, and print the table."""
+    """Measure, and print a table for each moment."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--etcd", default="3.5.30")
-    parser.add_argument("--only", nargs="+", choices=list(CONTENDERS), default=list(CONTENDERS))
+    parser.add_argument("--moments", nargs="+", choices=list(MOMENTS), default=list(MOMENTS))
     given = parser.parse_args()
     os.environ["FLEETRECOVER_LAB_KUBELET"] = str(programs()["kubelet"])
-    lab = Lab.up(f"bench{os.getpid()}", etcd=given.etcd, runtime="static-pod")
-    try:
-        with tempfile.TemporaryDirectory(prefix="bench-") as desk:
-            cluster = Cluster(lab, Path(desk))
-            cluster.build()
-            print(table(measure(cluster, given.only, given.rounds)))
-    finally:
-        lab.down()
+    numbers = count()
+    with ExitStack() as stack:
+        clusters = [build_stopped_cluster(f"bench{os.getpid()}{each}", given.etcd, stack) for each in "ab"]
+        for moment in given.moments:
+            taken: dict[str, list[Taken]] = {name: [] for name in CONTENDERS}
+            for __ in range(given.rounds):
+                for name, result in MOMENTS[moment](dict(zip(CONTENDERS, clusters, strict=True)), next(numbers)):
+                    taken[name].append(result)
+                    print(f"{time.strftime('%T')} {moment} {name}: {result}", file=sys.stderr, flush=True)
+                clusters.reverse()
+            print(table(moment, taken), flush=True)
 
 
 if __name__ == "__main__":

@@ -60,6 +60,8 @@ class Stacked:
     etcd_flags = (("election-timeout", "5000"), ("heartbeat-interval", "500"))
     """A busy machine causes no election with these."""
 
+    join_options = WITHOUT_API_SERVER
+
     def __init__(self, lab, desk):
         self.lab, self.desk, self.first = lab, desk, lab.hosts[0]
 
@@ -73,7 +75,7 @@ class Stacked:
         self.run(first, f"kubeadm init --config /root/init.yaml {ON_THE_LAB}")
         for host in lab.hosts[1:MEMBERS]:
             printed = self.run(first, manual.kubeadm_prepare_join())
-            self.run(host.name, f"{join_line(printed, manual.kubeadm_join_options(host.address))} {WITHOUT_API_SERVER}")
+            self.run(host.name, f"{join_line(printed, manual.kubeadm_join_options(host.address))} {self.join_options}")
         lab.flush()
 
     def run(self, name, line):
@@ -91,19 +93,21 @@ class Stacked:
         wait_until(lambda: self.lab.exec(name, ["ctr", "version"]).returncode == 0, "containerd")
         self.lab.shell(name, "systemctl start kubelet")
 
-    def delay_api_server(self):
-        """During an outage, end the first host's API server until the kubelet reports its longest delay, of 5 minutes.
+    def delay_api_server(self, delay="5m0s"):
+        """During an outage, end the first host's API server until the kubelet reports this delay, by default its longest.
 
-        That takes 5 minutes. The API server exits by itself without etcd, but then needs a quarter of an hour to get there.
+        That takes about as long as the delay. The API server exits by itself without etcd, but needs three times as long.
         """
         name, since = self.first.name, int(time.time()) + 1
-        reported = f"journalctl -u kubelet --since @{since} -o cat | grep -q 'back-off 5m0s .*container=kube-apiserver'"
+        reported = (
+            f"journalctl -u kubelet --since @{since} -o cat | grep -q 'back-off {delay} .*container=kube-apiserver'"
+        )
 
         def is_delayed():
             has_ended_one = self.lab.exec(name, ["sh", "-c", "kill -KILL $(pgrep -x kube-apiserver)"]).returncode == 0
             return not has_ended_one and self.lab.exec(name, ["sh", "-c", reported]).returncode == 0
 
-        wait_until(is_delayed, "the kubelet's longest delay", 900, 1)
+        wait_until(is_delayed, f"the kubelet's delay of {delay}", 900, 1)
 
     def _install_packages(self, spec):
         lab, name, found = self.lab, spec.name, programs()
@@ -172,9 +176,9 @@ class Stacked:
     def etcd_tls(self):
         return self._tls("etcd/ca.crt", "apiserver-etcd-client")
 
-    def api(self, name):
+    def api(self, name, timeout=20):
         """Return an administrator's client of the API server on that host."""
-        return ApiClient(self.lab.host(name).address, self._tls("ca.crt", "apiserver-kubelet-client"))
+        return ApiClient(self.lab.host(name).address, self._tls("ca.crt", "apiserver-kubelet-client"), timeout)
 
 
 def join_line(printed, options):
