@@ -247,6 +247,12 @@ FENCE = Tries(attempts=8, total=20.0, first=0.5, longest=4.0)
 API_SERVER = 120.0
 """How long the end of a recovery or restore waits for an API server that is starting."""
 
+PROMPT_KUBELET = 3
+"""A kubelet that has not started etcd after this long is taken to wait for an API server. A stopped one gets twice that."""
+
+KUBELET_STAYS_UP = 2
+"""How long a restarted kubelet is watched. One that exits later is found by the run's last check."""
+
 NEW_KUBELET = 60
 """Until this age a kubelet delays a pod by at most 40 s, so it is not restarted to end a delay."""
 

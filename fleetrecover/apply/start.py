@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 
 from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
@@ -23,15 +24,17 @@ from fleetrecover.apply.waiting import (
     wait_healthy,
 )
 from fleetrecover.cluster.members import quorum
-from fleetrecover.commands import activity, units
+from fleetrecover.commands import activity, pods, units
 from fleetrecover.commands.base import TIMED_OUT
 from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.kubernetes import ApiServer, query_api_server
+from fleetrecover.commands.kubernetes import ApiServer, end_api_server, query_api_server
+from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
-from fleetrecover.errors import CommandFailed, FleetRecoverError
+from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError
 from fleetrecover.language import _, format_text, join_text
 from fleetrecover.remote import WaitTimeout, wait_until
+from fleetrecover.runtime import runtime_name_of
 from fleetrecover.steps.containers import RestartHung
 
 
@@ -50,6 +53,8 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
         if state is not None and state.id != step.container_id:
             remove_run_instance(driver, step, step.replaces)
     link_wal_dir(driver, step)
+    if step.ends_api_servers_on:
+        start_pod_despite_api_servers(driver, step)
     driver.run_action_with_retries(step, step.start_action(driver.runtime_for(step.node)))
     driver.clients.pop(step.node, None)
     if step.candidate is not None:
@@ -58,6 +63,22 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
         wait_healthy(driver, step.node, step.name)
         driver.moments.setdefault("writable", driver.clock())
     return _("{instance}, restart policy {restart_policy}", instance=step.name, restart_policy=step.restart_policy)
+
+
+def start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
+    """Give the kubelet etcd's manifest. Unless it starts the pod at once, end the API servers that it may wait for."""
+    offered = driver.run_action_with_retries(step, pods.offer_manifest(step.container_id, step.name))
+    if pods.WAITING not in offered.text.split():
+        return
+    for host in step.ends_api_servers_on:
+        if host == step.node:
+            continue
+        there = replace(step, node=host, paths=RunPaths.from_data_dir(driver.survey.node(host).data, step.paths.run))
+        try:
+            driver.run_action(there, end_api_server(restarts_kubelet=False))
+        except RemoteError as error:  # another host's fault must not keep this member down
+            driver.events.note(error.message)
+    driver.run_action(step, end_api_server(restarts_kubelet=True))
 
 
 def start_rebuilt_etcd(driver: Driver, step: s.StartRebuilt) -> str:
@@ -239,6 +260,8 @@ def start_and_check_dependents(driver: Driver, step: s.StartNeighbours) -> str:
     # Start the snapshot container last, after everything else is up.
     names.sort(key=lambda name: name == s.ROLLING)
     driver.run_action(step, driver.runtime_for(step.node).start_neighbours(names))
+    if runtime_name_of(driver.survey.fleet, driver.host(step.node)) == "static-pod":
+        return _("{instance}, restarted", instance=", ".join(names))  # the script has watched the kubelet
     probe = driver.runtime_for(step.node).neighbours(names)
     before = {each.name: each for each in driver.run_probe(step.node, probe)}
     driver.sleep(limits.SETTLE)
@@ -261,6 +284,8 @@ def await_api_server(driver: Driver, step: s.AwaitApiServer) -> str:
     def poll_api_server() -> ApiServer | None:
         nonlocal last_down
         server = driver.run_probe(step.node, query_api_server())
+        if server.ready is False and not server.starting and not server.delayed.names:
+            raise CommandFailed(step.node, _("the kubelet does not run, so the API server cannot start"), exit_code=1)
         if server.ready is False:
             last_down = driver.clock()
         # A starting API server also turns queries away for a moment, which looks like one that cannot be queried.

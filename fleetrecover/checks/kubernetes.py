@@ -35,5 +35,5 @@ def with_kubernetes_health(conclusion: Conclusion, health: kubernetes.Kubernetes
 
 
 def has_api_server(conclusion: Conclusion) -> bool:
-    """Whether an API server that uses this cluster was found."""
-    return any(check.name == kubernetes.READY for check in conclusion.verification.checks)
+    """Whether an API server that uses this cluster was found, or a kubelet that has failed."""
+    return any(check.name in (kubernetes.READY, kubernetes.KUBELET) for check in conclusion.verification.checks)

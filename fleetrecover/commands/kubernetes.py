@@ -11,14 +11,15 @@ from dataclasses import dataclass, field
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
-from fleetrecover.commands.pod_scripts import DIRECTORIES
+from fleetrecover.commands.pod_scripts import DIRECTORIES, KUBELET_UNIT
 from fleetrecover.commands.shell import define_shell_function, flush_file, join, load_node_script, quote
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 
 MANIFEST = "/etc/kubernetes/manifests/kube-apiserver.yaml"
+API_SERVER = "kube-apiserver"
 MANAGER = "kube-controller-manager"
-COMPONENTS = ("kube-apiserver", MANAGER, "kube-scheduler")
+COMPONENTS = (API_SERVER, MANAGER, "kube-scheduler")
 _PAUSE_MARK = "/var/lib/fleetrecover-paused"
 KUBECONFIGS = (
     "/etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml",
@@ -44,11 +45,18 @@ _IS_RESTARTING = define_shell_function(
     f"[ -f {KUBECONFIGS[0]} ] && "
     '[ "$(timeout 5 docker inspect --type container -f \'{{.State.Restarting}}\' "$1" 2>/dev/null)" = true ]',
 )
-DETECT = (
-    f'{FIND_PROCESS}{_IS_RESTARTING}if [ -n "$(host_process kube-apiserver)" ] || [ -f {MANIFEST} ] || '
-    "is_restarting kube-apiserver; then echo api-server=yes; fi\n"
-)
-"""Prints `api-server=yes` on a control plane host. It is part of the survey's first probe, so it costs no round trip."""
+DETECT = f"""{FIND_PROCESS}{_IS_RESTARTING}\
+if [ -n "$(host_process kube-apiserver)" ] || [ -f {MANIFEST} ] || is_restarting kube-apiserver; then{DIRECTORIES}\
+  kind=plain
+  for name in {join(COMPONENTS)}; do [ ! -f "$manifests/$name.yaml" ] || kind=yes; done
+  [ ! -f {KUBECONFIGS[0]} ] || kind=yes
+  echo "api-server=$kind"
+fi
+"""
+"""Prints `api-server=yes` on a control plane host, or `api-server=plain` if no component is a static pod or RKE's container.
+
+It is part of the survey's first probe, so it costs no round trip.
+"""
 
 
 _NO_RESPONSE = {7: "the connection was refused", 28: "the request timed out", 52: "it closed the connection"}
@@ -70,7 +78,7 @@ class Delayed:
 
 def _restart_delay_functions() -> str:
     functions = load_node_script("restart-delay.sh", FR_NEW_KUBELET=limits.NEW_KUBELET)
-    return f"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{functions}"
+    return f"{FIND_PROCESS}{_IS_RESTARTING}{DIRECTORIES.lstrip()}{KUBELET_UNIT}{functions}"
 
 
 def read_delayed_components(names: Sequence[str]) -> Probe[Delayed]:
@@ -100,6 +108,23 @@ def start_delayed_components(names: Sequence[str]) -> Action:
     )
 
 
+def end_api_server(*, restarts_kubelet: bool) -> Action:
+    """Kill the host's API server, which has no etcd. It leaves nothing to undo, because the kubelet starts it again."""
+    lines = [
+        _restart_delay_functions(),
+        # Nothing would bring back an API server without a manifest, or beside a stopped kubelet.
+        f'if [ -f "$manifests/{API_SERVER}.yaml" ] && kubelet_runs; then',
+        f"  server=$(host_process {API_SERVER})",
+        '  [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]',
+        "fi",
+    ]
+    shown = f"kill -KILL $(pgrep -x {API_SERVER})"
+    if restarts_kubelet:
+        lines.append("restart_kubelet")
+        shown += "; systemctl restart kubelet"
+    return Action.from_lines("end-api-server", lines, timeout=limits.CONTAINER, shown=shown)
+
+
 @dataclass(frozen=True)
 class ApiServer:
     """The state of one host's API server.
@@ -107,7 +132,7 @@ class ApiServer:
     `ready` is None if it could not be queried; `reason` says why, or why it is not ready. `list_version` is the highest
     resourceVersion in its cached lists, or None. `installer` is "rke", "kubeadm" or empty. `paused_by` is the command that has
     left the host's controller manager paused, and `start` the one that starts it by hand. `starting` means
-    that it is not ready, but may become so without help.
+    that it is not ready, but may become so without help. `has_lost_etcd` means that none of `etcd_servers` responds.
     """
 
     etcd_servers: tuple[str, ...] = ()
@@ -119,6 +144,7 @@ class ApiServer:
     start: str = ""
     starting: bool = field(default=False, kw_only=True)
     delayed: Delayed = field(default=Delayed(), kw_only=True)
+    has_lost_etcd: bool = field(default=False, kw_only=True)
 
 
 def query_api_server(*, lists: bool = True) -> Probe[ApiServer]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from fleetrecover import limits
 from fleetrecover.commands.shell import define_shell_function, load_node_script
 
 MANIFESTS = "/etc/kubernetes/manifests"
@@ -47,6 +48,9 @@ SETTINGS = (
 
 DETECT = load_node_script("pod-detect.sh", FR_SETTINGS=SETTINGS, FR_CRIO=CRIO, FR_DOCKER=DOCKER).rstrip()
 """Sets `engine` to the kubelet's container runtime."""
+
+
+KUBELET_UNIT = load_node_script("kubelet.sh", FR_STAYS_UP=limits.KUBELET_STAYS_UP)
 
 
 MEMBER = load_node_script("pod-member.sh").rstrip()

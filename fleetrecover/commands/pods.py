@@ -11,7 +11,7 @@ their names, and restarts them itself. Each script detects the runtime on its no
 
 The kubelet normally stops a pod whose manifest is removed. It does not if it has not reached the apiserver since it
 started, as after quorum loss: it keeps the pod and restarts it when killed. So if the pod does not stop soon, the
-script stops the kubelet (its pods keep running), stops etcd gracefully, and starts the kubelet again. On Docker it
+script stops the kubelet (which stops no container), stops etcd gracefully, and starts the kubelet again. On Docker it
 always does. After an interruption, the marker file KUBELET tells the next script to start the kubelet.
 """
 
@@ -34,6 +34,7 @@ from fleetrecover.commands.pod_scripts import (
     DOCKER as DOCKER,
     DOCKER_PREFIX as DOCKER_PREFIX,
     ENGINE,
+    KUBELET_UNIT,
     MANIFESTS as MANIFESTS,
     MEMBER,
     QUERIES,
@@ -60,6 +61,8 @@ NO_PODMAN = " without podman"
 """The suffix of the version of a CRI-O host that has no Podman to run temporary containers."""
 OWN = "kubelet"
 """Used in place of a container name for the etcd that the kubelet runs."""
+WAITING = "waiting"
+"""The output of `offer_manifest` if the kubelet has not started etcd."""
 MOST = 262_144
 """Bytes of a manifest that are read."""
 ENGINE_UNIT = f"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"
@@ -70,9 +73,12 @@ _SLOW_START = 90
 """Seconds to wait for a kubelet that starts a pod only after several requests to the API server have timed out."""
 _START_POD = limits.START_REBUILT + _SLOW_START
 
-_READ_FUNCTIONS = rf"""{DIRECTORIES}{ENGINE}kubelet_runs() {{ systemctl is-active --quiet kubelet 2>/dev/null; }}
-manifest_id() {{ {{ stat -c %i "$1"; cat "$1"; }} | sha256sum | cut -c 1-32; }}
-"""
+_READ_FUNCTIONS = (
+    DIRECTORIES
+    + ENGINE
+    + KUBELET_UNIT
+    + define_shell_function("manifest_id", '{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32')
+)
 _FLUSH = define_shell_function(
     "flush_manifests", 'for directory in "$manifests" "$fenced_dir"; do\n' + flush_tree('"$directory"') + "\ndone"
 )
@@ -341,6 +347,23 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
     )
 
 
+def offer_manifest(manifest_id: str, name: str) -> Action:
+    """Move a manifest into the kubelet's directory, and print WAITING unless its pod starts within seconds."""
+    return _build_pod_action(
+        "offer-manifest",
+        [
+            f"find_manifest {quote(manifest_id)}",
+            f'target="$manifests"/{quote(manifest_file_name(name))}',
+            "earlier_ids=$(kubelet_etcd_ids)",
+            _MOVE_TO_TARGET,
+            f"if kubelet_runs; then patience={limits.PROMPT_KUBELET}; else patience={2 * limits.PROMPT_KUBELET}; fi",
+            "resume_kubelet",
+            # Without an API server, the kubelets of Docker's years need nearly as long as with one that holds them.
+            f'[ "$engine" = {DOCKER} ] || await_container "$patience" || echo {WAITING}',
+        ],
+    )
+
+
 def deactivate_manifest(manifest_id: str, name: str) -> Action:
     """Store a manifest that must not start under its own name, outside the kubelet's directory."""
     return fence_pod(manifest_id, name, name)
@@ -463,9 +486,10 @@ def restart_dependents(names: Sequence[str]) -> Action:
 
     A new kubelet starts them at once, where the old one waits up to 5 minutes for a pod that crashed during the outage.
     """
+    script = load_node_script("pod-restart-dependents.sh", FR_SHORT_GRACE=limits.SHORT_GRACE)
     return _build_pod_action(
         "start-neighbours",
-        [f"set -- {join(names)}", *_split_script_lines(load_node_script("pod-restart-dependents.sh"))],
+        [f"set -- {join(names)}", *_split_script_lines(script)],
         timeout=limits.START_REBUILT,
         shown=f"kill THEIR-PROCESSES   (of {', '.join(names)}); systemctl restart kubelet",
     )

@@ -52,6 +52,7 @@ class Machine:
     through: str = ""
     api_server: bool = False
     utc_offset: int = field(default=0, kw_only=True)  # of its time zone, in seconds
+    has_plain_api_server: bool = field(default=False, kw_only=True)
 
 
 def read_machine_identity() -> Probe[Machine]:
@@ -74,6 +75,7 @@ def read_machine_identity() -> Probe[Machine]:
             boot=values.get("boot", ""),
             through=values.get("through", ""),
             api_server="api-server" in values,
+            has_plain_api_server=values.get("api-server") == "plain",
             utc_offset=_parse_utc_offset(values.get("zone", "")),
         )
 

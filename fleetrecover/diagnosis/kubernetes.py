@@ -17,6 +17,8 @@ from fleetrecover.runtime import manual
 CHECK = "kubernetes"
 READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"
 """The names of the three checks of `verify`."""
+KUBELET = "kubelet"
+"""The name of the check that `verify` shows only if a kubelet has failed."""
 LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
 
 NOT_READY = FindingType(
@@ -67,6 +69,13 @@ PAUSED = FindingType(
     N_("`{undelete}` finishes it and ends the pause. To end only the pause, run `{start}`"),
     check=CHECK,
 )
+KUBELET_FAILED = FindingType(
+    "kubelet-failed",
+    Severity.ERROR,
+    N_("the kubelet on {node} has failed: {error}"),
+    N_("fix that error, then run `{start}`. Until then, nothing restarts etcd or the control plane there"),
+    check=CHECK,
+)
 NOT_QUERIED = FindingType(
     "api-server-unknown", Severity.INFO, N_("the API server on {node} could not be queried: {reason}"), check=CHECK
 )
@@ -79,22 +88,51 @@ class ControlPlane:
 
     servers: Mapping[str, ApiServer] = field(default_factory=dict)
     revision: int | None = None
+    failed_kubelets: Mapping[str, str] = field(default_factory=dict, kw_only=True)  # the last error, by host
 
 
 @dataclass(frozen=True)
 class KubernetesHealth:
-    """The rows for `verify` and the findings behind them. Both are empty if no API server uses this cluster."""
+    """The rows for `verify` and the findings behind them. Both are empty if there is nothing to judge."""
 
     checks: tuple[CheckResult, ...] = ()
     findings: tuple[Finding, ...] = ()
     delayed: Mapping[str, Delayed] = field(default_factory=dict, kw_only=True)  # by host, where a component waits
+    failed_kubelets: tuple[str, ...] = field(default=(), kw_only=True)  # their hosts
 
 
 def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:
-    """Judge the API servers of an available cluster.
+    """Judge the API servers of an available cluster, and the kubelets that run them or etcd.
 
     With `just_recovered` an API server that is not ready is reported as unknown, because it needs time to reconnect.
     """
+    # A failed kubelet is why its API server is down, and only its finding has advice that helps.
+    servers = {
+        host: each
+        for host, each in plane.servers.items()
+        if each.ready is not False or host not in plane.failed_kubelets
+    }
+    health = _check_servers(survey, replace(plane, servers=servers), just_recovered=just_recovered)
+    failed = [_failed_kubelet_finding(survey, host, error) for host, error in plane.failed_kubelets.items()]
+    if not failed:
+        return health
+    return replace(
+        health,
+        checks=(_build_check_result(KUBELET, failed, (), ""), *health.checks),
+        findings=(*failed, *health.findings),
+        failed_kubelets=tuple(plane.failed_kubelets),
+    )
+
+
+def _failed_kubelet_finding(survey: Survey, host: str, error: str) -> Finding:
+    where = survey.fleet.host(host)
+    error = error or _("see `{command}`", command=OnHost(survey.fleet, where, "systemctl status kubelet"))
+    return KUBELET_FAILED.build_finding(
+        host, error=error, start=OnHost(survey.fleet, where, manual.start_unit("kubelet"))
+    )
+
+
+def _check_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool) -> KubernetesHealth:
     members = next(([m for m in node.members if not m.is_learner] for node in survey.healthy_nodes if node.members), [])
     servers = {name: each for name, each in plane.servers.items() if _may_use_this_cluster(survey, name, each, members)}
     if not servers or not members:
@@ -116,7 +154,8 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
     unlisted = [name for name, each in servers.items() if each.list_version is None or plane.revision is None]
     flagless = [name for name, each in servers.items() if not each.etcd_servers]
     waiting, down = (down, []) if just_recovered else ([], down)
-    is_pending = waiting or any(each.starting and each.ready is None for each in servers.values())
+    is_pending = any(each.starting and each.ready is None for each in servers.values())
+    is_pending = is_pending or any(not servers[each.node or ""].has_lost_etcd for each in waiting)
     later = [_("run `fleetrecover verify` in a minute")] if is_pending else []
     checks: tuple[CheckResult, ...] = (
         _build_check_result(

@@ -185,13 +185,24 @@ class InstallCertificates(Step):
         return build_explanation(title, writes, _("each file is missing"), "", _("the files stay"))
 
 
+def _with_api_server_fallback(explained: Explained, hosts: tuple[str, ...]) -> Explained:
+    if not hosts:
+        return explained
+    fallback = _(
+        "# if etcd does not start at once: kill kube-apiserver on {hosts}, and restart this host's kubelet",
+        hosts=", ".join(hosts),
+    )
+    return replace(explained, commands=(*explained.commands, fallback), outline=(*explained.outline, fallback))
+
+
 @dataclass(frozen=True)
 class StartOriginal(Step):
     """Restore the name and restart policy of the node's own container, and start it with its unchanged command.
 
     `waits_for` is "health" (until a linearizable read succeeds) or "nothing" (quorum needs the other members).
     `replaces` is a container of this run that has taken its place and is removed first. `candidate` is set if the
-    member is the only voter, to trigger an election at once.
+    member is the only voter, to trigger an election at once. If a kubelet does not start etcd within seconds, the API
+    servers on the hosts `ends_api_servers_on` are killed, and that kubelet is restarted.
     """
 
     words: ClassVar[str] = _("start etcd")
@@ -203,11 +214,12 @@ class StartOriginal(Step):
     replaces: str | None = None
     waits_for: str = "health"
     candidate: ElectionCandidate | None = None
+    ends_api_servers_on: tuple[str, ...] = field(default=(), kw_only=True)
 
     def explain(self, rt: Runtime) -> Explained:
         gone = [rt.remove(self.replaces, self.paths.run)] if self.replaces else []
         called = [election.trigger_election(self.candidate)] if self.candidate is not None else []
-        return build_explanation(
+        explained = build_explanation(
             _(
                 "start {name} with its original command, restart policy {restart_policy}",
                 name=self.name,
@@ -217,6 +229,7 @@ class StartOriginal(Step):
             _("the name is free"),
             _("a linearizable read succeeds") if self.waits_for == "health" else _("etcd is running"),
         )
+        return _with_api_server_fallback(explained, self.ends_api_servers_on)
 
     def start_action(self, rt: Runtime) -> Action:
         """Return the action that starts the container."""
@@ -422,7 +435,7 @@ class RemoveOurs(ActionStep):
 class PutContainerBack(ActionStep):
     """Restore a container's name and restart policy, and start it if it was running.
 
-    With `wait`, wait until it runs before other members are started.
+    With `wait`, wait until it runs before other members are started. `ends_api_servers_on` is as in `StartOriginal`.
     """
 
     words: ClassVar[str] = _("restore the original container")
@@ -433,6 +446,7 @@ class PutContainerBack(ActionStep):
     restart_policy: str
     start: bool
     wait: bool = False
+    ends_api_servers_on: tuple[str, ...] = field(default=(), kw_only=True)
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         back = rt.put_back(self.container_id, self.name, self.restart_policy, start=self.start)
@@ -452,7 +466,8 @@ class PutContainerBack(ActionStep):
                 restart_policy=self.restart_policy,
             )
         )
-        return self.explain_actions(title, _("the name is free"), rt=rt)
+        explained = self.explain_actions(title, _("the name is free"), rt=rt)
+        return _with_api_server_fallback(explained, self.ends_api_servers_on)
 
     def describe_result(self) -> str:
         return (

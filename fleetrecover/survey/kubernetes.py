@@ -1,26 +1,28 @@
-"""Query the API servers that a survey found. Without one, no host is contacted."""
+"""Query the API servers and kubelets that a survey found. Without one, no host is contacted."""
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext
 from dataclasses import replace
 
 from fleetrecover import limits
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
 from fleetrecover.cluster.instances import own_instance_name
+from fleetrecover.cluster.members import host_of_url, port_of_url
 from fleetrecover.commands.base import Probe
-from fleetrecover.commands.causes import read_pod_setup
+from fleetrecover.commands.causes import read_launcher_state, read_pod_setup
 from fleetrecover.commands.distributions import probe_server_readiness
+from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, query_api_server
-from fleetrecover.diagnosis.kubernetes import ControlPlane
+from fleetrecover.diagnosis.kubernetes import LOOPBACK, ControlPlane
 from fleetrecover.errors import RemoteError
-from fleetrecover.facts import NodeFacts, PodSetup, Survey
+from fleetrecover.facts import Launcher, NodeFacts, PodSetup, Survey
 from fleetrecover.language import _
 from fleetrecover.model import Host, ReportingTransport, Transport
 from fleetrecover.remote import probe_hosts
-from fleetrecover.runtime import runtime_of
+from fleetrecover.runtime import runtime_name_of, runtime_of
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.status import find_running_etcd
 
@@ -33,17 +35,49 @@ def query_control_plane(survey: Survey, transport: Transport) -> ControlPlane:
         node.name: probe for node in survey.healthy_nodes if (probe := _server_readiness_probe(survey, node, "k3s"))
     }
     hosts = [node.host for node in survey.nodes if node.name in probes]
-    if not hosts or not survey.healthy_nodes:
+    if not survey.healthy_nodes:
         return ControlPlane()
-    found = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(probes[host.name]))
+    found = probe_hosts(hosts, lambda host: _query_server(NodeReader(host, transport), probes[host.name]))
     servers = {
         name: ApiServer(reason=each.message) if isinstance(each, RemoteError) else each for name, each in found.items()
     }
+    plane = ControlPlane(servers, failed_kubelets=_query_failed_kubelets(survey, transport, servers))
+    if not servers:
+        return plane
     revision = max(status.revision for status in survey.healthy_statuses)
     if all((server.list_version or 0) <= revision for server in servers.values()):
-        return ControlPlane(servers, revision)
+        return replace(plane, revision=revision)
     # Writes since the survey put the lists ahead of it. Only a linearizable read after them can be compared.
-    return ControlPlane(servers, _query_current_revision(survey, transport))
+    return replace(plane, revision=_query_current_revision(survey, transport))
+
+
+def _query_server(reader: NodeReader, probe: Probe[ApiServer]) -> ApiServer:
+    """Query an API server. One that is not ready does not count as starting if none of its etcd servers responds."""
+    server = reader.read(probe)
+    # etcd logs each bare connection as a rejected client, so the member on the server's own host is spared.
+    is_local = any(host_of_url(url) in {*LOOPBACK, reader.host.address} for url in server.etcd_servers)
+    if not server.starting or not server.etcd_servers or is_local:
+        return server
+    targets = [(url, host_of_url(url), port_of_url(url)) for url in server.etcd_servers]
+    ports = reader.read(probe_tcp_ports(targets))
+    if sum(port.answer in ("refused", "silent") for port in ports) < len(targets):
+        return server
+    reason = _("none of its --etcd-servers responds")
+    return replace(server, ready=False, reason=reason, starting=False, has_lost_etcd=True)
+
+
+def _query_failed_kubelets(survey: Survey, transport: Transport, servers: Mapping[str, ApiServer]) -> dict[str, str]:
+    """Return the last error of each kubelet that has failed. The survey has read those beside an etcd that is down."""
+
+    def has_static_pods(node: NodeFacts) -> bool:  # elsewhere, a kubelet's package may be installed and unused
+        server = servers.get(node.name, ApiServer())
+        return server.installer == "kubeadm" or runtime_name_of(survey.fleet, node.host) == "static-pod"
+
+    hosts = [
+        node.host for node in survey.nodes if node.is_accessible and node.launcher is None and has_static_pods(node)
+    ]
+    found = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(read_launcher_state(["kubelet"])))
+    return {name: each.error for name, each in found.items() if isinstance(each, Launcher) and each.state == "failing"}
 
 
 def _server_readiness_probe(survey: Survey, node: NodeFacts, *programs: str) -> Probe[ApiServer] | None:
@@ -86,7 +120,7 @@ def report_api_server_wait(transport: Transport, hosts: Sequence[str], limit: fl
 
 def poll_api_servers(hosts: Sequence[Host], transport: Transport) -> dict[str, ApiServer]:
     """Query the API servers of these hosts, without their lists. A host that fails is left out."""
-    found = probe_hosts(hosts, lambda host: NodeReader(host, transport).read(query_api_server(lists=False)))
+    found = probe_hosts(hosts, lambda host: _query_server(NodeReader(host, transport), query_api_server(lists=False)))
     return {name: each for name, each in found.items() if isinstance(each, ApiServer)}
 
 

@@ -105,6 +105,7 @@ def read_instances(fleet: Fleet, reader: NodeReader, cache: ReadCache, *, logs: 
         is_secondary=not has_usual_name and _has_other_etcd(rt.names(listed), containers or (), wanted),
         taken_name=wanted if wanted in others and uses_container_cli(fleet, reader.host) else "",
         api_server=who is not None and who.api_server,
+        has_plain_api_server=who is not None and who.has_plain_api_server,
         utc_offset=who.utc_offset if who else 0,
         missing_programs=lacking or (),
         unknown=(*probe_failure_entries(machine, machine_problem), *probe_failure_entries(programs, programs_problem)),

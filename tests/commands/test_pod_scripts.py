@@ -17,6 +17,7 @@ from pathlib import Path
 
 import pytest
 
+from fleetrecover import limits
 from fleetrecover.commands import pods
 from fleetrecover.commands.codes import STILL_RUNNING
 from fleetrecover.model import Command, Result
@@ -289,3 +290,24 @@ def test_data_is_in_use_if_an_etcd_names_it_or_has_its_files_open(shell, tmp_pat
         done = run(shell, Command("guard", "\n".join(["set -eu", *lines])))
 
     assert (done.returncode, done.stderr) == (STILL_RUNNING if in_use else 0, b"")
+
+
+@pytest.mark.parametrize(
+    ("name", "grace"), [("kube-apiserver", limits.SHORT_GRACE), ("kube-scheduler", limits.STOP_GRACE)]
+)
+def test_of_the_dependents_only_the_api_server_gets_a_short_grace(shell, tmp_path, world, name, grace):
+    """It would keep its watches open for the whole of a longer one."""
+    command = pods.restart_dependents([name]).command
+    reporting = 'stop_process() { echo "$1 $FR_GRACE"; }\nset -- '
+    done = world.ask(replace(command, script=command.script.replace("\nset -- ", f"\n{reporting}")))
+    assert done.stdout.decode() == f"{world.etcd.pid} {grace}\n"
+
+
+def test_a_manifest_is_offered_without_a_word_only_if_its_pod_starts(shell, tmp_path, world):
+    program(tmp_path / "bin", "systemctl", "exit 0")
+    listed = world.ask(pods.list_manifests().command).stdout.decode().splitlines()[1].split()
+    command = pods.offer_manifest(listed[3], "etcd").command
+    command = replace(command, script=command.script.replace(f"patience={limits.PROMPT_KUBELET}", "patience=-1"))
+    assert world.ask(command).stdout == b""
+    (tmp_path / "etcd").write_text("none\n")
+    assert world.ask(command).stdout.decode().split() == [pods.WAITING]

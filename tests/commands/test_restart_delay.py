@@ -1,6 +1,8 @@
 """Which control plane components count as waiting, and how they are started. The real ones: tests/e2e/test_restart_delay.py."""
 
 import os
+import signal
+import subprocess
 from dataclasses import replace
 from pathlib import Path
 
@@ -14,7 +16,9 @@ from tests.commands.shells import EACH_SHELL, program, run
 pytestmark = pytest.mark.parametrize("shell", EACH_SHELL)
 
 API_SERVER, MANAGER, SCHEDULER = COMPONENTS
-HOST_PROCESS = 'host_process() { if grep -qsx "$1" "$HOST/processes"; then echo /proc/1; fi; }\n'
+HOST_PROCESS = (
+    'host_process() { if grep -qsx "$1" "$HOST/processes"; then echo "/proc/$(cat "$HOST/pid" 2>/dev/null)"; fi; }\n'
+)
 SYSTEMCTL = """case $1 in
   is-active) [ -e "$HOST/kubelet" ] ;;
   show) echo MainPID=$(cat "$HOST/kubelet") ;;
@@ -34,6 +38,8 @@ class Host:
         (root / "manifests").mkdir()
         program(root / "bin", "systemctl", SYSTEMCTL)
         program(root / "bin", "docker", DOCKER)
+        program(root / "bin", "journalctl", "echo 'running with swap on is not supported'")
+        self.meanwhile = ":"  # what happens while a restarted kubelet is watched
 
     def create(self, *files):
         for file in files:
@@ -48,8 +54,9 @@ class Host:
     def run_processes(self, *names):
         (self.root / "processes").write_text("".join(f"{name[:15]}\n" for name in names))
 
-    def send(self, command):
+    def run(self, command):
         script = command.script.replace(kubernetes.FIND_PROCESS, HOST_PROCESS)
+        script = script.replace('sleep "$FR_STAYS_UP"', self.meanwhile)
         for real, own in {
             "/etc/kubernetes/manifests": "manifests",
             "/var/lib/kubelet/config.yaml": "config.yaml",
@@ -57,7 +64,10 @@ class Host:
             kubernetes.KUBECONFIGS[0]: "rke",
         }.items():
             script = script.replace(real, str(self.root / own))
-        done = run(self.shell, replace(command, script=script), self.root / "bin", HOST=str(self.root))
+        return run(self.shell, replace(command, script=script), self.root / "bin", HOST=str(self.root))
+
+    def send(self, command):
+        done = self.run(command)
         assert (done.returncode, done.stderr) == (0, b"")
         return Result(command, 0, done.stdout, b"")
 
@@ -126,3 +136,52 @@ def test_on_rke_only_the_containers_that_docker_will_restart_are_restarted(host)
 def test_an_api_server_that_docker_delays_makes_a_control_plane_host(host, files, is_found):
     host.create(*files)
     assert (host.send(Command("machine", kubernetes.DETECT)).text == "api-server=yes\n") is is_found
+
+
+@pytest.mark.parametrize(("files", "kind"), [([f"manifests/{SCHEDULER}.yaml"], "yes"), (["rke"], "yes"), ([], "plain")])
+def test_a_control_plane_without_a_static_pod_or_rkes_containers_is_plain(host, files, kind):
+    host.create(*files)
+    host.run_processes(API_SERVER)
+    assert host.send(Command("machine", kubernetes.DETECT)).text == f"api-server={kind}\n"
+
+
+@pytest.mark.parametrize("meanwhile", ['rm "$HOST/kubelet"', 'echo 7 >"$HOST/kubelet"'], ids=["exits", "crash-loops"])
+def test_a_kubelet_that_does_not_stay_up_fails_its_restart_with_its_last_line(host, meanwhile):
+    host.run_kubelet(age=600)
+    host.meanwhile = meanwhile
+    done = host.run(kubernetes.start_delayed_components(COMPONENTS).command)
+    assert done.returncode == 1 and b"exited after its restart; it last logged: running with swap" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("missing", "ending"),
+    [("", signal.SIGKILL), ("kubelet", signal.SIGTERM), (f"manifests/{API_SERVER}.yaml", signal.SIGTERM)],
+)
+def test_an_api_server_is_ended_only_if_its_kubelet_will_start_it_again(host, missing, ending):
+    host.run_kubelet(age=600)
+    host.run_processes(API_SERVER)
+    if missing:
+        (host.root / missing).unlink()
+    with subprocess.Popen(["sleep", "100"]) as server:
+        (host.root / "pid").write_text(str(server.pid))
+        try:
+            host.send(kubernetes.end_api_server(restarts_kubelet=False).command)
+        finally:
+            server.terminate()
+    assert server.returncode == -ending and not (host.root / "changes").exists()
+
+
+@pytest.mark.parametrize(
+    ("readyz", "healthz", "ready"),
+    [(403, 200, True), (404, 200, True), (403, 403, None), (403, 500, False), (500, 200, False)],
+)
+def test_healthz_is_asked_if_readyz_is_forbidden_or_missing(host, readyz, healthz, ready):
+    """Kubernetes 1.15 forbids /readyz. A later one forbids both while it loads its roles."""
+    host.run_processes(API_SERVER)
+    (host.root / "pid").write_text(str(os.getpid()))
+    (host.root / "rke").write_text("token: secret\n")
+    program(
+        host.root / "bin", "curl", f'cat >/dev/null; case "$*" in */readyz) echo {readyz} ;; *) echo {healthz} ;; esac'
+    )
+    host.run_kubelet(age=600)
+    assert host.read(kubernetes.query_api_server(lists=False)).ready is ready

@@ -88,3 +88,25 @@ def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_li
     assert "Recovered: 1 of 1" in ran.out and "may still be in a restart delay" in " ".join(ran.out.split())
     type_lines(ran.out)
     wait_until(create_api_client(lab.state).is_ready, "the API server", 300, 1)
+
+
+@types(manual.start_unit)
+def test_a_failed_kubelet_is_named_until_the_printed_line_starts_it_and_a_stopped_one_is_not(fleet):
+    lab, tool = with_sudo_password(*fleet(1, "3.5.16", runtime="static-pod"))
+    drop_in = "/run/systemd/system/kubelet.service.d/upgraded.conf"
+    lab.shell("etcd1", "systemctl stop kubelet")
+    assert tool.run("verify").code == 0
+    lab.write(
+        "etcd1", drop_in, b"[Service]\nRestart=no\nExecStart=\nExecStart=/bin/sh -c 'echo Error: swap is on; exit 1'\n"
+    )
+    try:
+        lab.shell("etcd1", "systemctl daemon-reload; systemctl start kubelet")
+        wait_until(
+            lambda: lab.exec("etcd1", ["systemctl", "is-failed", "kubelet"]).returncode == 0, "the kubelet to fail"
+        )
+        screens = [tool.run(command) for command in ("diagnose", "verify")]
+    finally:
+        lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
+    assert all(ran.code == 10 and "the kubelet on etcd1 has failed" in " ".join(ran.out.split()) for ran in screens)
+    type_lines(screens[-1].out)
+    assert lab.shell("etcd1", "systemctl is-active kubelet").strip() == "active" and tool.run("verify").code == 0

@@ -19,7 +19,7 @@ from fleetrecover.cli.context import (
     settings,
 )
 from fleetrecover.cli.params import Yes
-from fleetrecover.errors import FleetRecoverError, UsageError
+from fleetrecover.errors import Degraded, FleetRecoverError, UsageError
 from fleetrecover.language import _, format_text, join_text, ngettext, pluralize
 
 if TYPE_CHECKING:
@@ -67,12 +67,14 @@ def undo(
         done = undo_run(_build_undo_environment(fleet, transport, yes, dry_run=dry_run), wanted, accepted)
     if settings.json:
         print_json(_undo_report_document(done))
-        return
-    for line in _describe_undo_result(done):
-        print_wrapped(settings.out, line)
-    print_kubernetes_health(settings.out, done.kubernetes)
-    if done.lowered_revision and done.is_available:
-        print_wrapped(settings.out, restart_clients_advice())
+    else:
+        for line in _describe_undo_result(done):
+            print_wrapped(settings.out, line)
+        print_kubernetes_health(settings.out, done.kubernetes)
+        if done.lowered_revision and done.is_available:
+            print_wrapped(settings.out, restart_clients_advice())
+    if done.kubernetes.failed_kubelets:
+        raise typer.Exit(Degraded.code)
 
 
 def _describe_undo_result(done: UndoReport) -> list[str]:

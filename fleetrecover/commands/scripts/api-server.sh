@@ -46,7 +46,8 @@ url=https://$address:${port:-6443}
 for path in readyz healthz; do
   status=$(get --output /dev/null --write-out '%{http_code}' "$url/$path")
   code=$?
-  [ "$status" = 404 ] || break
+  # Before Kubernetes 1.16 there is no /readyz, and no role allows that path.
+  case $status in 403 | 404) ;; *) break ;; esac
 done
 printf 'curl=%s\nstatus=%s\n' "$code" "$status"
 [ "$code" = 0 ] || exit 0

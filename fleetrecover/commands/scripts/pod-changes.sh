@@ -40,13 +40,9 @@ stop_kubelet_etcd() {
 await_container() {
   deadline=$(($(date +%s) + $1))
   until [ -n "$(kubelet_etcd_pids)" ] || kubelet_etcd_ids | grep -qvxF "$earlier_ids"; do
-    [ "$(date +%s)" -lt "$deadline" ] || return 1
+    [ "$(date +%s)" -le "$deadline" ] || return 1
     sleep 0.2
   done
-}
-last_kubelet_line() {
-  journalctl --quiet --boot --output cat --lines 1 _SYSTEMD_UNIT=kubelet.service 2>/dev/null | cut -c 1-300 |
-    sed '1!d; s/^/; it last logged: /'
 }
 start_pod() {
   earlier_ids=$(kubelet_etcd_ids)
@@ -54,6 +50,7 @@ start_pod() {
   # A kubelet looks for manifests every 20 s. It delays a crashing pod by up to 5 minutes, which only its restart ends.
   # Without an API server, kubelet 1.20.3 needs 50 s to start a pod, and an early restart would begin those again.
   if [ "$engine" = "$FR_DOCKER" ]; then patience=$FR_SLOW_START; else patience=25; fi
-  await_container "$patience" || { systemctl restart kubelet; await_container "$FR_SLOW_START"; } ||
-    { echo "the kubelet does not start etcd$(last_kubelet_line)" >&2; exit 1; }
+  if await_container "$patience"; then return 0; fi
+  restart_kubelet || exit 1
+  await_container "$FR_SLOW_START" || { echo "the kubelet does not start etcd$(last_kubelet_line)" >&2; exit 1; }
 }

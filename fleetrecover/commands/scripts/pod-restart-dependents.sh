@@ -1,7 +1,10 @@
 # Stops the containers of the static pods "$@", and restarts the kubelet.
 # The UID of a workload has dashes, and that of a static pod has none.
 is_static() { case $(pod_label uid "$("$@")") in *-*) return 1 ;; esac; }
+usual_grace=$FR_GRACE
 for name; do
+  # After SIGTERM an API server takes no connection, but serves its watches from its cache for another minute.
+  if [ "$name" = kube-apiserver ]; then FR_GRACE=$FR_SHORT_GRACE; else FR_GRACE=$usual_grace; fi
   if [ "$engine" = "$FR_DOCKER" ]; then
     for id in $(docker ps --quiet --filter "label=io.kubernetes.container.name=$name"); do
       if is_static docker inspect "$id"; then pid=$(docker_pid "$id"); [ "$pid" = 0 ] || stop_process "$pid" & fi
@@ -17,4 +20,5 @@ for name; do
   fi
 done
 wait
-if kubelet_runs; then systemctl restart kubelet; fi
+# etcd serves whether or not the kubelet returns, so that is left to the run's last check.
+if kubelet_runs; then restart_kubelet || true; fi

@@ -9,9 +9,8 @@ is_younger_than() {
 # A new kubelet has no long delay yet. It may still be starting its pods, and a restart would make it begin again.
 next_start_by() {
   [ -z "$(host_process "$(printf %.15s "$1")")" ] || return 0
-  if [ -f "$manifests/$1.yaml" ] && systemctl is-active --quiet kubelet 2>/dev/null; then
-    kubelet_pid=$(systemctl show --property MainPID kubelet)
-    if is_younger_than "$FR_NEW_KUBELET" "/proc/${kubelet_pid#*=}"; then echo new-kubelet; else echo kubelet; fi
+  if [ -f "$manifests/$1.yaml" ] && kubelet_runs; then
+    if is_younger_than "$FR_NEW_KUBELET" "/proc/$(kubelet_pid)"; then echo new-kubelet; else echo kubelet; fi
   elif is_restarting "$1"; then
     echo docker
   fi
@@ -22,10 +21,10 @@ list_delayed() {
     case $starter in docker | kubelet) echo "delayed-by-$starter=$component" ;; esac
   done
 }
-# The kubelet keeps its delays in memory, and has no request that ends one. Its restart leaves every container running.
+# The kubelet keeps its delays in memory, and has no request that ends one. Its restart stops no container by itself.
 # The other ways change a manifest, or remove the exited containers with their logs, which needs crictl.
 start_delayed() {
   delayed=$(list_delayed "$@")
   for container in $(echo "$delayed" | sed -n 's/^delayed-by-docker=//p'); do docker restart "$container" >/dev/null; done
-  case $delayed in *delayed-by-kubelet=*) systemctl restart kubelet ;; esac
+  case $delayed in *delayed-by-kubelet=*) restart_kubelet ;; esac
 }

@@ -481,7 +481,10 @@ class RecoveryRun:
             kubernetes = await_and_check_kubernetes(
                 self.env, latest_survey, self.env.clock, starter=self._control_plane
             )
-        delays = delayed_components_advice(latest_survey, {**self._control_plane.failed, **kubernetes.delayed})
+        delayed = {**self._control_plane.failed, **kubernetes.delayed}
+        delays = delayed_components_advice(
+            latest_survey, {host: each for host, each in delayed.items() if host not in kubernetes.failed_kubelets}
+        )
         conclusion = with_kubernetes_health(predict_final_conclusion(latest_survey, self.options.dead), kubernetes)
         revisions = [each.revision for each in (proof, self.highest) if each is not None]
         confirmed = (

@@ -10,6 +10,7 @@ from fleetrecover.cluster.placement import can_elect_leader
 from fleetrecover.cluster.supervisors import clients_to_restart
 from fleetrecover.cluster.symptoms import raised_alarm_kinds
 from fleetrecover.commands.kubernetes import COMPONENTS
+from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.diagnosis.suggestions import OnHost, recover_command_with_survivor
 from fleetrecover.errors import Refused
@@ -144,6 +145,8 @@ def plan_control_plane_start(ctx: PlanContext) -> Stage | None:
     for node in ctx.reachable_nodes:
         if not node.api_server or node.name in ctx.left_out or k3s_or_rke2_server_of(ctx.survey, node) is not None:
             continue
+        if node.has_plain_api_server:  # neither a kubelet nor Docker delays it
+            continue
         # kubeadm's API server uses only its own host's member, so the repair of that member ends an outage there.
         if node.is_healthy and not ends_outage:
             continue
@@ -152,12 +155,13 @@ def plan_control_plane_start(ctx: PlanContext) -> Stage | None:
             continue
         if names := tuple(name for name in clients_to_restart(ctx.survey.fleet, node) if name in COMPONENTS):
             steps.append(StartDelayed(*ctx.step_location(node), names=names))
-    if steps:
+    hosts = ", ".join(step.node for step in steps)
+    if steps and is_rke(ctx.survey):
         ctx.notes.append(
-            _(
-                "if the control plane on {hosts} waits in a restart delay, the kubelet is restarted (on RKE, the "
-                "waiting container); pods keep running",
-                hosts=", ".join(step.node for step in steps),
-            )
+            _("a control plane container on {hosts} that waits in a restart delay is restarted", hosts=hosts)
+        )
+    elif steps:
+        ctx.notes.append(
+            _("if the control plane on {hosts} waits in a restart delay, the kubelet is restarted", hosts=hosts)
         )
     return build_stage("control-plane", _("End the control plane's restart delay"), [[step] for step in steps])

@@ -20,6 +20,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import fleet_restart_policy, note_incomplete_copies
+from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.left_out import note_second_cluster_risk, plan_left_out_backups
 from fleetrecover.planning.ownership import choose_data_owner
 from fleetrecover.planning.plan import LeftOutReason
@@ -93,7 +94,7 @@ def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> R
         bump=bump,
         targets=tuple(node.name for node in targets),
         prover=trial_node.name,
-        stages=tuple(part for part in stages if part is not None),
+        stages=tuple(with_api_servers_to_end(ctx.survey, stages)),
         closing=closing,
         left_out=dict(ctx.left_out),
         notes=tuple(ctx.notes),

@@ -32,6 +32,7 @@ from fleetrecover.kubernetes.losses import Losses
 from fleetrecover.language import _, format_text, ngettext
 from fleetrecover.limits import SHORT_GRACE
 from fleetrecover.planning.guards import foreseen_refusal_finding
+from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.stop_order import build_fence_target, choose_stop_grace_seconds, stop_leader_last_stages
 from fleetrecover.planning.undo.revision import RAISE, can_raise_revision, find_raising_run, would_serve_after_undo
 from fleetrecover.planning.undo.safety import (
@@ -385,7 +386,7 @@ def _plan_single_undo(
         run=run,
         cluster=survey.fleet.cluster,
         survivor=_recorded_survivor(kept, kind),
-        stages=tuple(filter(None, stages)),
+        stages=tuple(with_api_servers_to_end(survey, stages)),
         finished=any(run_dir.finished for run_dir in kept.values()),
         written_since=change.revisions,
         away=_inaccessible_hosts(survey),

@@ -20,7 +20,14 @@ from fleetrecover.model import KubernetesSettings
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.survey.kubernetes import query_control_plane
 from tests.fakes.transport import FakeTransport, failed
-from tests.planning.builders import degraded_fleet, healthy_survey, plan_for_survey, stopped_survey, with_node
+from tests.planning.builders import (
+    degraded_fleet,
+    healthy_survey,
+    plan_for_survey,
+    stopped_survey,
+    with_container,
+    with_node,
+)
 
 READY = "curl=0\nstatus=200\n"
 LOADING_ROLES = "new=yes\ncurl=0\nstatus=403\n"
@@ -73,6 +80,13 @@ def test_a_kubelet_with_expired_certificates_is_not_restarted():
     assert planned_hosts(survey) == ["n1", "n3"]
 
 
+def test_the_plan_names_no_restart_for_a_plain_api_server_and_no_kubelet_on_rke():
+    survey = with_node(with_api_servers(stopped_survey(3, wiped=0)), "n2", has_plain_api_server=True)
+    assert planned_hosts(survey) == ["n1", "n3"]
+    note = plan_for_survey(with_container(survey, "n1", labels={"io.rancher.rke.container.name": "etcd"})).notes[-1]
+    assert "container on n1, n3" in note and "kubelet" not in note
+
+
 def test_the_inventory_can_forbid_the_restart():
     survey = with_api_servers(stopped_survey(3, wiped=0))
     assert not planned_hosts(replace(survey, fleet=replace(survey.fleet, kubernetes=KubernetesSettings(restart=()))))
@@ -104,12 +118,12 @@ def test_the_delay_is_ended_where_etcd_first_serves_before_the_run_goes_on(wiped
 class Ending:
     """The end of a recovery whose first host has an API server, on a clock that only sleeping advances."""
 
-    def __init__(self, answers, **more):
+    def __init__(self, answers, servers="", **more):
         self.survey, self.now = with_api_servers(healthy_survey(), "n1"), 0.0
         members = self.survey.nodes[0].members
         members = tuple(replace(each, client_urls=(f"https://10.0.0.{n}:2379",)) for n, each in enumerate(members, 1))
         self.survey = with_node(self.survey, "n1", members=members)
-        servers = ",".join(each.client_urls[0] for each in members)
+        servers = servers or ",".join(each.client_urls[0] for each in members)
         answers = [f"etcd-servers={servers}\n{each}" for each in answers]
         self.transport = FakeTransport({"n1": {"api-server": answers, "delayed": DELAYED, "*": b"", **more}})
         self.starter = ControlPlaneStarter(self.build_driver)
@@ -196,3 +210,44 @@ def test_verify_names_the_line_that_ends_a_delay():
     ending = Ending(["delayed-by-docker=kube-apiserver\nrunning=no\nnext-start=docker\n"])
     [finding] = check_api_servers(ending.survey, query_control_plane(ending.survey, ending.transport)).findings
     assert (finding.code, "docker restart kube-apiserver" in finding.advice) == ("api-server-not-ready", True)
+
+
+@pytest.mark.parametrize(
+    ("ports", "waits"),
+    [("0 silent\n1 refused\n", False), ("0 silent\n1 open\n", True), ("0 silent\n1 unknown\n", True)],
+)
+def test_an_api_server_whose_etcd_servers_are_all_lost_is_not_waited_for(ports, waits):
+    ending = Ending([CONNECTING], servers="https://10.9.0.1:2379,https://10.9.0.2:2379", **{"peer-ports": ports})
+    row = ending.wait().checks[0]
+    assert (ending.now > 0, "in a minute" in row.detail, "none of its" not in row.detail) == (waits,) * 3
+
+
+SWAP = "Error: running with swap on is not supported"
+
+
+@pytest.mark.parametrize("server", [READY, "running=no\nnext-start=\n"])
+def test_a_failed_kubelet_is_the_first_thing_named_and_the_only_advice(server):
+    ending = Ending([f"installer=kubeadm\n{server}"], launcher=f"kubelet failing\n{SWAP}\n")
+    verified = check_api_servers(ending.survey, query_control_plane(ending.survey, ending.transport))
+    for health in (ending.wait(), verified):
+        first, *others = health.checks
+        assert (first.ok, SWAP in first.detail, "systemctl start kubelet" in first.hint) == (False, True, True)
+        assert not any(check.hint or "in a minute" in check.detail for check in others)
+        assert (health.findings[0].code, health.failed_kubelets) == ("kubelet-failed", ("n1",))
+
+
+@pytest.mark.parametrize(
+    ("installer", "state"), [("kubeadm", "running"), ("kubeadm", "stopped"), ("kubeadm", "masked"), ("rke", "failing")]
+)
+def test_a_kubelet_that_runs_was_stopped_or_has_no_static_pods_is_no_finding(installer, state):
+    health = Ending([f"installer={installer}\n{READY}"], launcher=f"kubelet {state}\n{SWAP}\n").wait()
+    assert health.findings == () and all(check.ok for check in health.checks)
+
+
+def test_a_failed_kubelet_is_named_on_a_host_that_has_only_etcds_pod():
+    survey = healthy_survey()
+    survey = replace(survey, fleet=replace(survey.fleet, etcd=replace(survey.fleet.etcd, runtime="static-pod")))
+    states = {"n1": "running", "n2": "failing", "n3": "running"}
+    transport = FakeTransport({host: {"launcher": f"kubelet {state}\n"} for host, state in states.items()})
+    [finding] = check_api_servers(survey, query_control_plane(survey, transport)).findings
+    assert finding.node == "n2" and "systemctl status kubelet" in finding.message
