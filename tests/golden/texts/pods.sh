@@ -27,8 +27,11 @@ docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=et
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
-manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+FR_STAYS_UP=2
+… kubelet.sh
+manifest_id() {
+{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
+}
 flush_manifests() {
 for directory in "$manifests" "$fenced_dir"; do
 sync -f "$directory" 2>/dev/null || { dirname "$directory"; find -H "$directory" -xdev -type f -o -type d; } 2>/dev/null | while IFS= read -r _f; do dd if=/dev/null conv=fsync 2>/dev/null 1<"$_f" || [ ! -e "$_f" ] || sync; done
@@ -98,7 +101,7 @@ it's $HOME; a b
 === let_start
 restart-policy: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 if [ ! -e "$manifests"/etcd.yaml ]; then
   remove_temporary etcd
   sed -i '/^ *fleetrecover.role: joining$/s/joining/member/' "$fenced_dir"/etcd.yaml
@@ -114,7 +117,7 @@ undo: -
 fence: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests/etcd.yaml /etc/kubernetes/manifests.fleetrecover/etcd.yaml   (and on Docker, or if etcd runs on: systemctl stop kubelet; kill ITS-PROCESS; systemctl start kubelet)
 set -eu
-# the first 36 lines are those of fence
+# the first 39 lines are those of fence
 target="$fenced_dir"/etcd.yaml
 mkdir -p "$fenced_dir"
 if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_temporary "${file%.yaml}"; fi
@@ -153,8 +156,11 @@ docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=et
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
-manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+FR_STAYS_UP=2
+… kubelet.sh
+manifest_id() {
+{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
+}
 FR_ONLY='' FR_MOST=262144
 … pod-listing.sh
 
@@ -184,8 +190,11 @@ docker ps "$@" --quiet --no-trunc --filter label=io.kubernetes.container.name=et
 }
 FR_PREFIX=fleetrecover-pod- FR_THEIRS='labels."io.kubernetes.container.name"==etcd,labels."io.kubernetes.pod.namespace"==kube-system'
 … pod-engine.sh
-kubelet_runs() { systemctl is-active --quiet kubelet 2>/dev/null; }
-manifest_id() { { stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32; }
+FR_STAYS_UP=2
+… kubelet.sh
+manifest_id() {
+{ stat -c %i "$1"; cat "$1"; } | sha256sum | cut -c 1-32
+}
 FR_ONLY=etcd.yaml FR_MOST=262144
 … pod-listing.sh
 
@@ -249,7 +258,7 @@ fi
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl start kubelet
 set -eu
-# the first 36 lines are those of fence
+# the first 39 lines are those of fence
 target="$manifests"/etcd.yaml
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 start_pod
@@ -259,7 +268,7 @@ undo: move the manifest out of the kubelet's directory again
 put-container-back: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 if kubelet_runs; then systemctl stop kubelet; fi
 find_manifest 1f
 target="$manifests"/etcd.yaml
@@ -282,7 +291,7 @@ data_users=$(find_data_users) || exit 1
 === record
 record-containers: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 [ ! -s /d.keep/r1/containers.json ] || exit 0
 comma=; running=$(kubelet_etcd_pids)
 pod_state() {
@@ -313,7 +322,7 @@ undo: nothing to undo
 remove-container: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS; remove the container etcd-quarantine-r1
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 for manifest in "$manifests"/etcd-quarantine-r1.yaml "$fenced_dir"/etcd-quarantine-r1.yaml; do
   [ -e "$manifest" ] || continue
   grep -qF 'fleetrecover.run: r1' "$manifest" || exit 68
@@ -328,7 +337,7 @@ undo: the run created this container and can create it again
 === remove_kept
 remove-kept-container: at most 90.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 find_manifest 1f 2>/dev/null || exit 0
 [ "$manifest" = "$fenced_dir"/etcd.fleetrecover-r1.yaml ] || exit 71
 rm -f "$manifest"
@@ -337,7 +346,7 @@ undo: cannot be undone
 === remove_trials
 trial-remove: at most 300.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 for manifest in "$fenced_dir"/*.yaml; do
   if [ -e "$manifest" ] && grep -qF 'fleetrecover.run: trial-' "$manifest"; then
     file=${manifest##*/}; file=${file%.yaml}; remove_temporary "$file"; rm -f "$manifest" "$fenced_dir/$file.log"
@@ -349,7 +358,7 @@ undo: only temporary copies are removed
 === restart
 restart: at most 120.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then
   kubelet_etcd_pids | while read -r _ pid; do stop_process "$pid"; done
   start_pod
@@ -363,7 +372,7 @@ undo: -
 run q: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: ctr run …
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 if [ "$engine" = Docker ]; then puller=docker; else puller=crictl; fi
 has_image etcd:1 || { echo 'the image etcd:1 is not on this node any more:' "$puller" 'pull etcd:1' >&2; exit 1; }
 mkdir -p "$fenced_dir"
@@ -423,15 +432,16 @@ undo: -
 start-neighbours: at most 120.0 s, 8388608 bytes, exit codes 0
 shown: kill THEIR-PROCESSES   (of kube-apiserver, it's $HOME; a b); systemctl restart kubelet
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 set -- kube-apiserver 'it'"'"'s $HOME; a b'
+FR_SHORT_GRACE=2
 … pod-restart-dependents.sh
 undo: -
 
 === start
 start: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 if [ -e "$manifests"/etcd.yaml ]; then start_pod; exit 0; fi
 if running_containers | cut -d' ' -f1 | grep -qxF etcd; then exit 0; fi
 start_temporary etcd
@@ -441,7 +451,7 @@ undo: -
 stop: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill ITS-PROCESS   (of the container etcd)
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 [ ! -e "$manifests"/etcd.yaml ]
 stop_container etcd
 undo: -
@@ -467,7 +477,7 @@ fi
 === write_manifest
 run etcd: at most 210.0 s, 8388608 bytes, exit codes 0
 set -eu
-# the first 35 lines are those of fence
+# the first 38 lines are those of fence
 mkdir -p "$fenced_dir" "$manifests"
 target="$manifests"/etcd.yaml
 [ ! -e "$target" ] || exit 68

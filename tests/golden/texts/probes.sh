@@ -93,7 +93,16 @@ host_process() {
 is_restarting() {
 [ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
 }
-if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kube-apiserver.yaml ] || is_restarting kube-apiserver; then echo api-server=yes; fi
+if [ -n "$(host_process kube-apiserver)" ] || [ -f /etc/kubernetes/manifests/kube-apiserver.yaml ] || is_restarting kube-apiserver; then
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+  kind=plain
+  for name in kube-apiserver kube-controller-manager kube-scheduler; do [ ! -f "$manifests/$name.yaml" ] || kind=yes; done
+  [ ! -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] || kind=yes
+  echo "api-server=$kind"
+fi
 
 === missing_programs
 programs: at most 20.0 s, 8388608 bytes, exit codes 0
@@ -170,6 +179,8 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
+FR_STAYS_UP=2
+… kubelet.sh
 FR_NEW_KUBELET=60
 … restart-delay.sh
 list_delayed kube-apiserver kube-controller-manager kube-scheduler
@@ -191,6 +202,8 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
+FR_STAYS_UP=2
+… kubelet.sh
 FR_NEW_KUBELET=60
 … restart-delay.sh
 list_delayed kube-apiserver kube-controller-manager kube-scheduler
@@ -212,6 +225,8 @@ manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.ya
 manifests=${manifests:-/etc/kubernetes/manifests}
 manifests=${manifests%/}
 fenced_dir=$manifests.fleetrecover
+FR_STAYS_UP=2
+… kubelet.sh
 FR_NEW_KUBELET=60
 … restart-delay.sh
 
