@@ -33,6 +33,7 @@ from fleetrecover.planning.instances import (
     with_create_instance_steps,
     with_survivor_instance,
 )
+from fleetrecover.planning.kubelets import api_server_end_notes, with_api_servers_to_end
 from fleetrecover.planning.left_out import note_second_cluster_risk
 from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.alarms import stale_clients_warning, with_free_space_stage
@@ -170,12 +171,14 @@ def build_plan(ctx: PlanContext, diagnosis: Diagnosis, full_survey: Survey | Non
             for node in opened
         ]
         closing = build_stage("finish", _("Mark the run as finished"), lanes)
+    planned = with_api_servers_to_end(ctx.survey, stages)
+    ctx.notes.extend(api_server_end_notes(planned))
     return Plan(
         run=ctx.run,
         cluster=ctx.survey.fleet.cluster,
         remedy=ctx.remedy,
         survivor=ctx.survivor,
-        stages=tuple(part for part in stages if part is not None),
+        stages=tuple(planned),
         closing=closing,
         notes=tuple(ctx.notes),
         joins=tuple(joins),

@@ -264,6 +264,17 @@ if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manife
 start_pod
 undo: move the manifest out of the kubelet's directory again
 
+=== offer
+offer-manifest: at most 90.0 s, 8388608 bytes, exit codes 0
+set -eu
+# the first 40 lines are those of place
+earlier_ids=$(kubelet_etcd_ids)
+if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
+if kubelet_runs; then patience=3; else patience=6; fi
+resume_kubelet
+[ "$engine" = Docker ] || await_container "$patience" || echo waiting
+undo: -
+
 === place stopped
 put-container-back: at most 210.0 s, 8388608 bytes, exit codes 0
 shown: mv /etc/kubernetes/manifests.fleetrecover/etcd.yaml… /etc/kubernetes/manifests/etcd.yaml; systemctl stop kubelet

@@ -233,6 +233,35 @@ FR_NEW_KUBELET=60
 start_delayed kube-apiserver kube-controller-manager kube-scheduler
 undo: -
 
+=== end_api_server
+end-api-server: at most 90.0 s, 8388608 bytes, exit codes 0
+shown: kill -KILL $(pgrep -x kube-apiserver); systemctl restart kubelet
+set -eu
+umask 077
+host_process() {
+  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
+    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
+  done
+}
+is_restarting() {
+[ -f /etc/kubernetes/ssl/kubecfg-kube-controller-manager.yaml ] && [ "$(timeout 5 docker inspect --type container -f '{{.State.Restarting}}' "$1" 2>/dev/null)" = true ]
+}
+manifests=$(sed -n 's/^staticPodPath:[[:space:]]*//p' /var/lib/kubelet/config.yaml 2>/dev/null | tr -d "\"'") || manifests=
+manifests=${manifests:-/etc/kubernetes/manifests}
+manifests=${manifests%/}
+fenced_dir=$manifests.fleetrecover
+FR_STAYS_UP=2
+… kubelet.sh
+FR_NEW_KUBELET=60
+… restart-delay.sh
+
+if [ -f "$manifests/kube-apiserver.yaml" ] && kubelet_runs; then
+  server=$(host_process kube-apiserver)
+  [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]
+fi
+restart_kubelet
+undo: -
+
 === controller_manager
 controller-manager: at most 40.0 s, 8388608 bytes, exit codes 0
 shown: find the container, unit or static pod of kube-controller-manager

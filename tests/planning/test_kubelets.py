@@ -1,0 +1,104 @@
+"""API servers are ended only while etcd has no quorum, and only if a kubelet does not start etcd at once."""
+
+from dataclasses import replace
+from unittest import mock
+
+import pytest
+
+from fleetrecover import steps as s
+from fleetrecover.apply.driver import Driver
+from fleetrecover.apply.handlers import UNDO
+from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.commands.paths import RunPaths
+from fleetrecover.errors import CommandFailed
+from fleetrecover.facts import Certificate
+from fleetrecover.model import KubernetesSettings
+from fleetrecover.planning.kubelets import with_api_servers_to_end
+from fleetrecover.planning.recovery.fingerprint import fingerprint
+from tests.fakes.transport import FakeTransport, failed
+from tests.planning.builders import degraded_fleet, healthy_survey, plan_for_survey, stopped_survey, with_node
+
+HOSTS = ("n1", "n2", "n3")
+PATHS = RunPaths("/d.keep", "r1")
+
+
+def on_kubeadm(survey, api_servers=HOSTS):
+    for host in api_servers:
+        survey = with_node(survey, host, api_server=True)
+    return replace(survey, fleet=replace(survey.fleet, etcd=replace(survey.fleet.etcd, runtime="static-pod")))
+
+
+def ended_by_host(stages):
+    steps = [step for stage in stages for step in stage.steps]
+    return {step.node: step.ends_api_servers_on for step in steps if getattr(step, "ends_api_servers_on", ())}
+
+
+def put_back(host, *, start=True):
+    return s.PutContainerBack(host, PATHS, "/d", "1f", "etcd", "always", start)
+
+
+def stage_of(*steps):
+    return s.build_stage("stage", "", [[step] for step in steps])
+
+
+def test_members_that_start_together_each_end_their_own_api_server():
+    survey, bare = on_kubeadm(stopped_survey(3, wiped=2)), on_kubeadm(stopped_survey(3, wiped=2), ())
+    plan, bare_plan = plan_for_survey(survey), plan_for_survey(bare)
+    assert ended_by_host(plan.stages) == {host: (host,) for host in HOSTS}
+    assert "kube-apiserver and the kubelet are restarted" in plan.notes[-1]
+    assert (ended_by_host(bare_plan.stages), fingerprint(bare, bare_plan)) == ({}, fingerprint(survey, plan))
+
+
+def test_a_survivor_that_starts_alone_ends_every_api_server_and_the_joiners_none():
+    plan = plan_for_survey(on_kubeadm(stopped_survey(3, wiped=2)), RecoverOptions(method="reset"))
+    assert ended_by_host(plan.stages) == {"n1": ("n2", "n3", "n1")}
+
+
+def test_the_repair_of_one_member_ends_no_api_server():
+    plan = plan_for_survey(on_kubeadm(degraded_fleet(3, 1).survey()))
+    assert any(isinstance(step, s.StartOriginal) for step in plan.steps) and not ended_by_host(plan.stages)
+
+
+@pytest.mark.parametrize(("fenced", "ended"), [(HOSTS, {"n1": ("n2", "n3", "n1")}), (HOSTS[:2], {})])
+def test_a_serving_cluster_loses_its_api_servers_only_once_every_member_is_stopped(fenced, ended):
+    fence = stage_of(*(s.Fence(host, PATHS, "/d", ()) for host in fenced))
+    start = stage_of(put_back("n1"), put_back("n2", start=False))
+    assert ended_by_host(with_api_servers_to_end(on_kubeadm(healthy_survey()), [fence, None, start])) == ended
+
+
+def test_expired_certificates_and_the_inventory_forbid_it():
+    survey, start = on_kubeadm(stopped_survey(3, wiped=0)), [stage_of(put_back("n1"), put_back("n2"))]
+    expired = (Certificate("/etc/kubernetes/kubelet.conf", "", "", "", True, (), True, True),)
+    old = with_node(with_node(survey, "n2", kubeadm_certificates=expired), "n3", kubeadm_certificates=expired)
+    assert ended_by_host(with_api_servers_to_end(old, start)) == {"n1": ("n1",)}
+    forbidden = replace(survey, fleet=replace(survey.fleet, kubernetes=KubernetesSettings(restart=())))
+    assert not ended_by_host(with_api_servers_to_end(forbidden, start))
+
+
+def run_step(step, answers):
+    transport = FakeTransport({host: {"*": b"", **answers.get(host, {})} for host in HOSTS})
+    survey = on_kubeadm(stopped_survey(3, wiped=0))
+    Driver(survey, transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO).call_step_handler(step)
+    return [(each.host, each.name, "restart kubelet" in each.command.display_text) for each in transport.asked]
+
+
+STARTS = [put_back("n1"), s.StartOriginal("n1", PATHS, "/d", "1f", "etcd", "always", waits_for="nothing")]
+
+
+@pytest.mark.parametrize("step", STARTS)
+def test_a_kubelet_that_starts_etcd_at_once_is_left_alone(step):
+    sent = run_step(replace(step, ends_api_servers_on=("n2", "n1")), {})
+    assert sent == [("n1", "offer-manifest", False), ("n1", "start", False)]
+
+
+@pytest.mark.parametrize("step", STARTS)
+@pytest.mark.parametrize("other", [b"", failed(1, "no such process")])
+def test_a_waiting_kubelet_is_restarted_after_the_api_servers_even_if_another_host_fails(step, other):
+    answers = {"n1": {"offer-manifest": "waiting\n"}, "n2": {"end-api-server": other}}
+    sent = run_step(replace(step, ends_api_servers_on=("n2", "n1")), answers)
+    assert sent[1:] == [("n2", "end-api-server", False), ("n1", "end-api-server", True), ("n1", "start", False)]
+
+
+def test_an_api_server_that_nothing_will_start_is_not_waited_for():
+    with pytest.raises(CommandFailed, match="the kubelet does not run"):
+        run_step(s.AwaitApiServer("n1", PATHS, "/d"), {"n1": {"api-server": "running=no\nnext-start=\n"}})
