@@ -94,7 +94,7 @@ fault-matrix: lab-tools  ## break everything at every moment, run again; writes 
 soak: lab-tools  ## 20 recoveries in a row on one lab, each from another break
 	@$(BIN)/python -m tests.harness.soak $(ARGS)
 
-mutants: $(READY)  ## change one line at a time: do the unit tests notice? (400 drawn; ARGS=--all for all)
+mutants: $(READY)  ## change one line at a time: do the unit tests notice? (400 drawn; ARGS=--all, or ARGS="--since COMMIT")
 	@$(BIN)/python -m tests.mutation $(ARGS)
 
 roundtrip: $(READY)  ## 500 generated containers, rebuilt and compared on a real dockerd (runlike beside it if installed)

@@ -26,6 +26,7 @@ import sys
 import time
 from bisect import bisect
 from collections import Counter, defaultdict
+from collections.abc import Collection, Mapping
 from dataclasses import dataclass, field
 from itertools import accumulate
 from pathlib import Path
@@ -87,6 +88,7 @@ class Runner:
     patience: float = 60.0
     again: frozenset[str] = frozenset()
     types: bool = True
+    lines: Mapping[Path, Collection[int]] | None = None  # if given, only the mutants on these lines
     reached: dict[Statement, set[int]] = field(default_factory=lambda: defaultdict(set))
     took: dict[int, float] = field(default_factory=dict)
     wide: dict[int, int] = field(default_factory=dict)  # how many statements each test reaches
@@ -181,6 +183,8 @@ class Runner:
 
     def choose(self) -> list[Mutant]:
         found = [mutant for path in self.paths for mutant in mutants(path, path.read_text())]
+        if self.lines is not None:
+            found = [mutant for mutant in found if mutant.line in self.lines[mutant.path]]
         if self.again:
             return [mutant for mutant in found if name_of(mutant.told) in self.again]
         if self.sample and self.sample < len(found):
