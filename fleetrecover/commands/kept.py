@@ -10,6 +10,7 @@ from fleetrecover import limits
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.schedule import LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import define_shell_function, flush_file, join, quote
+from fleetrecover.commands.space import check_free_kib, kib_with_margin
 from fleetrecover.model import Command, Result
 
 _MARK = re.compile(r"(?P<low>[0-9]{1,19}) (?P<high>[0-9]{1,19}) (?P<name>.+)")
@@ -49,6 +50,24 @@ def link_snapshot(path: str, target: str) -> Action:
         flush_file(quote(posixpath.dirname(directory))),
     ]
     return action_with_default_umask("keep-snapshot", lines, undo=f"rm {quote(target)}")
+
+
+def copy_snapshot(path: str, target: str, *, needs: int) -> Action:
+    """Copy a file with its time. It fails unless `needs` bytes are free, and leaves no partial copy."""
+    directory, name = posixpath.split(target)
+    partial, need = quote(posixpath.join(directory, f".{name}.part")), str(kib_with_margin(needs))
+    lines = [
+        "umask 077",
+        f"mkdir -p {quote(directory)}",
+        f"rm -f {partial}",
+        *check_free_kib(quote(directory), need, f'echo "$free KiB free, {need} KiB needed" >&2; exit 1'),
+        f"cp -p {quote(path)} {partial} || {{ rm -f {partial}; exit 1; }}",
+        flush_file(partial),
+        f"mv {partial} {quote(target)}",
+        flush_file(quote(directory)),
+        flush_file(quote(posixpath.dirname(directory))),
+    ]
+    return action_with_default_umask("keep-snapshot", lines, timeout=limits.COPY, undo=f"rm {quote(target)}")
 
 
 def _for_each_directory(directories: Sequence[str], line: str) -> str:

@@ -139,20 +139,47 @@ class LostRevisions:
         return self.low < revision < self.high
 
 
+_NEW_MARKS = "NR <= earlier + 0 { seen[$0]; next } !($0 in seen)"
+_NARROWED_MARKS = 'NR == FNR { own[$0]; next } $0 in own && $1 + 0 < low + 0 { sub(/^[0-9]+/, "" low) } 1'
+
+
 def _define_mark_functions(**variables: object) -> str:
     return define_shell_function("flush", flush_file('"$1"')) + load_node_script("snapshot-marks.sh", **variables)
 
 
-def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevisions]) -> Action:
-    """Mark the files in the snapshot directory, except those of a schedule that is not for the etcd `instance`."""
-    script, own = quote(paths.script), f" container={quote(instance)}"
+def mark_snapshots(paths: SchedulePaths, instance: str, lost: Sequence[LostRevisions], *, record: str = "") -> Action:
+    """Mark the files in the snapshot directory, except those of a schedule that is not for the etcd `instance`.
+
+    The marks that are new are also added to the file `record`, for `narrow_marks`.
+    """
+    script, own, marks = quote(paths.script), f" container={quote(instance)}", quote(paths.marks_file)
+    marking = [f"mark {each.low} {each.high} {each.since}" for each in lost]
+    if record:
+        marking = [
+            f"earlier=0; [ ! -e {marks} ] || earlier=$(wc -l < {marks})",
+            *marking,
+            f'[ ! -e {marks} ] || awk -v earlier="$earlier" {quote(_NEW_MARKS)} {marks} >> {quote(record)}',
+        ]
     lines = [
         "umask 077",
         _define_mark_functions(dir=paths.snapshots, home=paths.home, prefix=PREFIX),
         f"[ ! -f {script} ] || grep -qF -e {quote(own + ' ')} -e {quote(own + ';')} {script} || spared=$prefix",
-        *(f"mark {each.low} {each.high} {each.since}" for each in lost),
+        *marking,
     ]
     return action_with_default_umask("mark-snapshots", lines, shown=f"list the snapshots in {paths.marks_file}")
+
+
+def narrow_marks(paths: SchedulePaths, record: str, revision: int) -> Action:
+    """Let the marks in the file `record` cover only the snapshots after `revision`. It can be repeated."""
+    marks, narrowed = quote(paths.marks_file), quote(f"{paths.marks_file}.new")
+    lines = [
+        "umask 077",
+        f"if [ ! -s {quote(record)} ] || [ ! -e {marks} ]; then exit 0; fi",
+        f"awk -v low={revision} {quote(_NARROWED_MARKS)} {quote(record)} {marks} > {narrowed}",
+        flush_file(narrowed),
+        f"mv {narrowed} {marks}",
+    ]
+    return action_with_default_umask("narrow-marks", lines)
 
 
 def mark_named_snapshots(paths: SchedulePaths, names: Sequence[str]) -> Action:

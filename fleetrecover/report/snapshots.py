@@ -70,7 +70,7 @@ def _format_age(minutes: float) -> str:
 
 def _describe_kept_copies(row: SnapshotRow) -> list[str]:
     paths = dict.fromkeys(file.path for file in row.files if file.is_kept)
-    return [_("has data that a run gave up, and stays until you delete {path}", path=path) for path in paths]
+    return [_("a run kept it from retention, and it stays until you delete {path}", path=path) for path in paths]
 
 
 _CATALOGUE = (

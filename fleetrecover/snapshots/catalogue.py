@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from datetime import UTC, datetime, timedelta, timezone
 from enum import StrEnum
+from functools import lru_cache
 
 from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
@@ -31,11 +32,18 @@ _TIME = re.compile(
     r"(?P<hour>\d\d)[:_.-]?(?P<minute>\d\d)[:_.-]?(?P<second>\d\d)(?:\.\d{1,9}(?=Z|[+-]\d\d))?"
     r"(?P<zone>Z|[+-]\d\d[:_.-]?\d\d)?"
 )
+_SHORT_TIME = re.compile(
+    r"(?<!\d)(?P<year>20\d\d)(?P<dash>-?)(?P<month>\d\d)(?P=dash)(?P<day>\d\d)"
+    r"(?:[T_ -]?(?P<hour>[01]\d|2[0-3])[:_.-]?(?P<minute>[0-5]\d)(?P<second>[0-5]\d)?(?![:_.]\d)(?P<zone>Z|\+\d\d:?\d\d)?)?"
+    r"(?!\d)"
+)
+"""What `_TIME` leaves: a date, perhaps with hours and minutes, or 14 digits. The year comes first, so the order is certain."""
 _UNIX = re.compile(r"-(1\d{9})(\.zip)?$")
 """The Unix time at the end of a K3s or RKE2 snapshot's name."""
 _RANCHER_WORD = re.compile(r"^(c-[a-z0-9]+-[rm])[ls]?-[a-z0-9]+")
 """Rancher's names begin with the cluster's ID, `r` for recurring or `m` for manual, the storage, and a random word."""
 _LATEST = "latest"
+_DAY = timedelta(days=1)
 _FURTHEST_WEST = timedelta(hours=12)
 """How far a local time can be behind UTC."""
 
@@ -174,49 +182,82 @@ class Catalogue:
         return next((row for row in self.rows if row.newest), None)
 
 
+@dataclass(frozen=True)
+class _NamedTime:
+    """The period that a name gives: a day, a minute, or with a `span` of 0 a moment."""
+
+    start: datetime
+    span: timedelta = timedelta()
+    has_zone: bool = True  # otherwise it may be a local time, and `start` takes it for UTC
+
+
+@lru_cache(maxsize=4 * MAX_FILES)  # every comparison of two snapshots asks for it
+def _read_name(name: str) -> _NamedTime | None:
+    if seconds := _UNIX.search(name):  # first, because the node's name before it may end in a date
+        return _NamedTime(datetime.fromtimestamp(int(seconds[1]), UTC))
+    match = _TIME.search(name) or _SHORT_TIME.search(name)
+    if match is None:
+        return None
+    day = "-".join(match.group("year", "month", "day"))
+    clock = ":".join(part or "00" for part in match.group("hour", "minute", "second"))
+    try:
+        moment = datetime.fromisoformat(f"{day}T{clock}")
+    except ValueError:
+        return None
+    zone = match["zone"] or "Z"
+    digits = re.sub(r"\D", "", zone) or "0000"
+    offset = timedelta(hours=int(digits[:2]), minutes=int(digits[2:]))
+    if offset >= _DAY:
+        return None
+    start = moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
+    span = timedelta()
+    if not match["second"]:
+        span = timedelta(minutes=1) if match["minute"] else _DAY
+    return _NamedTime(start, span, has_zone=bool(match["zone"]))
+
+
 def parse_time_in_name(name: str) -> datetime | None:
     """The time in a snapshot's name, in UTC; None if there is none. Colons may have become `_`, `.` or `-`.
 
     >>> parse_time_in_name("rke_etcd_snapshot_2019-04-05T10:11:12+02:00").isoformat()
     '2019-04-05T08:11:12+00:00'
+    >>> parse_time_in_name("etcd-20190405.db").isoformat()
+    '2019-04-05T00:00:00+00:00'
     """
-    if seconds := _UNIX.search(name):  # first, because the node's name before it may end in a date
-        return datetime.fromtimestamp(int(seconds[1]), UTC)
-    match = _TIME.search(name)
-    if match is None:
-        return None
-    try:
-        day, clock = "-".join(match.group("year", "month", "day")), ":".join(match.group("hour", "minute", "second"))
-        moment = datetime.fromisoformat(f"{day}T{clock}")
-    except ValueError:
-        return None
-    zone = match["zone"] or "Z"
-    if zone == "Z":
-        return moment.replace(tzinfo=UTC)
-    digits = re.sub(r"\D", "", zone)
-    offset = timedelta(hours=int(digits[:2]), minutes=int(digits[2:]))
-    if offset >= timedelta(hours=24):
-        return None
-    return moment.replace(tzinfo=timezone(-offset if zone[0] == "-" else offset)).astimezone(UTC)
+    named = _read_name(name)
+    return named.start if named else None
+
+
+def has_time_of_day(name: str) -> bool:
+    """Return whether a name has hours and minutes. Any other may be used again, and its date need not be the snapshot's."""
+    named = _read_name(name)
+    return named is not None and named.span < _DAY
 
 
 def date_by_name(name: str, mtime: float) -> datetime | None:
     """Return when a snapshot was taken, if its name has a time. `mtime` is its file's Unix time, or 0 if unknown.
 
-    A time without a zone may be local. East of UTC it would be in the future, so the file's time limits it.
+    The file's time counts if it is within the day or minute that the name gives. A time without a zone may be local. East of
+    UTC it would be in the future, so the file's time limits it.
 
     >>> date_by_name("nightly-19700102-080000", 86400).isoformat()
     '1970-01-02T00:00:00+00:00'
     """
-    named = parse_time_in_name(name)
-    if named is None or not mtime or not _has_time_without_zone(name):
-        return named
-    return min(named, datetime.fromtimestamp(mtime, UTC))
+    named = _read_name(name)
+    if named is None or not mtime:
+        return parse_time_in_name(name)
+    written, end = datetime.fromtimestamp(mtime, UTC), named.start + named.span
+    if written < end and (written >= named.start or not named.has_zone):
+        return written
+    # West of UTC that day lasts longer. The result stays before the next day, because the file may also be a later copy.
+    if named.span == _DAY and written < end + _FURTHEST_WEST:
+        return end - timedelta(seconds=1)
+    return named.start
 
 
 def _has_time_without_zone(name: str) -> bool:
-    match = _TIME.search(name)
-    return match is not None and not match["zone"] and not _UNIX.search(name)
+    named = _read_name(name)
+    return named is not None and not named.has_zone
 
 
 def series_of_name(name: str) -> str:
@@ -240,9 +281,10 @@ def is_series_of_one_cluster(name: str) -> bool:
 
 def latest_possible_time(file: SnapshotCopy) -> datetime:
     """Return the latest moment at which a snapshot can have been taken. A time without a zone may be west of UTC."""
-    if not _has_time_without_zone(file.name):
+    named = _read_name(file.name)
+    if named is None or named.has_zone:
         return file.time
-    return min(datetime.fromtimestamp(file.mtime, UTC), file.time + _FURTHEST_WEST)
+    return min(datetime.fromtimestamp(file.mtime, UTC), named.start + named.span + _FURTHEST_WEST)
 
 
 def _is_newer_despite_name(row: SnapshotRow, other: SnapshotRow) -> bool:
@@ -273,9 +315,9 @@ def describe_cut_listing(nodes: Sequence[str]) -> str:
     )
 
 
-def age_sort_key(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime]]:
-    """Return the sort key for oldest first. A time in the future comes from a wrong clock, and sorts as oldest."""
-    return lambda row: (row.time <= now + AHEAD, row.time)
+def age_sort_key(now: datetime) -> Callable[[SnapshotRow], tuple[bool, datetime, str]]:
+    """Return the sort key for oldest first, and then by name. A time in the future is a wrong clock's, and sorts as oldest."""
+    return lambda row: (row.time <= now + AHEAD, row.time, row.first_copy.name)
 
 
 AHEAD = timedelta(seconds=CLOCK_SKEW)

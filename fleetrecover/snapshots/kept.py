@@ -1,7 +1,8 @@
 """Keep the snapshots with data that a run has given up where the retention of RKE, Rancher or a cron job does not reach.
 
 Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a hard link beside the
-snapshot directory, which stays until the operator deletes it.
+snapshot directory, which stays until the operator deletes it. A file without a time in its name is copied instead, because
+its maker may overwrite it in place.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from datetime import UTC, datetime, timedelta
 
 from fleetrecover import bounds
 from fleetrecover.checks.snapshots import RANCHER_SERIES, RKE_SERIES
-from fleetrecover.commands.kept import kept_directory, link_snapshot, read_snapshot_marks
+from fleetrecover.commands.kept import copy_snapshot, kept_directory, link_snapshot, read_snapshot_marks
 from fleetrecover.commands.schedule import ANY_REVISION, PREFIX, LostRevisions, SchedulePaths
 from fleetrecover.commands.shell import join
 from fleetrecover.diagnosis.advice import format_ssh_line
@@ -23,8 +24,9 @@ from fleetrecover.language import _, pluralize
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
+from fleetrecover.planning.space import JOIN_MARGIN
 from fleetrecover.remote import probe_hosts
-from fleetrecover.snapshots.catalogue import SnapshotCopy, parse_time_in_name
+from fleetrecover.snapshots.catalogue import SnapshotCopy, has_time_of_day
 from fleetrecover.snapshots.listing import furthest_ahead_clock_time
 from fleetrecover.snapshots.schedule import run_action_or_raise
 from fleetrecover.snapshots.store import HostStore, StoreError
@@ -47,7 +49,7 @@ class _Outcome:
 
 
 def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache) -> str:
-    """Link the marked snapshots that are ahead of the cluster, and return the lines about them for a run's ending.
+    """Keep the marked snapshots that are ahead of the cluster, and return the lines about them for a run's ending.
 
     A failure is part of the text, because the cluster is back all the same.
     """
@@ -104,19 +106,23 @@ def _find_unkept_ahead(survey: Survey, transport: Transport, cache: ReadCache, h
             yield file
             continue
         behind += 1
-        if parse_time_in_name(file.name) is not None or behind == _UNDATED_BEHIND:
+        if has_time_of_day(file.name) or behind == _UNDATED_BEHIND:
             return  # the rest is older, and reading years of snapshots would delay the ending
 
 
 def _link_name(name: str, mtime: float) -> str:
     """A job may use a name without a time again, which must then still mean its new snapshot."""
-    return name if parse_time_in_name(name) else f"kept-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
+    return name if has_time_of_day(name) else f"kept-{datetime.fromtimestamp(mtime, UTC):%Y%m%dT%H%M%SZ}-{name}"
 
 
 def _link(survey: Survey, transport: Transport, file: SnapshotCopy) -> _Outcome:
     link = posixpath.join(kept_directory(survey.fleet.etcd.snapshots), _link_name(file.name, file.mtime))
+    action = link_snapshot(file.path, link)
+    if not has_time_of_day(file.name):
+        # etcd may share that file system, and needs room for two WAL segments and for a defragmentation.
+        action = copy_snapshot(file.path, link, needs=file.size + file.db_size + JOIN_MARGIN)
     try:
-        run_action_or_raise(transport, survey.fleet.host(file.location), link_snapshot(file.path, link))
+        run_action_or_raise(transport, survey.fleet.host(file.location), action)
     except CommandFailed as error:
         return _Outcome(file, link, error.reason)
     return _Outcome(file, link)
@@ -143,7 +149,7 @@ def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) 
         copy = join(["cp", "-p", *(each.file.path for each in failed), directory])
         lines.append(
             _(
-                "{node} has {snapshots} with data that the cluster has given up: {names}. No link could be made "
+                "{node} has {snapshots} with data that the cluster has given up: {names}. That data could not be kept "
                 "({reason}). {expiry} To keep that data, run `{command}`",
                 node=node,
                 snapshots=pluralize(len(failed), "snapshot"),

@@ -11,7 +11,9 @@ from dataclasses import dataclass, field, replace
 from fleetrecover.apply.events import Events
 from fleetrecover.cluster.bumps import bump_proofs_in_effect
 from fleetrecover.cluster.instances import own_instance_name
-from fleetrecover.commands.schedule import PREFIX, LostRevisions, SchedulePaths, mark_snapshots
+from fleetrecover.cluster.lineage import is_original_data, list_run_backups
+from fleetrecover.cluster.runs import run_by_id, run_paths
+from fleetrecover.commands.schedule import PREFIX, LostRevisions, SchedulePaths, mark_snapshots, narrow_marks
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
@@ -21,9 +23,12 @@ from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.remote import fan_out
 from fleetrecover.snapshots.catalogue import SnapshotRow
 from fleetrecover.snapshots.kept import keep_marked_snapshots
-from fleetrecover.snapshots.schedule import ScheduleRow
+from fleetrecover.snapshots.schedule import ScheduleRow, run_action_or_raise
 from fleetrecover.survey.cache import ReadCache
 from fleetrecover.survey.reader import NodeReader
+
+_RECORD = "marks"
+"""The file in a restore's directory that has the marks which it added."""
 
 
 @dataclass(frozen=True)
@@ -64,11 +69,34 @@ def _list_skipped_revisions(survey: Survey) -> list[LostRevisions]:
 
 
 def mark_snapshots_ahead_of_restore(
-    survey: Survey, transport: Transport, events: Events, chosen: ChosenSnapshot
+    survey: Survey, transport: Transport, events: Events, chosen: ChosenSnapshot, *, run: str = ""
 ) -> None:
-    """Mark the snapshots with a higher revision than the restored one, and those of a cluster that was wiped after it."""
+    """Mark the snapshots with a higher revision than the restored one, and those of a cluster that was wiped after it.
+
+    The marks are also recorded in the directory of `run`, for its undo.
+    """
     lost = [LostRevisions(chosen.revision), LostRevisions(0, chosen.revision, since=int(chosen.taken or 0))]
-    _mark_on_hosts(survey, transport, events, [node.host for node in survey.nodes if node.reachable], lost)
+    _mark_on_hosts(survey, transport, events, [node.host for node in survey.nodes if node.reachable], lost, run)
+
+
+def release_marks_of_undone_restore(survey: Survey, transport: Transport, events: Events, run: str) -> None:
+    """Let the snapshots expire again whose data the undo has brought back. `survey` has read the run's backups.
+
+    A snapshot that is ahead of the old data too, as of a cluster that was wiped, stays marked.
+    test_after_an_undo_only_a_snapshot_ahead_of_the_old_data_stays_marked
+    """
+    originals = [data for __, data in list_run_backups(survey, run) if is_original_data(data)]
+    revision = max((data.revision or 0 for data in originals), default=0)
+    paths = SchedulePaths(survey.fleet.etcd.snapshots)
+
+    def release_on_host(host: Host) -> None:
+        record = run_paths(survey.node(host.name), run).path_of(_RECORD)
+        run_action_or_raise(transport, host, narrow_marks(paths, record, revision))
+
+    hosts = [node.host for node, __ in run_by_id(survey, run).dirs if node.is_accessible]
+    for name, result in fan_out(hosts, release_on_host).items():
+        if isinstance(result, RemoteError):
+            events.note(_("{node}: its snapshots stay marked as ahead: {reason}", node=name, reason=result.reason))
 
 
 def mark_snapshots_ahead_of_recovery(
@@ -90,14 +118,21 @@ def mark_snapshots_ahead_of_recovery(
 
 
 def _mark_on_hosts(
-    survey: Survey, transport: Transport, events: Events, hosts: Sequence[Host], lost: Sequence[LostRevisions]
+    survey: Survey,
+    transport: Transport,
+    events: Events,
+    hosts: Sequence[Host],
+    lost: Sequence[LostRevisions],
+    run: str = "",
 ) -> list[str]:
     """Write the marks, and return the names of the hosts' files. A failure is reported, but must not keep a cluster down."""
     paths = SchedulePaths(survey.fleet.etcd.snapshots)
 
     def mark_on_host(host: Host) -> list[str]:
         listing = glance_at_snapshot_dir(paths.snapshots)  # it fails early on a dead mount
-        marking = mark_snapshots(paths, own_instance_name(survey, survey.node(host.name)), lost).command
+        node = survey.node(host.name)
+        record = run_paths(node, run).path_of(_RECORD) if run and node.is_accessible else ""
+        marking = mark_snapshots(paths, own_instance_name(survey, node), lost, record=record).command
         listed, marked = transport.batch(host, [listing.command, replace(marking, after_good=True)])
         directory = NodeReader(host, transport).parse(listing, listed)
         if not marked.ok:

@@ -6,7 +6,7 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, field, replace
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from itertools import combinations, pairwise
 
 from fleetrecover.checks.snapshots import OLDEST, RANCHER_SERIES, RKE_SERIES
@@ -28,6 +28,7 @@ from fleetrecover.snapshots.catalogue import (
     SnapshotRow,
     SnapshotState,
     age_sort_key,
+    has_time_of_day,
     is_series_of_one_cluster,
     make_catalogue,
     parse_time_in_name,
@@ -97,18 +98,22 @@ def select_expired_snapshots(
     intact = [row for row in catalogue.rows if row.state is SnapshotState.WHOLE and not row.is_from_other_cluster]
     lost = {row for row in intact if _is_ahead(row, revision, marks)}
     retained = {row for row in intact if spares_scheduled and _is_scheduled_snapshot(row)}
+    # Only the operator deletes what a run has kept. It need not be ahead any more, as after an undo.
+    kept_by_runs = {row for row in intact if row not in lost and any(file.is_kept for file in row.files)}
+    retained |= kept_by_runs
     for key, series in _group_by_series(intact).items():
         # max(1, keep): the latest point in time is never deleted.
         for point in group_by_point_in_time(series, period, now)[: max(1, retain_count)]:
             retained.update(point)
+        retained.update(_select_latest_by_file_time(series, max(1, retain_count)))
         if key != _OURS:  # the schedule's interval is known, so its points in time are exact
             retained.update(_select_latest_of_each_host(series, max(1, retain_count), now))
     # A wrong clock or a local time can make the snapshot with the latest data look old.
-    current = [row for row in intact if row not in lost]
+    current = [row for row in intact if row not in lost and row not in kept_by_runs]
     if current:
         retained.add(max(current, key=lambda row: (_revision_of(row), row in retained)))
     old = now - timedelta(seconds=retain_seconds)
-    old_ones = [row for row in intact if row not in retained and (not retain_seconds or row.time < old)]
+    old_ones = [row for row in intact if row not in retained and (not retain_seconds or _time_for_retention(row) < old)]
     ahead = tuple(row for row in old_ones if row in lost)
     left = tuple(row for row in old_ones if row not in lost and row in spared)
     gone = [row for row in old_ones if row not in lost and row not in spared]
@@ -119,13 +124,31 @@ def select_expired_snapshots(
 
 def _is_ahead(row: SnapshotRow, revision: int | None, marks: Marks) -> bool:
     """Return whether a snapshot has data that the cluster, at the live `revision`, has lost."""
-    if marks.is_ahead(row) or any(file.is_kept for file in row.files):
+    if marks.is_ahead(row):
         return True
     if revision is None:
         return False
     behind = revision - _revision_of(row)
     # A caller that knows nothing of marks has only the size of the difference to see through a bump.
     return (subtract_guessed_bumps(behind) if marks is _NO_MARKS else behind) < 0
+
+
+def _has_only_a_date(row: SnapshotRow) -> bool:
+    return any(parse_time_in_name(name) and not has_time_of_day(name) for name in row.names)
+
+
+def _time_for_retention(row: SnapshotRow) -> datetime:
+    """Return the time by which a snapshot expires. A date alone may be a cluster's or an upgrade's, so the file's time counts."""
+    if _has_only_a_date(row):
+        return datetime.fromtimestamp(min(file.mtime for file in row.files), UTC)
+    return row.time
+
+
+def _select_latest_by_file_time(series: Sequence[SnapshotRow], count: int) -> list[SnapshotRow]:
+    """Return the rows of the `count` names that were written last, among those with only a date."""
+    dated = sorted(filter(_has_only_a_date, series), key=lambda row: (_time_for_retention(row), row.names))
+    latest = list(dict.fromkeys(row.names[0] for row in reversed(dated)))[:count]
+    return [row for row in dated if row.names[0] in latest]
 
 
 def _select_latest_of_each_host(series: Sequence[SnapshotRow], count: int, now: datetime) -> list[SnapshotRow]:

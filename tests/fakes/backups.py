@@ -69,6 +69,7 @@ class BackedUpCluster(LocalTransport):
         self.cluster_id, self.fault, self.s3 = 9, "", None
         self.instance, self.snapshots = "etcd", "rke/snapshots"
         self.run_dirs, self.rolling = (), ""
+        self.more_facts = {}
         self.unlistable = set()  # the hosts whose listing of snapshots times out
         for host in self.hosts:
             self.replace_host(host)
@@ -113,6 +114,7 @@ class BackedUpCluster(LocalTransport):
                 "containers": (etcd,),
                 "clock_offset": float(self.skew[host]),
                 "keeps": self.run_dirs,
+                **self.more_facts,
             }
             nodes.append(surveys.node(number, **facts))
         seen = surveys.survey(*nodes)
@@ -193,11 +195,11 @@ class BackedUpCluster(LocalTransport):
         found = list_snapshots(survey.fleet, self, survey=survey, newest=NEWEST, losses=False)
         return snapshot_finding(found, log_readable=False)
 
-    def restore(self, revision, taken, *, marks=True):
+    def restore(self, revision, taken, *, marks=True, run=""):
         """Do what a restore does to the snapshots and to etcd's answers. Return what its ending says of snapshots."""
         if marks:
             chosen = ChosenSnapshot("", "", "", 0, revision, taken=taken)
-            mark_snapshots_ahead_of_restore(self.survey(), self, Quiet(), chosen)
+            mark_snapshots_ahead_of_restore(self.survey(), self, Quiet(), chosen, run=run)
         self.cluster_id += 1
         self.set_revision(self.cluster_id * BUMP_STEP + revision % BUMP_STEP)
         return keep_marked_snapshots(self.survey(), self, ReadCache())

@@ -27,6 +27,7 @@ class Makers:
 
     def __init__(self, cluster, bucket, on_snapshot):
         self.cluster, self.bucket, self.on_snapshot = cluster, bucket, on_snapshot
+        self.cron_form = "etcd-%Y%m%d-%H%M%S.db"
         self.written = {}  # when each (host, name) was written
         self.beside = set()  # the names of files and objects that are no snapshots of this cluster
 
@@ -64,7 +65,9 @@ class Makers:
     def cron_job(self):
         """It writes a checksum and a tar of the certificates after the snapshot."""
         self._pass_time(HOUR)
-        name, data = stamp(self.cluster.now, "etcd-%Y%m%d-%H%M%S.db"), snapshot_at(self.cluster.revision)
+        if stamp(self.cluster.now, self.cron_form) in self.cluster.files():  # a name with only a date
+            self._pass_time(DAY)
+        name, data = stamp(self.cluster.now, self.cron_form), snapshot_at(self.cluster.revision)
         self._store("etcd1", name, data)
         self.on_snapshot()
         self._pass_time(2)

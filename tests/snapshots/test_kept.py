@@ -6,7 +6,13 @@ import shlex
 
 import pytest
 
+from fleetrecover.facts import DataDir, KeptData, RunDir
+from fleetrecover.snapshots.marks import release_marks_of_undone_restore
+from fleetrecover.snapshots.prune import plan_pruning
+from fleetrecover.snapshots.transfer import ignore_progress
 from tests.fakes.backups import HOUR, TOP, BackedUpCluster, stamp
+from tests.fakes.local import Quiet
+from tests.snapshots.files import snapshot_at
 
 
 @pytest.fixture
@@ -44,13 +50,81 @@ def test_a_restore_of_the_latest_keeps_and_says_nothing(cluster):
     assert not cluster.kept_files()
 
 
-def test_a_name_that_a_job_uses_again_is_kept_under_another(cluster):
+def kept_path(cluster):
+    [name] = cluster.kept_files()
+    return cluster.directory / "etcd1/rke/fleetrecover/kept" / name
+
+
+@pytest.mark.parametrize("form", ["nightly.db", "etcd-%Y%m%d.db"])
+def test_a_name_that_a_job_uses_again_is_copied_and_outlives_an_overwrite(cluster, form):
+    _, *restored = take(cluster)
+    name, revision, _ = take(cluster, form)
+    cluster.restore(*restored)
+    assert kept_path(cluster).name.endswith(f"-{name}")
+    assert cluster.restore(*restored) == "", "it is named by the run that gave it up"
+    cluster.store("etcd1", name)
+    assert kept_path(cluster).read_bytes() == snapshot_at(revision)
+
+
+def test_a_name_with_a_time_is_linked_and_takes_no_space(cluster):
+    _, *restored = take(cluster)
+    name, *_ = take(cluster, "etcd-%Y%m%d-%H%M.db")
+    cluster.restore(*restored)
+    assert kept_path(cluster).samefile(cluster.path_of("etcd1", name))
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        'stat() { if [ "$1" = -f ]; then echo 100000 1024; else command stat "$@"; fi; }',
+        'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }',
+    ],
+)
+def test_a_copy_that_would_fill_the_disk_is_not_made_and_not_promised(cluster, monkeypatch, fault):
+    run_script = cluster.run_script
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, f"{fault}\n{text}", sent))
     _, *restored = take(cluster)
     take(cluster, "nightly.db")
+    ending = cluster.restore(*restored)
+    assert "may delete it on its next run" in ending and "stays in" not in ending
+    assert not cluster.kept_files()
+
+
+def restore_and_undo(cluster, run, restored, old_revision):
+    """Restore as the run `run`, and do what its undo does to the marks. The old data is at `old_revision`."""
+    cluster.more_facts = {"data": DataDir(f"{TOP}/data/etcd", f"{TOP}/data/etcd", True, True, f"{TOP}/runs")}
+    for host in cluster.hosts:
+        (cluster.directory / host / "runs" / run).mkdir(parents=True)
+    cluster.restore(*restored, run=run)
+    backup = KeptData(f"{TOP}/runs/{run}/original", revision=old_revision)
+    cluster.run_dirs = (RunDir(run, f"{TOP}/runs/{run}", None, original=True, kept=(backup,)),)
+    for _ in range(2):  # an undo can be repeated
+        release_marks_of_undone_restore(cluster.survey(), cluster, Quiet(), run)
+    cluster.run_dirs = ()
+
+
+def named_as_ahead(cluster):
+    take(cluster)
+    pruning = plan_pruning(cluster.survey().fleet, cluster, 1, 0, ignore_progress)
+    return {row.names[0] for row in pruning.ahead}
+
+
+def test_after_an_undo_only_a_snapshot_ahead_of_the_old_data_stays_marked(cluster):
+    _, *restored = take(cluster)
+    _, back, _ = take(cluster)
+    ahead, *_ = take(cluster)
+    restore_and_undo(cluster, "r1", restored, back)
+    assert named_as_ahead(cluster) == {ahead}
+    assert len(cluster.kept_files()) == 2 and "gave up" not in cluster.type("list --no-loss")[1]
+
+
+def test_an_undo_leaves_the_marks_of_an_earlier_restore_of_the_same_snapshot(cluster):
+    _, *restored = take(cluster)
+    ahead, *_ = take(cluster)
     cluster.restore(*restored)
-    [kept] = cluster.kept_files()
-    assert kept.endswith("-nightly.db")
-    assert cluster.restore(*restored) == "", "it is named by the run that gave it up"
+    take(cluster)
+    restore_and_undo(cluster, "r2", restored, cluster.revision)
+    assert named_as_ahead(cluster) == {ahead}
 
 
 def test_without_a_link_the_ending_says_when_the_file_goes_and_how_to_copy_it(cluster, monkeypatch):

@@ -39,6 +39,7 @@ EVERY = 14 * DAY
 BUCKET = "bucket"
 LIMITS = {"--keep 3": 3, "--keep 8": 8, "": 6, "--for 50d": 4, "--keep 3 --for 50d": 3, "--for 105d": 8}
 """The options of the first schedule, and how many snapshots they keep."""
+CRON_FORMS = [f"etcd-{form}.db" for form in ("%Y%m%d-%H%M%S", "%Y%m%d", "%Y-%m-%d", "%Y%m%d%H%M%S", "%Y-%m-%d_%H%M")]
 
 
 @dataclass(frozen=True)
@@ -62,7 +63,7 @@ class Taken:
 class Year:
     """Each method in EVENTS lets something happen, and `choice` varies it."""
 
-    def __init__(self, cluster, bucket, limits, zone):
+    def __init__(self, cluster, bucket, limits, zone, cron_form=CRON_FORMS[0]):
         self.cluster, self.bucket, self.zone = cluster, bucket, zone
         self.keep = LIMITS[limits]
         self.taken = []  # those that still exist, oldest first
@@ -71,6 +72,7 @@ class Year:
         self.stopped = set()  # the places that get no backups
         self.given_up = set()  # those whose data a restore has removed
         self.makers = Makers(cluster, bucket, self.account)
+        self.makers.cron_form = cron_form
         cluster.s3 = SETTINGS
         assert self.type(f"schedule --every 14d {limits}")[0] == 0
 
@@ -82,6 +84,7 @@ class Year:
     def list_present(self):
         cluster = self.cluster
         present = {(host, name) for host in cluster.hosts for name in cluster.files(host) | cluster.kept_files(host)}
+        present = {(host, re.sub(r"^kept-\w+-", "", name)) for host, name in present}
         present |= {(BUCKET, key) for key in self.bucket.objects if not key.startswith("theirs")}
         return {(place, name) for place, name in present if name not in self.makers.beside}
 
@@ -281,6 +284,16 @@ class Year:
         self.require_right_latest()
         self.require_right_advice()
 
+    def prune_copied_back(self, choice):
+        self.save_from_workstation()  # a single name with a time would count with the schedule's
+        for _ in range(5):
+            self.makers.cron_job()
+        self.makers.copy_back()
+        self.require_right_latest()
+        self.require_right_advice()
+        keep = 1 + choice % 3
+        assert self.type(f"prune --keep {keep} --by-hand --yes prod", keep)[0] == 0
+
     def leave_other_files(self, choice):
         self.makers.cron_job()
         if choice % 2:
@@ -341,7 +354,7 @@ def test_backups_keep_their_rules_for_a_year(number, tmp_path_factory, capsys):
         with pytest.MonkeyPatch.context() as patch:
             cluster = BackedUpCluster(tmp_path_factory.mktemp("year"), patch, capsys)
             end = cluster.now + 365 * DAY
-            year = Year(cluster, MemoryBucket(patch), limits, zone)
+            year = Year(cluster, MemoryBucket(patch), limits, zone, CRON_FORMS[number % len(CRON_FORMS)])
             year.save_from_workstation()
             for event, choice in zip(events, choices, strict=True):
                 note(f"{stamp(cluster.now)} {event}")
@@ -363,6 +376,18 @@ def test_backups_keep_their_rules_for_a_year(number, tmp_path_factory, capsys):
 @pytest.mark.parametrize("event", THEIR_EVENTS)
 def test_each_event_of_another_maker_keeps_the_rules(event, choice, tmp_path, monkeypatch, capsys):
     year = Year(BackedUpCluster(tmp_path, monkeypatch, capsys), MemoryBucket(monkeypatch), "", 0)
+    year.save_from_workstation()
+    getattr(year, event)(choice)
+    year.pass_intervals()
+    year.require_right_latest()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("choice", [0, 2])
+@pytest.mark.parametrize("event", ["prune_copied_back", "restore_before_theirs", "leave_other_files"])
+@pytest.mark.parametrize("form", CRON_FORMS)
+def test_each_name_of_a_cron_job_keeps_the_rules(form, event, choice, tmp_path, monkeypatch, capsys):
+    year = Year(BackedUpCluster(tmp_path, monkeypatch, capsys), MemoryBucket(monkeypatch), "", 0, form)
     year.save_from_workstation()
     getattr(year, event)(choice)
     year.pass_intervals()

@@ -1,0 +1,104 @@
+"""A snapshot is dated by the name that a person's job gives it, and a date alone never makes retention delete a new file."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime
+
+import pytest
+
+from fleetrecover.snapshots.catalogue import (
+    SnapshotCopy,
+    SnapshotState,
+    date_by_name,
+    has_time_of_day,
+    latest_possible_time,
+    make_catalogue,
+    parse_time_in_name,
+)
+from fleetrecover.snapshots.prune import select_expired_snapshots
+
+
+def at(text):
+    return datetime.fromisoformat(f"2027-01-{text}").replace(tzinfo=UTC)
+
+
+def file(name, written, revision=1, **more):
+    return SnapshotCopy(
+        "etcd1", f"/s/{name}", name, 1, at(written).timestamp(), SnapshotState.WHOLE, None, name, 1, revision, **more
+    )
+
+
+@pytest.mark.parametrize(
+    ("name", "moment"),
+    [
+        ("etcd-snapshot-20270104.db", "04T00:00"),
+        ("backup2027-01-04.db", "04T00:00"),
+        ("etcd_20270104153007.db", "04T15:30:07"),
+        ("etcd_202701041530.db", "04T15:30"),
+        ("etcd-20270104-1530.db", "04T15:30"),
+        ("etcd-2027-01-04_15-30.db", "04T15:30"),
+        ("2027-01-04T15:30+02:00.db", "04T13:30"),
+        ("20270104-10.20.0.5.db", "04T00:00"),
+        ("20270104-2379.db", "04T00:00"),
+        ("20260101-etcd-20270104-153007.db", "04T15:30:07"),
+        *((name, None) for name in ("04-01-2027.db", "01042027.db", "20122026.db", "2027-0104.db", "20271304.db")),
+        *((name, None) for name in ("etcd-3.5.16.db", "ip-10-0-20-11.db", "backup-2027010415.db", "120270104.db")),
+    ],
+)
+def test_a_name_is_read_only_if_the_year_comes_first(name, moment):
+    assert parse_time_in_name(name) == (moment and at(moment))
+    assert has_time_of_day(name) == (moment not in (None, "04T00:00"))
+
+
+@pytest.mark.parametrize(
+    ("name", "written", "taken"),
+    [
+        ("20270104.db", "04T23:10", "04T23:10"),
+        ("20270104.db", "03T20:00", "03T20:00"),  # east of UTC
+        ("20270104.db", "05T00:00", "04T23:59:59"),  # west of UTC
+        ("20270104.db", "05T11:59", "04T23:59:59"),
+        ("20270104.db", "05T12:00", "04T00:00"),  # a copy
+        ("20270104-1530.db", "04T15:30:40", "04T15:30:40"),
+        ("20270104-1530.db", "04T15:31", "04T15:30"),
+        ("20270104T1530Z.db", "04T15:30:40", "04T15:30:40"),
+        ("20270104T1530Z.db", "04T15:29", "04T15:30"),
+    ],
+)
+def test_the_time_of_the_file_counts_within_the_period_of_its_name(name, written, taken):
+    assert date_by_name(name, at(written).timestamp()) == at(taken)
+
+
+def test_a_copy_with_only_a_date_can_be_from_the_end_of_that_day_west_of_utc():
+    assert latest_possible_time(file("20270104.db", "20T00:00")) == at("05T12:00")
+
+
+@pytest.mark.parametrize("form", ["etcd-202701{:02}.db", "etcd-{:02}.db"])
+def test_files_that_were_copied_back_at_once_are_ordered_by_name(form):
+    rows = make_catalogue([file(form.format(day), "20T00:00") for day in (1, 3, 2)]).rows
+    assert [row.names[0] for row in rows] == [form.format(day) for day in (3, 2, 1)]
+
+
+def expired(files, count, days=0):
+    pruning = select_expired_snapshots(make_catalogue(files), count, days * 86400, at("20T00:00"))
+    return sorted(row.names[0] for row in (*pruning.rows, *pruning.by_hand))
+
+
+def test_retention_keeps_the_latest_by_date_and_by_the_time_of_the_file():
+    """A job may overwrite a file whose date is that of an upgrade."""
+    daily = [file(f"etcd-202701{day}.db", f"{day}T02:00", revision=day) for day in range(11, 16)]
+    overwritten = file("etcd-20270101.db", "14T12:00", revision=14)
+    assert expired([*daily, overwritten], 2) == [each.name for each in daily[:3]]
+    assert expired([*daily, overwritten], 1) == [overwritten.name, *(each.name for each in daily[:4])]
+    assert expired([*daily, overwritten], 1, days=6) == [each.name for each in daily[:3]]
+
+
+def test_a_name_with_a_time_of_day_expires_by_that_time_although_its_file_is_new():
+    files = [file(f"etcd-202701{day}-0200.db", f"19T0{20 - day}:00", revision=day) for day in (11, 12, 13)]
+    assert expired(files, 1, days=6) == [each.name for each in files[:2]]
+
+
+def test_a_kept_snapshot_without_a_mark_stays_and_does_not_displace_the_latest_data():
+    kept = file("etcd-20270101-0200.db", "01T02:00", revision=900, is_kept=True)
+    misdated, latest = file("etcd-20270102-0200.db", "02T02:00", revision=7), file("etcd-20270103-0200.db", "03T02:00")
+    assert expired([kept, misdated, latest], 1) == []
+    assert select_expired_snapshots(make_catalogue([kept, latest]), 1, 0, at("20T00:00"), revision=1000).ahead == ()
