@@ -11,7 +11,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun, find_open_run, list_runs
 from fleetrecover.etcd.seed import MARGIN
-from fleetrecover.facts import RESEED, RESTORE, NodeFacts, RunManifest, Survey, mark_permanent_containers
+from fleetrecover.facts import RESEED, NodeFacts, RunManifest, Survey, mark_permanent_containers
 
 
 def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
@@ -47,9 +47,14 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
 
 
 def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Survey:
-    """Return the survey with each undo marked as done that has put its data back, and waits for a recovery to raise it."""
-    waiting = {options.undoes, *(run.undoes for run in list_runs(survey) if run.active_run is not None)} - {""}
-    if not waiting:
+    """Return the survey with the undo marked as done whose data this recovery raises. To any other command it stays open.
+
+    That undo cannot finish without a host that is gone for good, so `recover --dead` may finish its recovery instead.
+    """
+    waiting = {options.undoes}
+    if options.dead:
+        waiting.update(run.undoes for run in list_runs(survey) if run.active_run is not None)
+    if not any(waiting):
         return survey
     nodes = []
     for node in survey.nodes:
@@ -61,15 +66,9 @@ def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Sur
 
 
 def mark_idle_restores_undone(survey: Survey) -> Survey:
-    """Return the survey with each open restore that has stopped nothing marked as undone, so that it blocks no command.
-
-    One that may have stopped etcd's dependents, or has blocked a unit, stays open, because only it or its undo reverts that.
-    """
+    """Return the survey with each idle restore marked as undone, so that the next run removes its files."""
     for run in list_runs(survey):
-        if run.kind != RESTORE or run.active_run is None or not run.has_only_prepared:
-            continue
-        holds_unit = any(unit.held_by == run.id for node in survey.nodes for unit in node.starters)
-        if not holds_unit and not any(run_dir.began_stopping for __, run_dir in run.dirs):
+        if run.is_idle_restore:
             survey = mark_run_withdrawn(survey, run.id)
     return survey
 

@@ -12,7 +12,7 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.cluster.run_data import has_fixed_survivor, has_run_changed_member
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Undetermined
-from fleetrecover.facts import RESET, RESTORE, NodeFacts, RunDir, RunManifest, Survey
+from fleetrecover.facts import RESET, RESTORE, Container, NodeFacts, RunDir, RunManifest, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.util.run_names import LAST, match_run_id
 
@@ -116,6 +116,22 @@ class Run:
             return False
         return not any(has_run_changed_member(node, run_dir) for node, run_dir in self.dirs)
 
+    @cached_property
+    def is_idle_restore(self) -> bool:
+        """Whether it is an unfinished restore that has not begun to stop anything, and so binds nobody.
+
+        One that may have stopped etcd's dependents, or has blocked a unit, is open: only it or its undo reverts that.
+        test_a_restore_that_stopped_only_the_api_server_still_blocks_a_recovery
+        """
+        if self.kind != RESTORE or self.active_run is None or not self.has_only_prepared:
+            return False
+        return not self.holds_unit and not any(run_dir.began_stopping for _, run_dir in self.dirs)
+
+    @property
+    def holds_unit(self) -> bool:
+        """Whether it keeps a systemd unit from starting etcd."""
+        return any(unit.held_by == self.id for node, _ in self.dirs for unit in node.starters)
+
     @property
     def is_trial(self) -> bool:
         """Whether the directory belongs to `diagnose --trial`."""
@@ -188,6 +204,12 @@ def run_by_id(survey: Survey, run_id: str) -> Run:
     return next((run for run in list_runs(survey) if run.id == run_id), Run(run_id))
 
 
+def is_left_by_idle_restore(survey: Survey, container: Container) -> bool:
+    """Return whether it is the isolated container of an idle restore. It has no network, and none of a member's data."""
+    run = run_by_id(survey, container.created_by_run or "")
+    return run.is_idle_restore or any(run_dir.is_withdrawn for _, run_dir in run.dirs)
+
+
 def run_paths(node: NodeFacts, run: str) -> RunPaths:
     """Return the paths of a run's files on the node."""
     return RunPaths.from_data_dir(node.data, run)
@@ -221,12 +243,14 @@ def can_undo(survey: Survey, run: str) -> bool:
     return not survey.healthy_nodes or not repairs or resets
 
 
-def find_open_run(survey: Survey) -> ActiveRun | None:
+def find_open_run(survey: Survey, *, with_idle_restores: bool = False) -> ActiveRun | None:
     """Return the run to resume: the latest open one that has moved data, else the latest open one.
 
+    An idle restore is open only for the restore that may resume it. Every probe and rule must see the cluster as without it.
     The cluster name is ignored, because the run may have been started from a workstation whose inventory uses another.
     """
-    active = [run.active_run for run in list_runs(survey) if run.active_run is not None]
+    runs = [run for run in list_runs(survey) if with_idle_restores or not run.is_idle_restore]
+    active = [run.active_run for run in runs if run.active_run is not None]
     return max(active, key=lambda run: (run.has_moved_data, run.run), default=None)
 
 

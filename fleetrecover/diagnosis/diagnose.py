@@ -262,8 +262,9 @@ def _run_rules_and_diagnose(survey: Survey, options: RecoverOptions) -> Diagnosi
         return build_blocked_diagnosis(twice[0], (), None, [*found, *twice], run)
     # In the middle of an undo, the data in place is partly old and partly new.
     half = interrupted_undo_finding(survey)
-    if half is not None and not survey.healthy_nodes:
-        return replace(build_blocked_diagnosis(half, (), None, found, run), verdict=Verdict.QUORUM_LOST)
+    if half is not None:
+        verdict = Verdict.DEGRADED if survey.healthy_nodes else Verdict.QUORUM_LOST
+        return replace(build_blocked_diagnosis(half, (), None, found, run), verdict=verdict)
     # A WAL that we could not read must not be mistaken for a lost one.
     unseen = _inaccessible_data_finding(survey, options)
     if unseen is not None:

@@ -24,7 +24,7 @@ from fleetrecover.cluster.members import live_members, quorum, voting_members
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.placement import find_misplaced_members
 from fleetrecover.cluster.removed_members import find_split_brain_sides, runs_or_autostarts_etcd
-from fleetrecover.cluster.runs import find_open_run
+from fleetrecover.cluster.runs import find_open_run, is_left_by_idle_restore
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.diagnosis.advice import alarm_advice, describe_missing_permission, format_ssh_line, format_ssh_lines
@@ -637,6 +637,8 @@ def _check_no_second_container(survey: Survey, expected: Expectation) -> CheckRe
         manual_commands = runtime_of(survey.fleet, node.host).hand
         name = own_instance_name(survey, node)
         for container in node.containers:
+            if is_left_by_idle_restore(survey, container):
+                continue
             if container.role is Role.QUARANTINE:
                 odd.append(_("{node}: {container} is left over from a reset", node=node.name, container=container.name))
             elif container.name != name and container.restart_policy not in ("no", ""):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import asdict, dataclass, replace
+from dataclasses import asdict, dataclass, field, replace
 from typing import ClassVar
 
 from fleetrecover.commands import actions, restore, seed
@@ -24,12 +24,13 @@ class OpenRun(ActionStep):
 
     pin: RunManifest
     containers: tuple[str, ...]
+    records_containers: bool = field(default=True, kw_only=True)  # False while a unit may still recreate them
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
-        return (
-            actions.create_run_dir(self.paths, asdict(replace(self.pin, host=self.node))),
-            rt.record(self.paths, self.containers, self.data),
-        )
+        opening = actions.create_run_dir(self.paths, asdict(replace(self.pin, host=self.node)))
+        if not self.records_containers:
+            return (opening,)
+        return opening, rt.record(self.paths, self.containers, self.data)
 
     def explain(self, rt: Runtime) -> Explained:
         title = _("record run state and the current containers")
@@ -138,7 +139,7 @@ class RemoveStaged(ActionStep):
 
     words: ClassVar[str] = _("remove the run's files")
 
-    with_snapshot: bool
+    with_snapshot: bool = False
 
     def actions(self, rt: Runtime) -> tuple[Action, ...]:
         return (restore.remove_staged_parts(self.paths, with_snapshot=self.with_snapshot),)

@@ -76,7 +76,7 @@ def test_a_reseed_with_a_dead_survivor_stays_open_if_a_seeded_member_is_healthy(
     [("reset", "`fleetrecover recover`"), ("restore", "the same `fleetrecover snapshot restore` again")],
 )
 def test_the_finding_for_an_open_run_names_the_command_that_finishes_it(kind: str, again: str) -> None:
-    run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1", kind),))))
+    run = find_open_run(survey(node(1, keeps=(reset_run_dir("r1", kind),))), with_idle_restores=True)
     assert run is not None
     told = open_run_finding(run)
     assert told.message == "run r1 (survivor etcd1, started 2026-01-01 10:00:00 UTC) is unfinished"

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import json
+import re
+import struct
 from functools import partial
 from urllib.request import urlopen
 
@@ -106,3 +108,27 @@ def assert_whole(lab: Lab, tool: Tool, acknowledged: dict[str, str]) -> None:
     checked = tool.run("verify", "--json")
     assert checked.code == 0, checked.out
     assert checked.document["hash_equal"] is True
+
+
+def request(lab, host, path, body):
+    link = lab.client().connect(host)
+    try:
+        return link.request("POST", f"/v3/{path}", body)
+    finally:
+        link.close()
+
+
+def miss_a_write(lab, *hosts):
+    """Make members take an entry for applied, as after a crash of etcd 3.5.0 to 3.5.2."""
+    for host in hosts:
+        lab.shell(host, "docker stop etcd")
+    lab.wait_healthy([host.name for host in lab.hosts if host.name not in hosts])
+    lab.client().put("/missed", "write", host="etcd1")
+    index = int(request(lab, "etcd1", "maintenance/status", {})["raftIndex"])
+    for host in hosts:
+        with lab.host(host).path("/var/lib/etcd/member/snap/db").open("r+b") as file:
+            for found in re.finditer(b"consistent_index", file.read()):
+                file.seek(found.end())
+                file.write(struct.pack(">Q", index))
+        lab.shell(host, "docker start etcd")
+    lab.wait_healthy()

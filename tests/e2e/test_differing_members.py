@@ -1,14 +1,12 @@
 """Members that serve different content, and disks that have more than the cluster: no write goes unlisted."""
 
-import re
 import shlex
-import struct
 
 import pytest
 
 from fleetrecover.lab.client import encode_base64
 from tests.e2e.advice import finding, quoted
-from tests.e2e.outages import assert_whole
+from tests.e2e.outages import assert_whole, miss_a_write, request
 from tests.e2e.snapshots import saved
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -16,30 +14,6 @@ pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
 def words(ran):
     return " ".join((ran.out + ran.err).split())
-
-
-def request(lab, host, path, body):
-    link = lab.client().connect(host)
-    try:
-        return link.request("POST", f"/v3/{path}", body)
-    finally:
-        link.close()
-
-
-def miss_a_write(lab, *hosts):
-    """Make members take an entry for applied, as after a crash of etcd 3.5.0 to 3.5.2."""
-    for host in hosts:
-        lab.shell(host, "docker stop etcd")
-    lab.wait_healthy([host.name for host in lab.hosts if host.name not in hosts])
-    lab.client().put("/missed", "write", host="etcd1")
-    index = int(request(lab, "etcd1", "maintenance/status", {})["raftIndex"])
-    for host in hosts:
-        with lab.host(host).path("/var/lib/etcd/member/snap/db").open("r+b") as file:
-            for found in re.finditer(b"consistent_index", file.read()):
-                file.seek(found.end())
-                file.write(struct.pack(">Q", index))
-        lab.shell(host, "docker start etcd")
-    lab.wait_healthy()
 
 
 def update_through(lab, host, key):

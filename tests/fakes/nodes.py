@@ -320,7 +320,8 @@ class FakeFleet:
                 yield lambda: self._change_unit(node, held_by="")
             case s.OpenRun():
                 yield lambda: self._begin(node, step)
-                yield lambda: self._write_down(node, step.paths)
+                if step.records_containers:
+                    yield lambda: self._write_down(node, step.paths)
             case s.Fence():
                 for target in step.targets:
                     yield partial(self._change, node, target.id, restart_policy="no")

@@ -60,7 +60,7 @@ class UndoFleet(FakeFleet):
 
     def _record(self, node: Node, step: s.OpenRun) -> None:
         keep = node.keeps[step.paths.run]
-        if keep.containers:
+        if keep.containers or not step.records_containers:
             return
         theirs = [c for c in node.containers if c.role is None]
         self._keep(

@@ -203,7 +203,7 @@ def restore_inputs(survey: Survey, **more: Any) -> RestoreInputs:
         tools=more.pop("tools", dict.fromkeys(names, ETCDUTL)),
         neighbours=more.pop("neighbours", {}),
         seats=diagnose(survey, RecoverOptions(dead)).members,
-        open_run=find_open_run(survey),
+        open_run=find_open_run(survey, with_idle_restores=True),
         **more,
     )
 

@@ -49,7 +49,7 @@ def test_a_hint_keeps_the_hosts_already_declared_dead() -> None:
     assert cause is not None and "`fleetrecover recover --dead n5 --dead n4`" in cause.advice
 
 
-OPEN = {"prove": "undetermined", "switch": "undetermined", "start": "undetermined", "kubernetes": "degraded"}
+OPEN = {"switch": "undetermined", "start": "undetermined", "kubernetes": "degraded"}
 
 
 @pytest.mark.parametrize("stage", OPEN)

@@ -72,6 +72,7 @@ class Disk:
     first: int = 1
     applied: int = 0
     sound: bool = True
+    skipped: frozenset[int] = frozenset()  # writes in its log that its database has never applied (etcd#13766)
 
     @property
     def last(self) -> tuple[int, int]:

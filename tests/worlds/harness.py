@@ -33,6 +33,7 @@ import fleetrecover.flows.undo.cleanup
 import fleetrecover.flows.undo.flow
 import fleetrecover.report.console
 import fleetrecover.snapshots.advice
+import fleetrecover.snapshots.fuller
 import fleetrecover.survey.verify
 from fleetrecover.cluster.host_names import with_local_host_names
 from fleetrecover.cluster.lineage import last_written_term
@@ -153,7 +154,10 @@ def hashes_of(survey: Survey, transport: World, proof: Proof | None = None, _mem
         content[host.name] = [e.value for e in host.disk.entries[: host.process.known] if e.kind == WRITE]
     revision = max(len(writes) for writes in content.values())
     behind = tuple(name for name, writes in content.items() if len(writes) < revision)
-    found = {name: (hash(tuple(writes)) & 0xFFFFFFFF, -1) for name, writes in content.items()}
+    found = {}
+    for name, writes in content.items():
+        skipped = transport.host(name).disk.skipped
+        found[name] = (hash(tuple(write for write in writes if write not in skipped)) & 0xFFFFFFFF, -1)
     then = None
     for host in asked:
         if proof is not None and host.disk is not None and host.disk.member == proof.member_id:
@@ -266,7 +270,6 @@ class Clock:
 
 _IN_OBSERVE: dict[str, Any] = {"take_survey": survey_of, "collect_member_hashes": hashes_of}
 _IN_OBSERVE |= {"generate_run_id": Clock.new_run, "utc_now_iso": Clock.now}
-_IN_OBSERVE |= {"probe_snapshots_ahead": lambda survey, *_: survey}  # a world has no snapshots
 _IN_OBSERVE |= {"download_latest_attachments": lambda *_: Attachments()}
 _IN_OBSERVE |= {"collect_lost_keys_for_diagnosis": lambda _survey, _transport, diagnosis: diagnosis}
 _IN_RECOVER: dict[str, Any] = {"remove_stale_locks": nothing, "collect_survivor_leased_keys": lambda plan, *_: plan}
@@ -296,6 +299,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
     fleetrecover.flows.restore.flow: {"stages_document": nothing},
     fleetrecover.flows.restore.observe: {
         "take_survey": survey_of,
+        "collect_member_hashes": hashes_of,
         "generate_run_id": Clock.new_run,
         "utc_now_iso": Clock.now,
     },
@@ -312,6 +316,7 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         **_IN_UNDO,
         "Driver": Hands,
         "compute_undo_losses": lambda *_: None,
+        "release_marks_of_undone_restore": nothing,
         "read_restore_progress": lambda paths: paths,
         "NodeReader": restore_effects.ProgressReader,
         "probe_hosts": in_order,
@@ -334,6 +339,10 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "probe_inaccessible_hosts": as_surveyed,
         "probe_which_members_commit": as_surveyed,
         "utc_now_iso": Clock.now,
+    },
+    fleetrecover.snapshots.fuller: {
+        "_find_snapshots_ahead": restore_effects.find_snapshots_ahead,
+        "probe_hosts": in_order,
     },
     fleetrecover.survey.verify: {"take_survey": survey_of, "collect_member_hashes": hashes_of},
     fleetrecover.apply.driver: {"fan_out": in_order},

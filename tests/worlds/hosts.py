@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field, fields, replace
+from dataclasses import asdict, dataclass, field, fields, replace
 from functools import cache
 from typing import Any, cast
 
@@ -23,6 +23,8 @@ from fleetrecover.facts import (
     Proof,
     RunDir,
     RunManifest,
+    Supervisor,
+    SupervisorKind,
     mark_permanent_containers,
 )
 from fleetrecover.model import Host as Address
@@ -135,6 +137,19 @@ class Kept:
         )
 
 
+@dataclass(frozen=True)
+class Unit:
+    """A systemd unit that starts the host's container `etcd`, and stays attached to it."""
+
+    active: bool = True
+    held_by: str = ""
+    was_active: bool = False
+
+    def facts(self) -> Supervisor:
+        started = (SupervisorKind.UNIT, "etcd.service", "/usr/bin/docker start -a etcd")
+        return Supervisor(*started, restarts=True, service="simple", settings=True, **asdict(self))
+
+
 @dataclass
 class Host:
     """One machine. `side`: 0 is where the operator is; others are cut off, and reach each other alone.
@@ -152,6 +167,7 @@ class Host:
     given_up: dict[str, Disk] = field(default_factory=dict)  # what the operator has moved away by hand
     is_broken: bool = False  # its etcd exits at each start, for a reason that no survey shows
     has_api_server: bool = True  # whether its API server runs
+    unit: Unit | None = None
 
     @property
     def name(self) -> str:
@@ -236,6 +252,7 @@ class Host:
             images=frozenset(text for c in containers for text in (c.image, c.image_id)),
             data=DataDir(DATA, DATA, True, has, KEEP_ROOT, size=10**6 if has else 0, free=FREE),
             keeps=keeps,
+            starters=(self.unit.facts(),) if self.unit else (),
             log=_logged_by(version, disk) if disk is not None and disk.sound else None,
             log_problem=_log_problem(disk) if logs else None,
             db=_written_by(version, disk) if disk is not None else None,

@@ -14,7 +14,7 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.members import host_of_url
 from fleetrecover.commands.restore import RestoreState, RestoreTool
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, KeptData, Role, Survey
 from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs
 from tests.worlds.disks import ADD, WRITE, Disk, Entry
 from tests.worlds.hosts import Host
@@ -127,3 +127,18 @@ def withdraw_earlier(host: Host, step: s.WithdrawEarlier) -> None:
     if earlier.stopped:
         host.kept[step.paths.run].stopped = earlier.stopped
     earlier.restored, earlier.undone = None, True
+
+
+def remove_staged(host: Host, step: s.RemoveStaged) -> None:
+    record = host.kept[step.paths.run]
+    record.restored = None
+    if step.with_snapshot:
+        record.files -= {"snapshot.db"}
+
+
+def find_snapshots_ahead(_survey: Survey, world: World, *rest: Any) -> list[KeptData]:
+    """Stands for opening a host's snapshots. Whether they are opened at all is the product's decision."""
+    node = rest[2]
+    if world.snapshot is None or world.snapshot.revision <= node.status.revision:
+        return []
+    return [KeptData("/opt/rke/etcd-snapshots/nightly", revision=world.snapshot.revision)]

@@ -185,7 +185,13 @@ def effects(world: World, host: Host, step: s.Step) -> Iterator[Effect]:
         case s.WithdrawEarlier():
             yield partial(restore_effects.withdraw_earlier, host, step)
         case s.RemoveStaged():
-            yield partial(_mark, host, run, restored=None, files=frozenset())
+            yield partial(restore_effects.remove_staged, host, step)
+        case s.HoldUnit():
+            yield partial(_hold_unit, host, run)
+        case s.StopUnit():
+            yield partial(_stop_unit, world, host, step)
+        case s.ReleaseUnit():
+            yield partial(_release_unit, world, host)
         case s.RemoveOurs():
             for name in step.names:
                 yield partial(_remove_named, world, host, name, run, "")
@@ -266,7 +272,7 @@ def _pin(host: Host, step: s.OpenRun) -> None:
 
 def _record(host: Host, step: s.OpenRun) -> None:
     record = kept(host, step.paths.run)
-    if record.recorded:
+    if record.recorded or not step.records_containers:
         return
     theirs = [c for c in host.containers if c.id in step.containers]
     record.recorded = True
@@ -286,6 +292,33 @@ def _fence(world: World, host: Host, container_id: str, keep_as: str) -> None:
     world.stops += host.process is not None
     world.stop(host, container_id)
     host.change(container_id, name=keep_as)
+
+
+def _hold_unit(host: Host, run: str) -> None:
+    assert host.unit is not None
+    kept(host, run)
+    was_active = host.unit.was_active if host.unit.held_by else host.unit.active
+    host.unit = replace(host.unit, held_by=run, was_active=was_active)
+
+
+def _stop_unit(world: World, host: Host, step: s.StopUnit) -> None:
+    assert host.unit is not None
+    if not host.unit.held_by:
+        raise _failed(host, "stop-unit: the unit is not blocked")
+    for target in step.targets:
+        _fence(world, host, target.id, target.keep_as)
+    host.unit = replace(host.unit, active=False)
+
+
+def _release_unit(world: World, host: Host) -> None:
+    assert host.unit is not None
+    if not host.unit.held_by:
+        return
+    container = host.named("etcd")
+    if host.unit.was_active and container is not None:
+        world.start(host, container.id)
+        host.unit = replace(host.unit, active=True)
+    host.unit = replace(host.unit, held_by="")
 
 
 def _refuse_running(host: Host) -> None:

@@ -1,6 +1,7 @@
 """Each command that changes a serving cluster is interrupted after every effect, while clients write.
 
 The operator then types what the screen offers: the undo, or the same command again. One host answers later than the others.
+A restore and its undo also begin from broken clusters, and there the operator asks `diagnose` what to do.
 """
 
 from __future__ import annotations
@@ -13,11 +14,13 @@ from dataclasses import replace
 import pytest
 
 from fleetrecover.cluster.options import Remedy
+from fleetrecover.flows.undo import flow as undo_flow
 from fleetrecover.util.run_names import LAST
 from tests.worlds import hosts, oracle
-from tests.worlds.builders import off, on, product, serving, wiped  # noqa: F401
+from tests.worlds.builders import off, on, product, serving, stopped, wiped  # noqa: F401
 from tests.worlds.disks import ADD, Disk, Entry
 from tests.worlds.harness import Answer, Clock, Command, type_in
+from tests.worlds.hints import product_commands
 from tests.worlds.world import Hazard, World
 
 RESTORE, RECOVER, UNDO = Command("restore"), Command("recover"), Command("undo", run=LAST)
@@ -42,7 +45,8 @@ def with_damaged_member(world: World) -> None:
 
 
 def with_restore(world: World) -> None:
-    assert type_in(world, RESTORE).code == 0
+    answer = type_in(world, RESTORE)
+    assert answer.code == 0, answer.message
 
 
 def as_it_is(_world: World) -> None:
@@ -119,6 +123,189 @@ def test_a_cluster_that_served_before_a_command_serves_after_either_way_out(job:
             assert all(world.acknowledged <= host.disk.writes for host in world.hosts), world.log
 
 
+def with_outlier(name: str) -> Callable[[World], None]:
+    def skip_a_write(world: World) -> None:
+        host = world.host(name)
+        host.disk = replace(host.disk, skipped=frozenset({max(host.disk.writes)}))
+
+    return skip_a_write
+
+
+def with_member_that_cannot_start(world: World) -> None:
+    host = world.hosts[-1]
+    host.is_broken = True
+    world.crash(host)
+    world.settle()
+
+
+def with_stopped_member(world: World) -> None:
+    host = world.host("n2")
+    host.change(host.containers[0].id, restart_policy="no")
+    world.stop(host, host.containers[0].id)
+    world.settle()
+
+
+def with_empty_cluster(world: World) -> None:
+    """Every member has lost its data, and has bootstrapped again. The snapshot is ahead of that cluster."""
+    world.is_busy, world.late_host = False, ""
+    wiped(world, *(host.name for host in world.hosts))
+    for host in world.hosts:
+        world.start(host, host.containers[0].id)
+    world.settle()
+    assert len(oracle.serving(world)) == len(world.hosts)
+
+
+def with_refilled_cluster(world: World) -> None:
+    """As Kubernetes does, clients have written to the empty cluster at once."""
+    with_empty_cluster(world)
+    world.client_writes(2)
+
+
+def with_units(world: World) -> None:
+    for host in world.hosts:
+        host.change(host.containers[0].id, restart_policy="no")
+        host.unit = hosts.Unit()
+
+
+def with_two_disks_lost(world: World) -> None:
+    wiped(world, *(host.name for host in world.hosts[1:]))
+
+
+FAULTS: dict[str, Sequence[Callable[[World], None]]] = {
+    "healthy": (),
+    "first differs": (with_outlier("n1"),),
+    "last differs": (with_outlier("n3"),),
+    "cannot start": (with_member_that_cannot_start,),
+    "one stopped": (with_stopped_member,),
+    "damaged": (with_damaged_member,),
+    "empty": (with_empty_cluster,),
+    "refilled": (with_refilled_cluster,),
+    "units": (with_units,),
+    "units, one differs": (with_outlier("n2"), with_units),
+    "units, empty": (with_refilled_cluster, with_units),
+    "units, cannot start": (with_units, with_member_that_cannot_start),
+    "all stopped": (stopped,),
+    "two disks lost": (with_two_disks_lost,),
+}
+
+
+def broken_cluster(fault: str, size: int = 3) -> World:
+    world = busy_cluster(size, "n1")
+    for prepare in FAULTS[fault]:
+        prepare(world)
+    return world
+
+
+def screens(world: World) -> dict[str, object]:
+    """Return what the commands say of the cluster, without the note about an idle restore."""
+    said: dict[str, object] = {
+        verb: type_in(world.copy(), Command(verb)).code for verb in ("diagnose", "verify", "recover")
+    }
+    [diagnosis] = type_in(world.copy(), Command("diagnose")).diagnoses
+    said["findings"] = sorted((each.code, each.node) for each in diagnosis.findings if each.code != "restore-idle")
+    return said
+
+
+def has_stopped_nothing(start: World, world: World) -> bool:
+    """Return whether the run has not reached the stage that stops etcd and the API servers."""
+    has_fenced = any(each.name_before_backup for host in world.hosts for each in host.containers)
+    has_moved_data = any(each.parts for host in world.hosts for each in host.kept.values())
+    has_api_servers = all(host.has_api_server for host in world.hosts)
+    return world.stops == start.stops and has_api_servers and not has_fenced and not has_moved_data
+
+
+def contents(world: World, writes: frozenset[int]) -> list[frozenset[int] | None]:
+    """Return which of these writes each member's database has, or has in its log and will apply."""
+    return [host.disk and (host.disk.writes - host.disk.skipped) & writes for host in world.hosts]
+
+
+def snapshot_copies(world: World) -> set[tuple[str, str]]:
+    return {(host.name, run) for host in world.hosts for run, each in host.kept.items() if "snapshot.db" in each.files}
+
+
+def open_undos(world: World) -> set[str]:
+    return {run for host in world.hosts for run, each in host.kept.items() if each.undoing and not each.undone}
+
+
+def assert_every_screen_names_the_undo(world: World, run: str) -> Command:
+    """Return the command that `diagnose` advises."""
+    picture = world.picture()
+    for verb in ("verify", "recover", "restore", "diagnose"):
+        answer = type_in(world.copy() if verb == "diagnose" else world, Command(verb))
+        advised = [text for text, _, code in answer.hints if code in ("error", "next", "undo-open")]
+        commands = {(word, *arguments) for text in advised for word, arguments in product_commands(text)}
+        assert answer.code and commands == {("undo", run)}, f"{verb}: {answer.code} {answer.hints}"
+    assert [each[3:] for each in world.picture()] == [each[3:] for each in picture]
+    return Command("undo", run=run)
+
+
+def assert_backed_out(start: World, interrupted: World, undo: Command) -> None:
+    """Type the undo, and check that the cluster is as it was before the restore."""
+    world, writes = interrupted.copy(), frozenset(start.acknowledged)
+    answer = type_in(world, undo)
+    world.settle()
+    story = f"{answer.code} {answer.message}; {world.log}"
+    assert answer.code == 0, story
+    assert contents(world, writes) == contents(start, writes), story
+    assert {host.name for host in oracle.serving(world)} >= {host.name for host in oracle.serving(start)}, story
+    assert snapshot_copies(world) >= snapshot_copies(interrupted), story
+    [diagnosis] = (diagnosed := type_in(world, Command("diagnose"))).diagnoses
+    assert diagnosis.open_run is None and not open_undos(world), story
+    assert diagnosed.code == type_in(start.copy(), Command("diagnose")).code, story
+    assert type_in(world, RESTORE).code == 0, story
+
+
+def restored_from(fault: str) -> tuple[World, World]:
+    """Return a broken cluster, and that cluster after a restore."""
+    start = broken_cluster(fault)
+    world = start.copy()
+    with_restore(world)
+    return start, world
+
+
+@pytest.mark.parametrize("fault", FAULTS)
+def test_after_a_restore_and_its_undo_a_broken_cluster_is_as_it_was(fault: str) -> None:
+    assert_backed_out(*restored_from(fault), UNDO)
+
+
+@pytest.mark.parametrize("fault", ["refilled", "units"])
+def test_a_restore_that_was_given_up_in_its_trial_changes_no_finding_and_blocks_no_unit(fault: str) -> None:
+    start = broken_cluster(fault)
+    world = start.copy()
+    world.hazard = Hazard(1, "interrupt", when=lambda now: any(len(host.containers) > 1 for host in now.hosts))
+    assert type_in(world, RESTORE).code == 130
+    assert not any(host.unit and host.unit.held_by for host in world.hosts)
+    assert screens(world) == screens(start)
+    assert_backed_out(start, world, UNDO)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("fault", "size"), [*((fault, 3) for fault in FAULTS), ("last differs", 5), ("units", 5)])
+def test_a_restore_of_a_broken_cluster_can_be_backed_out_of_after_every_effect(fault: str, size: int) -> None:
+    start = broken_cluster(fault, size)
+    before, idle = screens(start), 0
+    for world, _ in interruptions(start, (RESTORE,)):
+        if has_stopped_nothing(start, world):
+            idle += 1
+            assert not any(host.unit and host.unit.held_by for host in world.hosts), world.log
+            assert screens(world) == before, world.log
+        elif not any(host.kept[run].finished for host in world.hosts for run in host.kept):
+            assert type_in(world.copy(), Command("diagnose")).code != 0, world.log
+            assert type_in(world.copy(), RESTORE).code == 0, world.log
+        assert_backed_out(start, world, replace(UNDO, whatever=True))
+    assert idle >= 10
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("fault", FAULTS)
+def test_an_undo_on_a_broken_cluster_is_finished_as_diagnose_says_after_every_effect(fault: str) -> None:
+    start, restored = restored_from(fault)
+    cuts = [world for world, _ in interruptions(restored, (UNDO,)) if open_undos(world)]
+    assert len(cuts) >= 10
+    for world in cuts:
+        assert_backed_out(start, world, assert_every_screen_names_the_undo(world, min(world.hosts[0].kept)))
+
+
 def given_up_restore(late: str = "n1") -> World:
     """A busy cluster whose restore was interrupted while the snapshot was tested."""
     world = busy_cluster(3, late)
@@ -128,11 +315,12 @@ def given_up_restore(late: str = "n1") -> World:
 
 
 @pytest.mark.parametrize("late", ["n1", "n2", "n3"])
-def test_the_undo_of_a_restore_that_stopped_nothing_only_removes_its_files(late: str) -> None:
+def test_the_undo_of_a_restore_that_stopped_nothing_stops_nothing_and_keeps_its_snapshot(late: str) -> None:
     world = given_up_restore(late)
     assert type_in(world, UNDO).code == 0
     assert world.stops == 0 and len(oracle.serving(world)) == 3
-    assert all(len(host.containers) == 1 and not host.kept[world.last_run].files for host in world.hosts)
+    assert all(len(host.containers) == 1 for host in world.hosts)
+    assert snapshot_copies(world) == {("n1", world.last_run)}
 
 
 def test_the_undo_of_a_restore_that_stopped_one_member_starts_it_and_stops_no_other() -> None:
@@ -293,7 +481,7 @@ def test_an_earlier_restore_is_undone_after_an_undo_that_raised_the_revision() -
     assert revision_of(world) > seen and [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3
 
 
-def test_the_undo_of_a_recovery_raises_the_revision_if_a_returned_member_would_give_it_a_quorum() -> None:
+def test_the_undo_of_a_recovery_says_what_to_restart_if_a_returned_member_gives_it_a_quorum() -> None:
     world = serving(3, writes=5)
     off(world, "n2", "n3")
     assert type_in(world, Command("recover", frozenset({"n2", "n3"}))).code == 10
@@ -301,4 +489,203 @@ def test_the_undo_of_a_recovery_raises_the_revision_if_a_returned_member_would_g
     assert type_in(alone, UNDO).code == 21 and not oracle.serving(alone)
     on(world, "n2", "n3")
     answer = type_in(world, UNDO)
-    assert answer.code == 0 and (revision_of(world) > seen or answer.lowered_revision), answer.message
+    assert (answer.code, answer.lowered_revision) == (0, True), answer.message
+    assert revision_of(world) < seen and len(world.hosts[0].kept) == 1
+
+
+# --- when an undo raises the revision, and when it does not ---
+
+
+def has_raised(world: World) -> bool:
+    """Return whether a recovery of an undo is in effect."""
+    return any(each.pin.undoes and not each.undone for host in world.hosts for each in host.kept.values() if each.pin)
+
+
+def assert_undone_without_raise(world: World, run: str = LAST) -> Answer:
+    answer = type_in(world, Command("undo", run=run))
+    assert (answer.code, answer.lowered_revision, has_raised(world)) == (0, True, False), answer.message
+    return answer
+
+
+def is_raising(world: World) -> bool:
+    return has_raised(world) and not any(host.process for host in world.hosts)
+
+
+def is_serving_raised_data(world: World) -> bool:
+    return has_raised(world) and bool(oracle.serving(world))
+
+
+def interrupted_undo(when: Callable[[World], object]) -> tuple[World, str]:
+    """Return a cluster whose undo of a restore was interrupted at the first effect that leaves such a state."""
+    world, _, _ = restored_cluster()
+    run, world.hazard = world.last_run, Hazard(1, "interrupt", when=when)
+    assert type_in(world, UNDO).code == 130
+    return world, run
+
+
+@pytest.mark.parametrize("size", [1, 3])
+def test_the_undo_of_a_restore_of_members_that_agreed_raises_the_revision(size: int) -> None:
+    world = busy_cluster(size, "n1")
+    with_restore(world)
+    assert type_in(world, UNDO).code == 0 and has_raised(world)
+
+
+def test_a_snapshot_of_the_latest_revision_does_not_prevent_the_raise() -> None:
+    world = serving(3)
+    world.snapshot = world.hosts[0].disk
+    with_restore(world)
+    assert type_in(world, UNDO).code == 0 and has_raised(world)
+
+
+def test_the_undo_of_a_restore_by_an_earlier_release_starts_the_old_data() -> None:
+    world, _, _ = restored_cluster()
+    for host in world.hosts:
+        record = host.kept[world.last_run]
+        record.note = {key: value for key, value in record.note.items() if key != "agreed"}
+    assert_undone_without_raise(world)
+
+
+def test_members_whose_hashes_are_unknown_do_not_count_as_agreeing(monkeypatch) -> None:
+    monkeypatch.setattr("fleetrecover.flows.restore.observe.collect_member_hashes", lambda *_: None)
+    assert_undone_without_raise(restored_cluster()[0])
+
+
+def test_a_member_that_cannot_start_since_the_restore_prevents_the_raise() -> None:
+    world, _, _ = restored_cluster()
+    with_member_that_cannot_start(world)
+    assert_undone_without_raise(world)
+    assert not open_undos(world) and type_in(world, RESTORE).code == 0
+
+
+def test_an_idle_restore_is_not_resumed_with_its_record_if_the_members_have_come_to_differ() -> None:
+    world = given_up_restore()
+    with_outlier("n1")(world)
+    with_restore(world)
+    assert_undone_without_raise(world)
+
+
+def test_an_undo_refuses_if_a_member_fails_during_its_prompt(monkeypatch) -> None:
+    """The operator has agreed to a raise, and would not know that clients must be restarted."""
+    world, _, _ = restored_cluster()
+    monkeypatch.setattr(undo_flow._Undo, "confirm", lambda *_: with_member_that_cannot_start(world))
+    answer = type_in(world, UNDO)
+    assert (answer.code, open_undos(world)) == (20, set()) and "changed while" in answer.message
+
+
+def test_an_undo_that_is_resumed_before_its_raise_still_raises() -> None:
+    world, run = interrupted_undo(lambda now: not any(host.process for host in now.hosts))
+    assert type_in(world, Command("undo", run=run)).code == 0 and has_raised(world)
+
+
+def test_an_undo_that_is_resumed_without_a_host_does_not_begin_a_raise() -> None:
+    world, run = interrupted_undo(lambda now: not any(host.process for host in now.hosts))
+    off(world, "n3")
+    answer = type_in(world, Command("undo", run=run))
+    assert (answer.code, len(oracle.serving(world))) == (21, 2) and "could not be raised" not in answer.message
+    assert [len(host.kept) for host in world.hosts] == [1] * 3
+
+
+@pytest.mark.parametrize("is_finished_on_others", [False, True])
+def test_an_undo_that_has_started_the_old_data_does_not_stop_it_again_for_a_raise(is_finished_on_others: bool) -> None:
+    world, _, _ = restored_cluster()
+    run = world.last_run
+    off(world, "n3")
+    if not is_finished_on_others:
+        world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops > 4 and oracle.serving(now))
+    assert type_in(world, UNDO).code == (21 if is_finished_on_others else 130)
+    on(world, "n3")
+    stops = world.stops
+    answer = assert_undone_without_raise(world, run)
+    assert world.stops <= stops + 1 and "could not be raised" not in answer.message
+
+
+def test_a_raise_that_fails_before_it_serves_is_rolled_back_and_the_old_data_starts() -> None:
+    world, old, _ = restored_cluster()
+    world.hazard = Hazard(8, "fail", "n1", when=is_raising)
+    assert "could not be raised" in assert_undone_without_raise(world).message
+    assert [old <= host.disk.writes for host in oracle.serving(world)] == [True] * 3
+
+
+def test_a_raise_that_fails_after_clients_have_written_is_not_rolled_back() -> None:
+    world, _, _ = restored_cluster()
+    run, before = world.last_run, set(world.acknowledged)
+    world.hazard = Hazard(1, "power", "n3", when=is_serving_raised_data)
+    world.late_host = ""
+    answer = type_in(world, UNDO)
+    assert (answer.code, has_raised(world)) == (21, True), answer.message
+    assert all(host.has_api_server for host in oracle.serving(world))
+    on(world, "n3")
+    assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0
+    latest = max(world.acknowledged - before)
+    assert [latest in host.disk.writes for host in oracle.serving(world)] == [True] * 3
+
+
+@pytest.mark.parametrize("when", [open_undos, is_raising, is_serving_raised_data])
+def test_while_an_undo_is_open_every_screen_names_it(when) -> None:
+    world, run = interrupted_undo(when)
+    assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0
+
+
+def test_a_raise_that_an_earlier_release_left_open_is_finished() -> None:
+    world, run = interrupted_undo(is_raising)
+    for host in world.hosts:
+        host.kept[run].note = {key: value for key, value in host.kept[run].note.items() if key != "agreed"}
+    assert type_in(world, Command("undo", run=run)).code == 0
+    assert has_raised(world) and len(oracle.serving(world)) == 3 and not open_undos(world)
+
+
+def test_a_host_that_is_gone_during_the_raise_is_removed_as_the_undo_advises() -> None:
+    world, run = interrupted_undo(is_serving_raised_data)
+    off(world, "n3")
+    answer = type_in(world, Command("undo", run=run))
+    assert answer.code == 21 and "recover --dead n3" in answer.refusal.hint
+    recovered = type_in(world, Command("recover", frozenset({"n3"})))
+    assert recovered.code == 10, recovered.message
+    assert type_in(world, Command("undo", run=run)).code == 21
+    assert not any(host.kept[run].undoing and not host.kept[run].undone for host in world.hosts[:2])
+    assert [host.has_api_server for host in oracle.serving(world)] == [True] * 2
+
+
+@pytest.mark.parametrize("names", [("n3",), ("n2", "n3")])
+@pytest.mark.parametrize("when", [is_raising, is_serving_raised_data])
+def test_an_open_undo_can_be_finished_after_disks_are_lost(when, names) -> None:
+    world, run = interrupted_undo(when)
+    wiped(world, *names)
+    answer = type_in(world, assert_every_screen_names_the_undo(world, run))
+    assert not open_undos(world), f"{answer.code} {answer.message} {answer.hints}"
+    assert type_in(world, RECOVER).code == 0
+
+
+def test_a_restore_that_was_killed_with_a_unit_blocked_is_open_until_its_undo() -> None:
+    """Version 0.10.0 blocked the units before the trial, and left them so after Ctrl-C."""
+    world = given_up_restore()
+    with_units(world)
+    world.host("n2").unit = hosts.Unit(held_by=world.last_run, was_active=True)
+    answer = type_in(world, Command("diagnose"))
+    assert answer.code == 10 and answer.diagnoses[0].cause.code == "restore-open"
+    assert type_in(world, UNDO).code == 0
+    assert (world.stops, world.host("n2").unit.held_by) == (0, "")
+
+
+@pytest.mark.parametrize("count", [1, 4])
+def test_ctrl_c_after_the_block_and_before_the_first_stop_unblocks_the_units(count: int) -> None:
+    world = broken_cluster("units")
+    world.hazard = Hazard(count, "interrupt", when=lambda now: now.hosts[0].unit.held_by)
+    assert type_in(world, RESTORE).code == 130
+    assert world.stops == 0 and not any(host.unit.held_by for host in world.hosts)
+
+
+def test_units_stay_blocked_once_a_member_is_stopped() -> None:
+    world = broken_cluster("units")
+    world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops)
+    assert type_in(world, RESTORE).code == 130
+    assert all(host.unit.held_by for host in world.hosts)
+
+
+def test_a_host_that_cannot_stage_the_snapshot_is_left_out_and_its_unit_is_stopped_too() -> None:
+    world = broken_cluster("units")
+    wiped(world, "n1", "n2")
+    world.hazard = Hazard(1, "fail", "n3", when=lambda now: any(each.restored for each in now.hosts[2].kept.values()))
+    answer = type_in(world, RESTORE)
+    assert answer.code == 0, answer.message
+    assert [host.name for host in oracle.serving(world)] == ["n1", "n2"] and world.host("n3").process is None

@@ -24,7 +24,7 @@ from fleetrecover.cluster.instances import (
 )
 from fleetrecover.cluster.obstacles import unresolved_exit_error
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.cluster.runs import list_runs
+from fleetrecover.cluster.runs import is_left_by_idle_restore, list_runs
 from fleetrecover.cluster.supervisors import is_recreated_by_blockable_unit
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.diagnosis.advice import format_copy_data_out_line, missing_instance_advice, runtime_down_advice
@@ -347,6 +347,7 @@ def leftover_container_findings(survey: Survey, run: str | None) -> list[Finding
         )
         for node in survey.nodes
         for left in find_leftover_containers(node, run)
+        if not is_left_by_idle_restore(survey, left)
     ]
 
 

@@ -29,8 +29,10 @@ from fleetrecover.commands.paths import DEFAULT_DATA
 from fleetrecover.commands.restore import RestoreState, RestoreTool, read_restore_progress
 from fleetrecover.diagnosis.advice import pull_image_advice, refuse_missing_permissions
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.rules.damage import can_compare_contents
 from fleetrecover.diagnosis.rules.members import AUTH_ENABLED
 from fleetrecover.diagnosis.rules.reachability import refuse_dead_hosts_that_respond
+from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import (
     FleetRecoverError,
@@ -63,7 +65,7 @@ from fleetrecover.records.journal import read_highest_journaled_revision
 from fleetrecover.remote import probe_hosts
 from fleetrecover.runtime import runtime_of, uses_systemd_unit
 from fleetrecover.snapshots.archive import Attachments
-from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name
+from fleetrecover.snapshots.catalogue import SnapshotState, date_by_name, has_time_of_day
 from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.from_member import MemberFetcher, parse_member_db_location
 from fleetrecover.snapshots.kubernetes import read_kubernetes_content
@@ -77,6 +79,7 @@ from fleetrecover.survey.etcd_users import etcd_definitions_by_node, read_etcd_u
 from fleetrecover.survey.prefetch import Prefetcher
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.rke_state import RkeSource
+from fleetrecover.survey.verify import collect_member_hashes
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.moments import Moment
@@ -147,6 +150,8 @@ class RestorePlanner:
         survey = take_survey(self.env.fleet, self.env.transport, cache=cache)
         refuse_missing_permissions(survey.nodes)
         survey = check_unresponsive_for_damage(survey, self.env.transport)
+        if can_compare_contents(survey):
+            survey = replace(survey, hashes=collect_member_hashes(survey, self.env.transport))
         transport, like, attached = self.env.transport, self.options.like, partial(self.read_attachments_once, survey)
         survey = collect_missing_certificates(survey, transport, like, attached=attached)
         with raise_held_if_run_is_active(self.env, survey):
@@ -162,7 +167,10 @@ class RestorePlanner:
 
     def collect_inputs(self, survey: Survey, run: str) -> RestoreInputs:
         """Gather everything that the plan needs except the restore tools. Raises Refused, Undetermined."""
-        under_way = find_open_run(survey)
+        # The data in place is partly old and partly new, and only that undo knows which is where.
+        if (undo := interrupted_undo_finding(survey)) is not None:
+            raise Refused.with_nothing_changed(undo.message, hint=undo.advice)
+        under_way = find_open_run(survey, with_idle_restores=True)
         open_restore = under_way if under_way is not None and under_way.kind == KIND else None
         states = self.read_restore_states(survey, open_restore.run) if open_restore else {}
         refuse_dead_hosts_that_respond(survey, RecoverOptions(self.options.dead))
@@ -341,7 +349,9 @@ class RestorePlanner:
             if sent is None and member is None and at is None
             else None
         )
-        taken = named.timestamp() if named else values.renewed
+        taken = values.renewed
+        if named and (taken is None or has_time_of_day(posixpath.basename(self.file.name))):
+            taken = named.timestamp()
         self.chosen = ChosenSnapshot(
             name=name,
             identity=content.identity,

@@ -75,6 +75,7 @@ from fleetrecover.planning.failed_hosts import (
 )
 from fleetrecover.planning.left_out import second_cluster_warning
 from fleetrecover.planning.restore.inputs import RestorePlan
+from fleetrecover.planning.restore.stages import RECORD
 from fleetrecover.planning.units import HOLD, RELEASE, TOUCHING
 from fleetrecover.records.results import StepResult
 from fleetrecover.snapshots.kept import keep_marked_snapshots
@@ -203,6 +204,13 @@ class RestoreRun:
             refusals={**REFUSALS, **commands.REFUSALS},
         )
 
+    def _build_driver_for_plan(self, survey: Survey, plan: RestorePlan) -> Driver:
+        driver = self.build_driver(survey)
+        outsiders = (hex_id(each.member_id) for each in survey.sightings if not each.host)
+        driver.dead = () if survey.healthy_nodes else (*plan.dead, *outsiders)
+        driver.is_expendable = lambda host: self._can_continue_without(survey, plan, {host, *driver.lost})
+        return driver
+
     def execute(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         """Apply the plan, verify the cluster, and close the run if nothing has failed."""
         try:
@@ -214,12 +222,14 @@ class RestoreRun:
     def _apply_verify_and_report(self, survey: Survey, plan: RestorePlan) -> RestoreReport:
         begun = self.env.clock()
         hold_stage = plan.find_stage(HOLD)
+        driver = self._build_driver_for_plan(survey, plan)
         if hold_stage is not None:
-            survey, plan = self.block_units_and_replan(self.build_driver(survey), hold_stage, plan)
-        driver = self.build_driver(survey)
-        outsiders = (hex_id(each.member_id) for each in survey.sightings if not each.host)
-        driver.dead = () if survey.healthy_nodes else (*plan.dead, *outsiders)
-        driver.is_expendable = lambda host: self._can_continue_without(survey, plan, {host, *driver.lost})
+            preparing = plan.stages[: plan.stages.index(hold_stage)]
+            self.run_stages(driver, replace(plan, stages=preparing), None)
+            if not self._left_out.errors:  # a new plan would take those hosts back
+                survey, fresh = self.block_units_and_replan(driver, hold_stage, plan)
+                plan = replace(plan, stages=fresh.stages)
+                driver = self._build_driver_for_plan(survey, plan)
         self.run_stages(driver, plan, hold_stage)
         self.env.events.note(_("verifying the cluster"))
         trial = self.read_trial_boot_proof(survey, plan)
@@ -304,23 +314,25 @@ class RestoreRun:
         return survey, fresh
 
     def run_stages(self, driver: Driver, plan: RestorePlan, hold_stage: s.Stage | None) -> None:
-        """Run the stages. If one fails before anything was stopped, unblock the units that `hold_stage` blocked."""
+        """Run the remaining stages. If they end before anything was stopped, unblock the units of `hold_stage`."""
         try:
             for stage in plan.stages:
+                if stage.name in self._done:
+                    continue
                 if any(isinstance(step, (s.StopNeighbours, s.StopUnit, *TOUCHING)) for step in stage.steps):
                     hold_stage = None
                 if stage.name == "switch":  # the old cluster takes no more snapshots, and the new one deletes none yet
                     self._mark_snapshots_ahead(driver, plan)
                 self._run_stage(driver, plan, stage)
                 self._done.append(stage.name)
-        except Exception:
+        except (Exception, KeyboardInterrupt):
             if hold_stage is not None:
                 unblock_held_units(driver, hold_stage)
             raise
 
     def _mark_snapshots_ahead(self, driver: Driver, plan: RestorePlan) -> None:
         transport = self._left_out.transport_without_failed()
-        mark_snapshots_ahead_of_restore(driver.survey, transport, self.env.events, plan.chosen)
+        mark_snapshots_ahead_of_restore(driver.survey, transport, self.env.events, plan.chosen, run=plan.run)
 
     def _run_stage(self, driver: Driver, plan: RestorePlan, planned: s.Stage) -> None:
         """Run a stage. A host that fails is left out if that is safe, and the stage is then completed without it."""
@@ -328,7 +340,8 @@ class RestoreRun:
         if planned.name == "quorum" and skipped:
             self._regain_quorum(driver, plan)
             return
-        if planned.name.startswith("fence"):  # a host that is left out must not go on serving the old data
+        # A host that is left out must not go on serving the old data.
+        if planned.name.startswith("fence") or planned.name in (HOLD, RECORD):
             skipped = {name: error for name, error in skipped.items() if isinstance(error, Unreachable)}
         stage = planned.without_nodes(skipped)
         if stage is None:
@@ -369,7 +382,7 @@ class RestoreRun:
         if stage.name == "prove":  # its other lanes only copy the snapshot
             is_untested = plan.prover in failures
         # Until the snapshot is tested nothing is stopped, and the fault may be the snapshot's.
-        if not failures or is_untested or stage.name == "open":
+        if not failures or is_untested or stage.name in ("open", HOLD, RECORD):
             return False
         if self.failures:  # an earlier failure was not safe to leave out
             return False

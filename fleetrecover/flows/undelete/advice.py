@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, replace
 
+from fleetrecover.cluster.runs import list_runs
 from fleetrecover.errors import InputError, Refused, RemoteError, UsageError
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.flows.history import HistoryReader, OpenHistory
@@ -26,6 +27,7 @@ from fleetrecover.snapshots.finder import SnapshotFinder
 from fleetrecover.snapshots.reach import list_snapshots_unopened
 from fleetrecover.survey.live import RunningMember
 from fleetrecover.util.moments import Moment
+from fleetrecover.util.run_names import parse_run_start_time
 from fleetrecover.util.signals import scratch_directory
 
 _CREATED_STAYS = _("`undelete` deletes nothing. Objects that the accident created stay, so delete those yourself")
@@ -75,8 +77,9 @@ def add_snapshot_advice_on_error(
     try:
         yield
     except (Refused, UsageError) as error:
-        if error.hint is FROM_A_SNAPSHOT and history.unpaired:
-            search = _find_snapshot_with_objects(reader, list(history.unpaired), options)
+        names = _with_backups_of_undos(reader, history, list(history.unpaired)) if not options.snapshot else []
+        if error.hint is FROM_A_SNAPSHOT and names:
+            search = _find_snapshot_with_objects(reader, names, options)
             error.hint = search.advice or search.failure_message
         elif advice := earlier_snapshot_advice(reader, history, options):
             error.hint = advice if error.hint in (None, FROM_A_SNAPSHOT) else join_text("\n", (advice, error.hint))
@@ -92,9 +95,20 @@ def earlier_snapshot_advice(reader: HistoryReader, history: OpenHistory, options
     if not lacking:
         return ""
     wanted, *more = (Wanted(object=name) for name in lacking)
-    return _find_snapshot_with_objects(
-        reader, _list_earlier_snapshots(reader, history), UndeleteOptions(wanted, options.at, more=tuple(more))
-    ).advice
+    names = _with_backups_of_undos(reader, history, _list_earlier_snapshots(reader, history))
+    return _find_snapshot_with_objects(reader, names, UndeleteOptions(wanted, options.at, more=tuple(more))).advice
+
+
+def _with_backups_of_undos(reader: HistoryReader, history: OpenHistory, snapshots: Sequence[str]) -> list[str]:
+    """Add the databases from before an undo raised the revision, which compacted the history. The oldest comes first."""
+    names = list(snapshots)
+    for run in list_runs(reader.survey):
+        backup = run.run_dir_on_host(run.survivor) if run.undoes else None
+        began = parse_run_start_time(run.id)
+        if backup is not None and backup.original and began is not None:
+            later = [name for name in names if history.taken.get(name, began) > began]
+            names.insert(len(names) - len(later), f"{run.survivor}:{backup.path}/original/member/snap/db")
+    return names
 
 
 def _has_earlier_version(history: KeyHistory, name: ObjectName) -> bool:

@@ -28,7 +28,6 @@ from fleetrecover.apply.undelete import (
     poll_until_true,
 )
 from fleetrecover.cluster.distributions import lacks_etcd_binaries
-from fleetrecover.cluster.interrupted import mark_idle_restores_undone
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands.kubernetes import EncryptionKeys, read_encryption_key_names
 from fleetrecover.diagnosis.advice import refuse_missing_permissions
@@ -158,7 +157,7 @@ def _survey_writable_cluster(env: UndeleteEnvironment) -> Survey:
         if (
             not survey.healthy_nodes
             or len({each.cluster_id for each in survey.healthy_statuses}) > 1
-            or find_open_run(mark_idle_restores_undone(survey))
+            or find_open_run(survey)
         ):
             raise Refused(
                 _("undelete needs one available cluster without an unfinished run; nothing was changed"),

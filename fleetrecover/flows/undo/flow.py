@@ -57,11 +57,17 @@ from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     CleanPlan,
 )
-from fleetrecover.planning.undo.revision import RAISE, find_raising_run, list_raising_runs_to_undo
+from fleetrecover.planning.undo.revision import (
+    RAISE,
+    find_raising_run,
+    has_member_failed_since,
+    list_raising_runs_to_undo,
+)
 from fleetrecover.records.documents import stages_document
 from fleetrecover.records.journal import Journal, find_original_run, list_continuation_runs
 from fleetrecover.records.results import StepResult
 from fleetrecover.remote import probe_hosts
+from fleetrecover.snapshots.marks import release_marks_of_undone_restore
 from fleetrecover.survey.collect import take_survey
 from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.reader import NodeReader
@@ -164,7 +170,7 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         with raise_held_if_run_is_active(self.env, survey):
             run = agreed.run if agreed else _resolve_run_to_undo(survey, self.run_name)
             survey, plan = _read_backups_and_plan_undo(
-                self.env, survey, run, _list_later_runs(survey, run), may_raise=True
+                self.env, survey, run, _list_later_runs(survey, run), may_raise=not has_member_failed_since(survey, run)
             )
             if not plan.stages and agreed is None:
                 return NothingToDo(_build_already_undone_report(survey, plan))
@@ -208,6 +214,8 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         failed = driver.run_stages_despite_failures(plan.stages)
         with _advise_restarts_on_error(is_needed=lowers_revision):
             report = _verify_undo_and_report(env, plan, driver, failed)
+        if seen.plan.changes_members and seen.plan.kind == RESTORE:
+            release_marks_of_undone_restore(seen.survey, env.transport, env.events, seen.run)
         if seen.plan.changes_members:
             report = _await_cluster(env, plan, report)
         return replace(
@@ -249,7 +257,14 @@ class _Undo(Flow[u.UndoPlan, UndoReport]):
         dependents = [stage for stage in plan.stages if stage.name == "neighbours" and survey.healthy_nodes]
         build_undo_driver(self.env, survey, handle.token, handle.journal).run_stages_despite_failures(dependents)
         message = _("the old data is back with a raised revision; still to do: {rest}", rest=error.problem)
-        return StoppedPartWay(message, hint=error.hint).record_failures(error.failures)
+        away = {
+            node.name: Unreachable(node.name, u.why_unreachable(node))
+            for node in survey.nodes
+            if not node.is_accessible
+        }
+        # The recovery's own advice would be `recover`, which refuses while this undo is open.
+        hint = _("remove the cause, then finish the undo: `fleetrecover undo {run}`", run=plan.run)
+        return StoppedPartWay(message, hint=hint).record_failures({**away, **error.failures})
 
     def undo_later_run(self, survey: Survey, run: str, handle: RunHandle) -> tuple[StepResult, ...]:
         """Undo a run that continued the wanted one. An unreachable host does not stop the next undo, which reports it."""

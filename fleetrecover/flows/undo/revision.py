@@ -8,7 +8,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import Run
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.errors import CheckFailed, Refused, StoppedPartWay
-from fleetrecover.facts import RESEED, Survey
+from fleetrecover.facts import RESEED
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, survey_and_plan
 from fleetrecover.flows.recovery.run import RecoveryRun
 from fleetrecover.flows.session import RunHandle
@@ -32,7 +32,7 @@ def raise_revision_for_undo(env: RecoverEnvironment, run: str, handle: RunHandle
         env = replace(env, fleet=replace(env.fleet, hosts=hosts))
         survey, diagnosis, plan = survey_and_plan(env, options)
     if plan is None or not plan.resumed:
-        plan = _require_lossless_reseed(survey, diagnosis, plan)
+        plan = _require_lossless_reseed(diagnosis, plan)
     # `exact` keeps a host that fails from being removed from the cluster.
     report = RecoveryRun(env, options, handle, outcomes, exact=True).execute(survey, diagnosis, plan)
     if report.outcome == "check-failed" and report.verification is not None:
@@ -42,14 +42,12 @@ def raise_revision_for_undo(env: RecoverEnvironment, run: str, handle: RunHandle
         raise StoppedPartWay(join_host_messages(report.left_out)).record_failures(report.failures)
 
 
-def _require_lossless_reseed(survey: Survey, diagnosis: Diagnosis, plan: Plan | None) -> Plan:
+def _require_lossless_reseed(diagnosis: Diagnosis, plan: Plan | None) -> Plan:
     """Return the plan if it keeps every member, and every write that starting the old data would keep. Raises Refused."""
-    if plan is None or plan.remedy is not Remedy.RESET or survey.healthy_nodes:
+    if plan is None or plan.remedy is not Remedy.RESET:
         raise Refused(_("the old data is already being served"))
     if plan.left_out:
         raise Refused(join_host_messages(plan.left_out))
-    if any(member.host is None or member.learner for member in diagnosis.members):
-        raise Refused(_("the cluster has a learner, or a member that is not in the inventory"))
     if diagnosis.choice is None or diagnosis.choice.loses or plan.given_up or plan.joins:
         raise Refused(_("a rebuild would give up a member's data"))
     return plan

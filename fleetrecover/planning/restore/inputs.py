@@ -194,9 +194,10 @@ def has_restore_moved_data(inputs: RestoreInputs) -> bool:
 
 
 def is_restore_binding(survey: Survey, run: str, states: Mapping[str, RestoreState]) -> bool:
-    """Return whether an open restore has stopped a member or moved data. From then on its snapshot stays the same."""
+    """Return whether an open restore has blocked a unit, stopped a member or moved data. Its snapshot is then fixed."""
     has_moved = any("original" in state.parts or state.is_installed for state in states.values())
-    return has_moved or not run_by_id(survey, run).has_only_prepared
+    found = run_by_id(survey, run)
+    return has_moved or found.holds_unit or not found.has_only_prepared
 
 
 @dataclass(frozen=True)

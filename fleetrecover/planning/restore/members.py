@@ -14,12 +14,12 @@ from fleetrecover.cluster.symptoms import DEFAULT_QUOTA
 from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.membership import compute_cluster_id, compute_member_id
-from fleetrecover.facts import Definition, NodeFacts, Restored
+from fleetrecover.facts import Definition, NodeFacts, Restored, Survey
 from fleetrecover.language import _, format_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.instances import require_reproducible_definition
 from fleetrecover.planning.plan import LeftOutReason
-from fleetrecover.planning.restore.inputs import RestoreJob, is_from_other_cluster
+from fleetrecover.planning.restore.inputs import RestoreInputs, RestoreJob, is_from_other_cluster
 from fleetrecover.planning.restore.new_hosts import Made
 from fleetrecover.planning.revision import choose_bump_with_notes, note_unused_bump_option
 from fleetrecover.planning.space import SPACE_MARGIN
@@ -256,10 +256,25 @@ def build_restore_record(
         "token": job.token,
         "bump": bump,
         "available": bool(ctx.survey.healthy_nodes),
+        "agreed": do_all_members_agree(ctx.survey, job.inputs),
         **({"patched": True} if _needs_bump_by_patch(job, targets) else {}),
         "cluster": [[name, list(urls)] for name, urls in cluster],
         "hosts": [node.name for node in targets],
     }
+
+
+def do_all_members_agree(survey: Survey, inputs: RestoreInputs) -> bool:
+    """Return whether every member serves the same content. Only then may an undo rebuild all of them from one.
+
+    A cluster that is behind the snapshot has lost data, which a raised revision would hide from `diagnose` and from retention.
+    test_after_a_restore_and_its_undo_a_broken_cluster_is_as_it_was
+    """
+    serving = {node.name for node in survey.healthy_nodes}
+    if not serving or serving != {member.host for member in inputs.seats}:
+        return False
+    if any(status.revision < inputs.chosen.revision for status in survey.healthy_statuses):
+        return False
+    return len(serving) == 1 or (survey.hashes is not None and survey.hashes.are_equal is True)
 
 
 def build_restored_cluster_record(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any]) -> Restored:

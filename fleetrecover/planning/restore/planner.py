@@ -8,7 +8,7 @@ Invariants:
 - a node's data is replaced only after it is backed up and its new data is staged;
 - every node gets the same bytes, token and member list;
 - no etcd is started while another is still to be stopped;
-- systemd units are held first and released last (see `units`).
+- systemd units are held once the data is staged, and released last (see `units`).
 """
 
 from __future__ import annotations
@@ -41,6 +41,7 @@ from fleetrecover.planning.restore.inputs import (
     is_from_other_cluster,
     is_restore_binding,
 )
+from fleetrecover.planning.restore.members import do_all_members_agree
 from fleetrecover.planning.restore.preflight import (
     check_encryption_keys,
     require_compatible_snapshot,
@@ -131,10 +132,14 @@ def _withdraw_outdated_restore(survey: Survey, inputs: RestoreInputs) -> tuple[S
     is_same_snapshot = note.get("identity") == inputs.chosen.identity
     if not is_same_snapshot and note.get("snapshot") == inputs.chosen.name:
         raise _build_changed_name_refusal(run, note, inputs)
-    if is_same_snapshot and _does_record_fit_hosts(survey, run, note, inputs.dead):
+    # The undo trusts what the record says of the members, which may have changed in the weeks since.
+    is_same_cluster_state = note.get("agreed", False) == do_all_members_agree(survey, inputs)
+    if is_same_snapshot and is_same_cluster_state and _does_record_fit_hosts(survey, run, note, inputs.dead):
         return survey, inputs
     survey = mark_run_withdrawn(survey, run.id)
-    return survey, replace(inputs, open_run=find_open_run(survey), states={}, withdrawn_note=note)
+    return survey, replace(
+        inputs, open_run=find_open_run(survey, with_idle_restores=True), states={}, withdrawn_note=note
+    )
 
 
 def _does_record_fit_hosts(survey: Survey, run: Run, note: Mapping[str, Any], dead: Collection[str]) -> bool:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -13,6 +13,7 @@ from fleetrecover.cluster.instances import (
     own_container,
 )
 from fleetrecover.cluster.obstacles import exclude_supplied_paths
+from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.facts import Definition, NodeFacts, Role
@@ -67,6 +68,9 @@ from fleetrecover.steps import (
     build_stage,
 )
 from fleetrecover.steps.snapshots import SnapshotSource
+
+RECORD = "record"
+"""The name of the stage that records the containers once their units are blocked."""
 
 
 def build_restore_plan(ctx: PlanContext, job: RestoreJob, *, resumed: bool) -> RestorePlan:
@@ -133,18 +137,10 @@ def _build_restore_stages(
     early = [] if tested_on is None else _nodes_supplied_during_trial(job, targets, trial_node)
     switching = [_swap_in_restored_data_steps(ctx, job, node) for node in targets]
     switching += plan_left_out_backups(ctx).values()
-    stages: list[Stage | None] = [
+    nodes = [*targets, *nodes_stopped_not_restored(ctx, targets)]
+    preparing: list[Stage | None] = [
         build_stage(
-            "open",
-            _("Record run state"),
-            [
-                *(_open_run_on_target_steps(ctx, job, node, note) for node in targets),
-                *(
-                    _open_run_on_non_target_steps(ctx, job, node, note)
-                    for node in nodes_stopped_not_restored(ctx, targets)
-                ),
-            ],
-            hosts,
+            "open", _("Record run state"), [_open_run_steps(ctx, job, node, note, hosts) for node in nodes], hosts
         ),
         None
         if tested_on is None
@@ -168,6 +164,9 @@ def _build_restore_stages(
             ],
             hosts,
         ),
+    ]
+    stages: list[Stage | None] = [
+        build_stage(RECORD, _("Record the containers"), [_record_steps(ctx, job, node, note) for node in nodes]),
         *stop_leader_last_stages(
             ctx.survey, build_stage("fence", _("Stop etcd and its dependents"), _fence_lanes(ctx, job, targets), hosts)
         ),
@@ -176,14 +175,15 @@ def _build_restore_stages(
             "start", _("Start etcd"), [_start_restored_etcd_steps(ctx, job, n, *specs[n.name]) for n in targets]
         ),
     ]
-    if any(part is not None for part in stages[2:]) or not any(node.is_healthy for node in targets):
+    if any(part is not None for part in (preparing[-1], *stages)) or not any(node.is_healthy for node in targets):
         peer_urls = [urls for __, urls in cluster]
         candidate = build_restored_candidate(ctx.survey, trial_node, peer_urls, job.token, job.inputs.chosen.size)
         wait = AwaitQuorum(*ctx.step_location(trial_node), nodes=tuple(hosts), else_reset=False, candidate=candidate)
         stages.append(build_stage("quorum", _("Wait for a leader"), [[wait]], [trial_node.name]))
     stages = _with_systemd_unit_stages(ctx, with_certificates_stage(ctx, stages, specs[trial_node.name][0]), targets)
     again = [_start_dependents_steps(ctx, job, node) for node in ctx.reachable_nodes]
-    return [*stages, build_stage("kubernetes", _("Start etcd's dependents"), again)]
+    # The units are blocked only after the preparation, because a restore that is given up there must leave etcd able to restart.
+    return [*preparing, *stages, build_stage("kubernetes", _("Start etcd's dependents"), again)]
 
 
 def _with_systemd_unit_stages(
@@ -207,21 +207,27 @@ def _with_systemd_unit_stages(
     return units.add_unit_steps(stages, spared=spared, alone=frozenset(), release=True, kept=kept)
 
 
-def _open_run_on_target_steps(
-    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
+def _open_run_steps(
+    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any], targets: Collection[str]
 ) -> list[Step]:
-    """Record the run and the restore note on a target, unless both are there, and undo an earlier idle restore."""
+    """Record the run on a node and the restore note on a target, unless they are there, and undo an earlier idle restore."""
+    run_dir, steps = node.run_dir(ctx.run), list[Step]()
+    has_units = bool(units_starting_etcd(ctx.survey, node))
+    lacks_note = node.name in targets and job.restore_state_of(node).note is None
+    if lacks_note or run_dir is None or run_dir.manifest is None or not (run_dir.containers or has_units):
+        steps.append(replace(_open_run_step(ctx, job, node, note), records_containers=not has_units))
+    if lacks_note:
+        steps.append(NoteRestore(*ctx.step_location(node), note=note))
     # This comes last: until the earlier run is marked as undone, a repeated command still finds its snapshot.
-    withdrawing = _withdraw_earlier_steps(ctx, job, node)
+    return [*steps, *_withdraw_earlier_steps(ctx, job, node)]
+
+
+def _record_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> list[Step]:
+    """Record the containers of a node with units. A unit can recreate its container until it is blocked."""
     run_dir = node.run_dir(ctx.run)
-    if (
-        run_dir is not None
-        and run_dir.manifest is not None
-        and run_dir.containers
-        and job.restore_state_of(node).note is not None
-    ):
-        return withdrawing
-    return [_open_run_step(ctx, job, node, note), NoteRestore(*ctx.step_location(node), note=note), *withdrawing]
+    if not units_starting_etcd(ctx.survey, node) or (run_dir is not None and run_dir.containers):
+        return []
+    return [_open_run_step(ctx, job, node, note)]
 
 
 def _withdraw_earlier_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) -> list[Step]:
@@ -233,16 +239,6 @@ def _withdraw_earlier_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) 
         if each.created_by_run is not None and each.created_by_run in withdrawn
     ]
     return [*steps, *plan_withdraw_idle_restores(ctx, node, takes_snapshot=job.inputs.inherits_snapshot)]
-
-
-def _open_run_on_non_target_steps(
-    ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]
-) -> list[Step]:
-    """Record the run on a node that is only stopped."""
-    run_dir = node.run_dir(ctx.run)
-    is_recorded = run_dir is not None and run_dir.manifest is not None and run_dir.containers
-    opening = [] if is_recorded else [_open_run_step(ctx, job, node, note)]
-    return [*opening, *_withdraw_earlier_steps(ctx, job, node)]
 
 
 def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:

@@ -164,8 +164,9 @@ class UndoPlan:
         if self.raises_revision:
             notes.append(
                 _(
-                    "the revision is raised on a copy, so that clients reload their data. If the copy does not fit, etcd "
-                    "starts on the old revision, and the last lines say what to restart"
+                    "the revision is raised on a copy, so that clients reload their data. That compacts etcd's history of "
+                    "older revisions. If the copy does not fit, etcd starts on the old revision, and the last lines say "
+                    "what to restart"
                 )
             )
         return tuple(notes)
@@ -414,22 +415,16 @@ def _plan_single_undo(
         survey, run, nodes_to_undo, start_order, was_available=plan.was_available
     ):
         return plan
-    if not may_raise or not can_raise_revision(survey, run):
+    # A raise rebuilds every member from one, so it would spread that member's faults and start members that were down.
+    did_members_agree = any(note.get("agreed") for note in installed)
+    if not may_raise or not did_members_agree or not can_raise_revision(survey, run):
         return replace(plan, lowers_revision=True)
     stages = [
         *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
         _raise_stage(run, nodes_to_undo),
         *_closing_stages(survey, run, nodes_to_undo),
     ]
-    # The recovery starts every member, also one that would have been held back.
-    return replace(
-        plan,
-        stages=tuple(filter(None, stages)),
-        held_back={},
-        was_available=True,
-        lowers_revision=False,
-        raises_revision=True,
-    )
+    return replace(plan, stages=tuple(filter(None, stages)), held_back={}, lowers_revision=False, raises_revision=True)
 
 
 def _plan_undo_after_handover(
@@ -466,8 +461,8 @@ def _plan_undo_of_preparation(
             )
         lane += _build_unit_planner(survey, run).plan_unblock(node, waits=False)
         lane += _start_stopped_dependents_steps(survey, node, run)
-        if kind == RESTORE:  # While the cluster is down, the run may have the last copy of its snapshot.
-            lane.append(RemoveStaged(node.name, paths, data, with_snapshot=bool(survey.healthy_nodes)))
+        if kind == RESTORE:  # The run's copy of its snapshot may be the last one, so it stays until `clean`.
+            lane.append(RemoveStaged(node.name, paths, data))
         lanes.append([*lane, MarkUndone(node.name, paths, data)])
     plan = _build_plan_without_loss(survey, run, run_dirs, [build_stage("files", _("Remove the run's files"), lanes)])
     return replace(plan, serves_on=True, changes_members=False)

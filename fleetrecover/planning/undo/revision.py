@@ -1,8 +1,9 @@
 """Decide whether an undo has to raise the revision.
 
 Clients that watch keys resume at the last revision that they saw. If the cluster comes back below it, they miss every
-write until it has caught up, and get no error. The undo therefore hands the old data to a recovery of its own, which
-raises the revision on a copy, and keeps the old data as its backup.
+write until it has caught up, and get no error. The undo of a restore therefore hands the old data to a recovery of its own,
+which raises the revision on a copy, and keeps the old data as its backup. That recovery rebuilds all members from one, so
+the restore must have recorded that they agreed. Any other undo starts the old data, and says which clients to restart.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from collections.abc import Sequence
 
 from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.run_data import has_data_for_undo_to_move
-from fleetrecover.cluster.runs import Run, list_runs, run_by_id
+from fleetrecover.cluster.runs import Run, RunState, list_runs, run_by_id
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.planning.undo.start_order import StartOrder
@@ -52,6 +53,14 @@ def _ran_before(survey: Survey, node: NodeFacts, run: str) -> bool:
     run_dir = node.run_dir(run)
     by_unit = any(unit.was_active_before_run for unit, __ in units_starting_etcd(survey, node).values())
     return by_unit or (run_dir is not None and bool(run_dir.ran))
+
+
+def has_member_failed_since(survey: Survey, run: str) -> bool:
+    """Return whether a finished run has a member that does not serve. A raise could not finish without that member."""
+    finished = run_by_id(survey, run)
+    if finished.state is not RunState.FINISHED:
+        return False
+    return not all(node.is_healthy for node, __ in finished.dirs)
 
 
 def can_raise_revision(survey: Survey, run: str) -> bool:

@@ -70,16 +70,20 @@ def test_a_restore_interrupted_after_any_effect_is_resumed_or_undone_with_its_un
     assert tried > 10
 
 
-def test_units_are_held_first_and_released_one_at_a_time_before_kubernetes_starts() -> None:
+def test_units_are_held_after_the_preparation_and_released_one_at_a_time_before_kubernetes_starts() -> None:
     plan = restore_fleet_with_units(RECREATING_UNIT).plan(())
     assert [part.name for part in plan.stages] == [
-        *(HOLD, "open", "prove", "prepare", "fence", "switch", "start", "quorum", RELEASE, "kubernetes")
+        *("open", "prove", "prepare", HOLD, "record", "fence", "switch", "start", "quorum", RELEASE, "kubernetes")
     ]
     release = plan.find_stage(RELEASE)
     assert release is not None and len(release.lanes) == 1
     for node in ("n1", "n2", "n3"):
         steps = kinds(plan, node)
-        assert steps.index(s.OpenRun) < steps.index(s.StopUnit), "what the containers were is written down first"
+        own = [step for step in plan.steps if step.node == node]
+        [recorded] = [at for at, step in enumerate(own) if isinstance(step, s.OpenRun) and step.records_containers]
+        assert steps.index(s.HoldUnit) < recorded < steps.index(s.StopUnit), (
+            "the containers are stable, and still there"
+        )
         assert steps[next(n for n, kind in enumerate(steps) if kind in TOUCHING) - 1] is s.StopUnit
 
 

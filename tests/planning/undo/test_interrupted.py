@@ -11,6 +11,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.diagnose import diagnose
+from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.diagnosis.rules.runs import interrupted_undo_finding
 from fleetrecover.facts import RunManifest
 from fleetrecover.planning.recovery.planner import make_plan
@@ -60,10 +61,9 @@ def test_an_interrupted_undo_is_reported_with_the_command_that_finishes_it() -> 
     finding = interrupted_undo_finding(fleet.survey())
     assert finding is not None
     assert (finding.node, f"fleetrecover undo {RUN}" in finding.advice) == ("n1", True)
-    # nothing was stopped yet, so it serves: the run is open again, and recover closes it
-    assert find_open_run(fleet.survey()) is not None
-    found, plan = planned(fleet, RecoverOptions())
-    assert (found.remedy, plan is not None) == (Remedy.FINISH, True)
+    # Nothing was stopped yet, so the cluster is available. The undo is still the only way on.
+    found = diagnose(fleet.survey(), RecoverOptions())
+    assert (found.verdict, found.remedy, found.cause) == (Verdict.DEGRADED, Remedy.BLOCKED, finding)
 
 
 def missed(until: type, survivor_away: bool = True) -> UndoFleet:
