@@ -238,7 +238,7 @@ def _kubeadm_reissue(directory: str, node: str, address: str, names: Mapping[str
     The line has no `$`, `"` or backslash, so that it can be printed in double quotes.
     """
     new, config = f"{_NEW_PKI}/etcd", f"{_NEW_PKI}/config"
-    edits = [f"s/1.2.3.4/{address}/", f"s/^  name: .*/  name: {node}/", f"s,/etc/kubernetes/pki,{_NEW_PKI},"]
+    edits = [f"s/1.2.3.4/{address}/", f"s/ name: .*/ name: {node}/", f"s,/etc/kubernetes/pki,{_NEW_PKI},"]
     if extra := ", ".join(f"{kind}CertSANs: [{', '.join(more)}]" for kind, more in names.items() if more):
         edits += [f"s/ local:/& {{{extra}}}/", "/dataDir:/d"]
     return _chain_commands(

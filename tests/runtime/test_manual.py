@@ -3,6 +3,8 @@
 import ast
 import inspect
 import re
+import shlex
+import subprocess
 
 import pytest
 
@@ -112,3 +114,12 @@ def test_no_printed_line_has_nested_quotes(command):
     parameters = [each for each in inspect.signature(command).parameters.values() if each.kind != each.VAR_POSITIONAL]
     text = command(**{each.name: SAMPLES[each.annotation] for each in parameters})
     assert NESTED_QUOTE not in str(OnHost(Fleet("prod", ()), Host("etcd1", "10.0.0.1", user="ops"), text))
+
+
+@pytest.mark.parametrize("default", ["node", "node1"])
+def test_kubeadms_default_name_is_replaced_as_a_whole(default):
+    """kubeadm 1.20 prints the host's name there, and later versions `node`."""
+    words = shlex.split(manual.kubeadm_reissue_etcd_certs("/pki/etcd", "node1", "10.0.0.1"))
+    defaults = f"nodeRegistration:\n  name: {default}\nclusterName: kubernetes\n"
+    edited = subprocess.check_output(["sed", words[words.index("sed") + 2]], input=defaults, text=True)
+    assert edited == "nodeRegistration:\n  name: node1\nclusterName: kubernetes\n"
