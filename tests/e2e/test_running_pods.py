@@ -9,9 +9,11 @@ from fleetrecover.lab import Lab, kubelets
 from fleetrecover.lab.api_client import ApiFailed
 from fleetrecover.lab.system import wait_until
 from tests.e2e.conftest import OWNER, process
+from tests.e2e.faults import killed
 from tests.e2e.snapshots import saved
 from tests.e2e.stacked import MEMBERS, ON_THE_LAB, Stacked, arguments, programs
 from tests.e2e.tool import Tool
+from tests.harness.faulty import Point
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -97,18 +99,69 @@ class Cluster(Stacked):
         wait_until(has_no_pods, f"the pods of {app} to be deleted", PATIENCE, 1)
 
 
+class ThreeApiServers(Stacked):
+    """Each node has a control plane, and its kubelet uses that node's API server, as by kubeadm's default."""
+
+    join_options = ""
+
+    def _cluster(self):
+        return super()._cluster() | {"featureGates": {}}
+
+    def api_server_pids(self):
+        return [self.lab.shell(host.name, "pgrep -x kube-apiserver") for host in self.lab.hosts]
+
+    def await_api_servers(self):
+        for host in self.lab.hosts:
+            wait_until(self.api(host.name).is_ready, f"the API server on {host.name}", PATIENCE, 1)
+
+    def lose_disks(self, *hosts):
+        for host in hosts:  # with its kubelet, the last node would join again on its empty disk
+            self.lab.shell(host, "systemctl stop kubelet; kill -KILL $(pgrep -x etcd); rm -rf /var/lib/etcd/*")
+
+
 @pytest.fixture
-def cluster(labs, tmp_path, monkeypatch):
+def build(labs, tmp_path, monkeypatch):
+    def build_cluster(kind, nodes):
+        lab = labs["pods"] = Lab.up(f"pods-{os.getpid()}", nodes=nodes, etcd="3.5.30", runtime="static-pod")
+        (lab.directory / OWNER).write_text(process(os.getpid()))
+        made = kind(lab, tmp_path)
+        made.build()
+        return made
+
     monkeypatch.setenv("FLEETRECOVER_LAB_KUBELET", str(programs()["kubelet"]))
-    lab = labs["pods"] = Lab.up(f"pods-{os.getpid()}", nodes=MEMBERS + 1, etcd="3.5.30", runtime="static-pod")
-    (lab.directory / OWNER).write_text(process(os.getpid()))
-    made = Cluster(lab, tmp_path)
-    made.build()
-    yield made
+    yield build_cluster
     labs.pop("pods").down()
 
 
-def test_new_pods_run_and_old_ones_stay_after_a_long_outage_a_restore_and_its_undo(cluster, tmp_path):
+def test_three_api_servers_are_spared_by_a_repair_and_return_after_a_restore_and_an_interrupted_recovery(
+    build, tmp_path
+):
+    cluster = build(ThreeApiServers, MEMBERS)
+    lab, tool = cluster.lab, Tool(cluster.lab.inventory, tmp_path / "state")
+
+    def run(*words):
+        ran = tool.run(*words, "--yes", lab.name, timeout=900)
+        print(ran.err, ran.out)
+        assert "the API server is ready on etcd1, etcd2, etcd3" in " ".join(ran.out.split())
+        assert ran.code == 0
+
+    cluster.await_api_servers()
+    before = cluster.api_server_pids()
+    cluster.lose_disks("etcd3")
+    run("recover")
+    assert cluster.api_server_pids()[:2] == before[:2]
+
+    saved(tool, "past")
+    run("snapshot", "restore", "past", "--replace-living")
+    assert all(old != new for old, new in zip(before, cluster.api_server_pids(), strict=True))
+
+    cluster.lose_disks("etcd2", "etcd3")
+    killed(lab, Point("StartOriginal", "etcd1", "end-api-server"), "recover")
+    cluster.await_api_servers()
+
+
+def test_new_pods_run_and_old_ones_stay_after_a_long_outage_a_restore_and_its_undo(build, tmp_path):
+    cluster = build(Cluster, MEMBERS + 1)
     lab, tool = cluster.lab, Tool(cluster.write_inventory(), tmp_path / "state")
     cluster.deploy("steady")
     steady = cluster.containers("steady")
