@@ -18,7 +18,7 @@ CHECK = "kubernetes"
 READY, LISTS, SERVERS = _("API server ready"), _("API server lists"), "--etcd-servers"
 """The names of the three checks of `verify`."""
 KUBELET = "kubelet"
-"""The name of the check that `verify` shows only if a kubelet has failed."""
+"""The unit, and the name of the check that `verify` shows only if a kubelet has failed."""
 LOOPBACK = frozenset({"127.0.0.1", "localhost", "::1"})
 
 NOT_READY = FindingType(
@@ -126,9 +126,9 @@ def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bo
 
 def _failed_kubelet_finding(survey: Survey, host: str, error: str) -> Finding:
     where = survey.fleet.host(host)
-    error = error or _("see `{command}`", command=OnHost(survey.fleet, where, "systemctl status kubelet"))
+    error = error or _("see `{command}`", command=OnHost(survey.fleet, where, f"systemctl status {KUBELET}"))
     return KUBELET_FAILED.build_finding(
-        host, error=error, start=OnHost(survey.fleet, where, manual.start_unit("kubelet"))
+        host, error=error, start=OnHost(survey.fleet, where, manual.start_unit(KUBELET))
     )
 
 
