@@ -54,6 +54,11 @@ def was_stopped_repeatedly(node: NodeFacts) -> bool:
     return node.has_member_data and node.symptoms is not None and node.symptoms.stops >= SEVERAL_STOPS
 
 
+def has_lost_address(node: NodeFacts) -> bool:
+    """Return whether the host no longer has an address that its etcd listens on or advertises."""
+    return bool(node.lost_addresses or node.lost_peer_addresses)
+
+
 def has_rejected_other_cluster(node: NodeFacts) -> bool:
     """Return whether a healthy member has rejected requests of another cluster again and again in the last minute."""
     return node.is_healthy and node.symptoms is not None and any(not each.address for each in node.symptoms.rejections)

@@ -10,6 +10,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.obstacles import peer_certificate
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.replica import find_rebootstrapped_hosts
+from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.commands.causes import KUBEADM_FILES
 from fleetrecover.diagnosis.advice import is_rke
 from fleetrecover.diagnosis.installers import rke_restore_advice
@@ -56,7 +57,7 @@ _PLAIN_NAME = re.compile(r"[\w.-]+", re.ASCII)
 
 def _rke_advice(survey: Survey) -> str | None:
     """Return a sequence that has worked with RKE. `rke up` replaces hosts with new addresses only if the others have a quorum."""
-    in_place = [node for node in survey.healthy_nodes if not (node.lost_addresses or node.lost_peer_addresses)]
+    in_place = [node for node in survey.healthy_nodes if not has_lost_address(node)]
     if len(in_place) >= quorum(len(survey.nodes)):
         otherwise = render_advice(
             "If that is impossible, put the new addresses in cluster.yml and run `{rke_up}`, which issues the "

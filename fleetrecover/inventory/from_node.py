@@ -7,6 +7,7 @@ from dataclasses import replace
 from ipaddress import ip_address
 
 from fleetrecover.cluster.members import host_of_url, member_id_of
+from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.errors import InputError
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import AWAITS_QUORUM, Container, NodeFacts
@@ -62,7 +63,7 @@ def draft_from_node(node: NodeFacts, cluster: str, *, answering: Collection[str]
     )
     if any(row.address != node.host.address for row in rows):
         draft = draft.with_routine_note(_("the addresses are etcd's peer addresses. Check that SSH can reach them"))
-        if node.lost_addresses or node.lost_peer_addresses:
+        if has_lost_address(node):
             moved = _(
                 "{address} no longer has its peer address, so the others may have moved too", address=node.host.address
             )

@@ -17,7 +17,7 @@ from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
-from fleetrecover.cluster.symptoms import raised_alarm_kinds
+from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
 from fleetrecover.commands.paths import RUN_DROP_IN
 from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice, runtime_down_advice
 from fleetrecover.diagnosis.finding import Finding
@@ -335,8 +335,8 @@ def missing_hosts_advice(
 
 def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey) -> bool:
     """Return whether hosts have lost their addresses, and too few members serve for `rke up` to replace them."""
-    has_moved = any(node.lost_addresses or node.lost_peer_addresses for node in first_survey.nodes)
-    return has_moved and is_rke(last_survey) and bool(last_survey.healthy_nodes) and _is_healthy_minority(last_survey)
+    is_minority = bool(last_survey.healthy_nodes) and _is_healthy_minority(last_survey)
+    return is_minority and is_rke(last_survey) and any(map(has_lost_address, first_survey.nodes))
 
 
 def _installer_rejoin_advice(

@@ -129,6 +129,13 @@ def test_the_first_step_for_moved_hosts_ends_with_the_others(moved):
     assert ("firewall" in ending, "rebuild" in ending, "--survivor" in ending) == (not moved, not moved, False)
 
 
+def test_no_firewall_is_blamed_for_hosts_that_have_lost_the_address_that_etcd_listens_on():
+    survey = cut_off_on_rke(moved=False)
+    for node in survey.nodes:
+        survey = with_node(survey, node.name, lost_addresses=(node.host.address,))
+    assert "peer-port" not in {each.code for each in found_in(survey).findings}
+
+
 def test_no_steps_are_printed_from_a_survey_that_has_not_read_the_addresses():
     assert new_address_advice(healthy_survey()) is None
 

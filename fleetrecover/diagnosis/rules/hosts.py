@@ -8,7 +8,7 @@ from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.distributions import needs_kubeadm_join
 from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.obstacles import SPACE_MARGIN, is_blocked_by_full_disk, is_data_dir_read_only
-from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE
+from fleetrecover.cluster.symptoms import DEFAULT_QUOTA, NOSPACE, has_lost_address
 from fleetrecover.commands.shell import quote
 from fleetrecover.diagnosis.advice import alarm_advice
 from fleetrecover.diagnosis.finding import Finding, FindingType, Rule, Severity
@@ -262,7 +262,7 @@ def _peer_port_findings(survey: Survey, node: NodeFacts) -> Iterator[Finding]:
         # An etcd without settings advertises this name, under which the node has only tried itself.
         if port.address == "localhost":
             continue
-        if node.lost_peer_addresses or other.lost_peer_addresses:  # that cause has a finding of its own
+        if has_lost_address(node) or has_lost_address(other):  # that cause has a finding of its own
             continue
         # A published port is forwarded only while its container runs, and a firewall may drop the rest.
         is_closed = not other.running_containers and any(each.network != "host" for each in other.containers)

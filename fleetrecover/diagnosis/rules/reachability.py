@@ -25,6 +25,7 @@ from fleetrecover.cluster.leaders import reported_leader_ids
 from fleetrecover.cluster.members import ClusterMember, map_members_to_hosts, voting_members
 from fleetrecover.cluster.obstacles import has_unread_data
 from fleetrecover.cluster.options import RecoverOptions
+from fleetrecover.cluster.symptoms import has_lost_address
 from fleetrecover.diagnosis.advice import (
     add_to_inventory_advice,
     describe_live_outside_members,
@@ -443,7 +444,7 @@ def _unaccounted_voters_advice(
 
 def _prepend_moved_hosts_advice(survey: Survey, silent: str, advice: str) -> str:
     """What has changed one host's address has probably changed the others', and those hosts still have their data."""
-    moved = [node.name for node in survey.nodes if node.lost_peer_addresses or node.lost_addresses]
+    moved = [node.name for node in survey.nodes if has_lost_address(node)]
     if not moved:
         return advice
     return _(
