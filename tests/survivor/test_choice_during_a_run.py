@@ -114,7 +114,12 @@ def test_a_reset_may_have_served_writes_unless_it_was_undone_on_every_host() -> 
         pytest.param(log(1, [(2, 20), (9, 5)]), log(3, [(2, 20), (9, 5)]), False, id="added by another tool"),
         pytest.param(log(1, [(2, 20)]), log(3, [(2, 20), (9, 5)]), True, id="not in the new term"),
         pytest.param(log(1, [(2, 20), (11, 5)]), log(3, [(2, 20), (9, 5)]), True, id="diverged"),
-        pytest.param(log(1, [(2, 20), (9, 5)]), log(3, [(2, 20), (9, 5)], voters=(3,)), True, id="no member there"),
+        pytest.param(
+            log(1, [(2, 20), (9, 5)]),
+            log(3, [(9, 5)], first=900, snapshot=(9, 899), voters=(3,), removed=(1, 2)),
+            True,
+            id="removed, and no entry in common",
+        ),
         pytest.param(log(1, [(2, 20), (9, 5)]), None, True, id="the survivor's WAL is unknown"),
     ],
 )
