@@ -6,8 +6,12 @@ import os
 import re
 import secrets
 import shlex
+import tomllib
 from collections.abc import Callable, Mapping
+from dataclasses import replace
 from typing import Any, TypeVar
+
+import yaml
 
 from fleetrecover.lab import Lab
 from tests.e2e.tool import Ran, Tool
@@ -19,23 +23,63 @@ ACCOUNT = "oncall"
 PASSWORD = secrets.token_hex(12)
 SUDO_PROMPT = r"\[sudo\] password for \S+: "
 _PAGER = r"(?:\(END\)|lines \d+-\d+).*"
+RKE_ACCOUNT = "rke"
 
-_ADD_ACCOUNT = f"""set -e
-id {ACCOUNT} || useradd --create-home --shell /bin/bash {ACCOUNT}
+_ADD_ACCOUNT = """set -e
+id {name} || useradd --create-home --shell /bin/bash {name}
 chpasswd -c SHA512
-install -d -m 700 -o {ACCOUNT} ~{ACCOUNT}/.ssh
-install -m 600 -o {ACCOUNT} /root/.ssh/authorized_keys ~{ACCOUNT}/.ssh/
-echo '{ACCOUNT} ALL=(ALL:ALL) ALL' >/etc/sudoers.d/{ACCOUNT}
+install -d -m 700 -o {name} ~{name}/.ssh
+install -m 600 -o {name} /root/.ssh/authorized_keys ~{name}/.ssh/
+echo '{name} ALL=(ALL:ALL) ALL' >/etc/sudoers.d/{name}
 sync -f /etc/sudoers.d
+"""
+_JOIN_DOCKER_GROUP = f"""set -e
+getent group docker || groupadd docker
+usermod -aG docker {RKE_ACCOUNT}
+chgrp docker /run/docker.sock
+chmod 660 /run/docker.sock
+sync -f /etc/group
 """
 
 
-def add_account(lab: Lab) -> None:
+def add_account(lab: Lab, name: str = ACCOUNT) -> None:
     """Give each running host the account. It has the lab's key, and belongs to no group that could spare it sudo."""
     for host in lab.hosts:
         if host.is_running:
-            added = lab.exec(host.name, ["sh", "-c", _ADD_ACCOUNT], input=f"{ACCOUNT}:{PASSWORD}\n".encode())
+            added = lab.exec(
+                host.name, ["sh", "-c", _ADD_ACCOUNT.format(name=name)], input=f"{name}:{PASSWORD}\n".encode()
+            )
             assert added.returncode == 0, added.stderr
+
+
+def add_rke_account(lab: Lab) -> None:
+    """Give each running host RKE's usual account, in the group `docker`. Only the operator knows its password for sudo."""
+    add_account(lab, RKE_ACCOUNT)
+    for host in lab.hosts:
+        if host.is_running:
+            lab.shell(host.name, _JOIN_DOCKER_GROUP)
+
+
+def rke_nodes(lab: Lab) -> list[dict[str, Any]]:
+    """Return the nodes of the lab's cluster.yml. The last is only a worker, at an address that no host of the lab has."""
+    nodes = [{"address": host.address, "role": ["controlplane", "etcd"]} for host in lab.hosts]
+    return [*nodes, {"address": f"{lab.hosts[0].address.rpartition('.')[0]}.50", "role": ["worker"]}]
+
+
+def with_rke_login(lab: Lab, tool: Tool) -> tuple[Lab, Tool]:
+    """Make the program use the inventory that `init` writes from RKE's cluster.yml: `with_rke_login(*fleet(3))`."""
+    add_rke_account(lab)
+    names = [*(host.name for host in lab.hosts), "worker1"]
+    nodes = [
+        node | {"hostname_override": name, "user": RKE_ACCOUNT}
+        for name, node in zip(names, rke_nodes(lab), strict=True)
+    ]
+    source, inventory = tool.state.with_name("cluster.yml"), tool.state.with_name(f"{RKE_ACCOUNT}.toml")
+    source.write_text(yaml.safe_dump({"nodes": nodes, "ssh_key_path": f"{lab.directory}/id_ed25519"}))
+    written = tool.run("init", "--from", str(source), "--cluster", lab.name, "-o", "-")
+    assert written.code == 0 and "sudo" not in tomllib.loads(written.out)["ssh"], written
+    inventory.write_text(written.out.replace("[ssh]\n", f'[ssh]\nknown_hosts = "{lab.directory}/known_hosts"\n'))
+    return lab, replace(tool, inventory=inventory)
 
 
 class _ToolWithPassword(Tool):

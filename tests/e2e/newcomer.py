@@ -12,7 +12,7 @@ import pytest
 
 from fleetrecover.lab import Lab
 from tests import forked
-from tests.e2e.advice import ACCOUNT, PASSWORD, add_account, type_line
+from tests.e2e.advice import ACCOUNT, PASSWORD, RKE_ACCOUNT, add_account, add_rke_account, type_line
 from tests.terminal import commands_in
 
 
@@ -46,6 +46,11 @@ class Newcomer:
         add_account(self.lab)
         return replace(self, user=ACCOUNT)
 
+    def with_rke_login(self):
+        """Return the same operator with RKE's usual account, which is in the group `docker`."""
+        add_rke_account(self.lab)
+        return replace(self, user=RKE_ACCOUNT)
+
     def type(self, line):
         config = self.home / "ssh_config"
         config.write_text(
@@ -68,7 +73,7 @@ class Newcomer:
     def begin(self, address=None):
         """Run `init` and the command that it prints."""
         login = f"{self.user}@{address or self.lab.hosts[0].address}"
-        sudo = "" if self.user == "root" else " --sudo"
+        sudo = " --sudo" if self.user == ACCOUNT else ""
         first = self.type(f"fleetrecover init --from {login} --cluster prod{sudo}")
         assert first.code == 0
         [line] = first.commands

@@ -7,6 +7,7 @@ import pytest
 
 from fleetrecover.lab import control_plane, kubespray, rke
 from fleetrecover.lab.pki import Authority
+from tests.e2e.advice import with_rke_login
 from tests.e2e.outages import assert_whole
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -37,7 +38,7 @@ def store(lab, kind, state):
 
 @pytest.mark.parametrize(("nodes", "kind", "containers"), [(1, "secrets", "stopped"), (3, "configmaps", "removed")])
 def test_a_custom_cluster_gets_its_certificates_from_its_own_database(fleet, nodes, kind, containers):
-    lab, tool = fleet(nodes, "3.5.16", kubernetes_version="1.34.3")
+    lab, tool = with_rke_login(*fleet(nodes, "3.5.16", kubernetes_version="1.34.3"))
     state = state_of(lab)
     store(lab, kind, state)
     written = lab.client().fill("/before/", 50)

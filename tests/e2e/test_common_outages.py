@@ -18,7 +18,7 @@ from fleetrecover.lab.client import Client, EtcdFailed
 from fleetrecover.lab.packages import fetch_kubernetes_programs
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import type_lines, types, with_sudo_password
+from tests.e2e.advice import quoted, type_lines, types, with_sudo_password
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import (
     Newcomer,
@@ -67,7 +67,7 @@ def await_log(lab, command, text):
 @pytest.mark.parametrize("target", ["REJECT", "DROP"])
 def test_a_firewall_between_peers_is_named_as_the_cause(fleet, tmp_path, target):
     lab, _ = fleet(3)
-    operator, keys = Newcomer(lab, tmp_path), with_a_past(lab)
+    operator, keys = Newcomer(lab, tmp_path).with_rke_login(), with_a_past(lab)
     try:
         with lab.client().writer(prefix="/k/load/", threads=2) as writer:
             writer.wait_for(50)
@@ -112,6 +112,22 @@ def test_a_kubelet_that_is_masked_or_stopped(newcomer):
         assert_cause(screen, cause)
         follow_until_etcd_is_back(operator, screen)
         assert_served(lab, keys)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("runtime", "unit"), [("systemd", "etcd"), ("static-pod", "kubelet")])
+def test_a_plan_that_starts_a_disabled_unit_says_so_and_its_line_enables_it(newcomer, runtime, unit):
+    lab, operator = newcomer(1, "3.5.16", **(KUBEADM if unit == "kubelet" else {"runtime": runtime}))
+    operator, keys = operator.with_sudo_password(), with_a_past(lab)
+    operator.begin()
+    lab.shell("etcd1", f"systemctl disable --now {unit}")
+    if unit == "kubelet":
+        lab.kill_etcd("etcd1")
+    screen = " ".join(operator.type("fleetrecover recover").text.split())
+    assert "etcd is down on " in screen and f"the unit {unit} is disabled on " in screen
+    assert operator.type(next(line for line in quoted(screen) if "systemctl enable" in line)).code == 0
+    assert lab.shell("etcd1", f"systemctl is-enabled {unit}").strip() == "enabled"
+    assert_served(lab, keys)
 
 
 def follow_until_etcd_is_back(operator, screen):

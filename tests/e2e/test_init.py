@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import subprocess
 import sys
@@ -243,3 +244,38 @@ def test_a_host_that_only_a_flag_names_is_a_comment_and_is_named_once_it_is_reje
     done = init(lab, tmp_path, *diagnose)
     assert done.returncode == 10 and third.address in done.stdout and error in done.stdout, done.stdout
     assert (finding(tool, "certificate-ca") is not None) == (error == "bad certificate")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("version", ["3.3.25", "3.5.16"])
+def test_a_member_that_began_alone_names_the_hosts_that_call_it(newcomer, version):
+    lab, operator = newcomer(3, version)
+    operator, keys = operator.with_rke_login(), lab.client().fill("/k/", 20)
+    first, *others = lab.state.hosts
+    lab.remove_etcd("etcd1")
+    lab.wipe("etcd1")
+    run_etcd(lab, "etcd1", *((f",{each.member}=https://{each.address}:2380", "") for each in others))
+    lab.wait_healthy(["etcd1"])
+    wait_until(lambda: lab.shell("etcd1", "docker logs etcd 2>&1").count("cluster ID mismatch") > 20, "the rejections")
+    refused = operator.type(f"fleetrecover recover --from {operator.user}@{first.address} --cluster prod")
+    inventory = operator.home / "hosts.toml"
+    alone = inventory.read_text()
+    assert refused.code == 12 and all(f'# address = "{each.address}"' in alone for each in others)
+
+    entries = re.findall(r"(?m)^ *(\[\[hosts]]|name = .*|address = .*)$", refused.text)
+    inventory.write_text("\n".join([alone, *entries]))
+    compared = operator.type(refused.commands[-1])
+    assert compared.code == 12 and all(each.address in compared.text for each in others)
+
+    # The log still has the rejections, but nobody calls any more.
+    inventory.write_text(alone)
+    for each in others:
+        lab.shell(each.name, "docker stop -t 3 etcd")
+    assert "keeps rejecting" not in operator.type("fleetrecover diagnose -v").text
+
+    for each in others:
+        lab.shell(each.name, "docker start etcd")
+    lab.wait_healthy([each.name for each in others])
+    inventory.write_text("\n".join([alone, *entries]))
+    assert operator.type(f"fleetrecover recover --survivor {others[0].address}").code == 0
+    assert lab.client().verify(keys, "etcd1").is_intact

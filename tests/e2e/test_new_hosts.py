@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 from fleetrecover.lab import rke
+from tests.e2e.advice import with_rke_login
 from tests.e2e.snapshots import DIRECTORY, content, empty_hosts, restored, saved, wait
 from tests.e2e.tool import original_containers
 from tests.snapshots.files import rke_state, zip_of
@@ -44,7 +45,7 @@ def test_a_scheduled_snapshot_recreates_the_same_containers(fleet, tmp_path):
 
 
 def test_rkes_prefix_path_decides_where_the_data_goes(fleet, tmp_path):
-    lab, tool = fleet(3, "3.5.16")
+    lab, tool = with_rke_login(*fleet(3, "3.5.16"))
     with zipfile.ZipFile(STORED / "8c61c399" / "snapshot.zip") as packed:
         database = packed.read(packed.namelist()[0])
     state = rke_state(rke.rke_etcd_image_name("3.5.16"), {}, prefix="/opt/rke")

@@ -1,6 +1,8 @@
 """On a terminal and on real hosts, one `recover` goes on to the command that it would have printed."""
 
+import json
 from contextlib import ExitStack
+from dataclasses import replace
 from unittest import mock
 
 import pytest
@@ -42,6 +44,29 @@ def test_a_silent_member_of_an_available_cluster_is_removed_once_it_is_named(fle
     assert (done.code, done.asked) == (10, (DEAD, CONFIRM))
     assert lab.etcdctl("etcd1", "member", "list").stdout.count("started") == 2
     assert recover(lab, tool).asked == ()
+
+
+def test_a_lost_voter_without_a_host_is_named_by_its_address_before_its_replacement_is_added(fleet, tmp_path):
+    lab, tool = fleet(3)
+    written, lost = lab.client().fill("/before/", 50), f"{lab.hosts[0].address.rpartition('.')[0]}.50"
+    destroy(lab, "etcd3")
+    lab.wait_healthy(["etcd1", "etcd2"])
+    members = json.loads(lab.etcdctl("etcd1", "member", "list", "-w", "json").stdout)["members"]
+    [third] = [each["ID"] for each in members if lab.host("etcd3").address in each["peerURLs"][0]]
+    assert lab.etcdctl("etcd1", "member", "update", f"{third:x}", f"--peer-urls=https://{lost}:2380").returncode == 0
+    lab.remove_etcd("etcd3")
+    lab.shell("etcd3", "hostname replacement")
+    tool = replace(tool, inventory=tmp_path / "hosts.toml")
+    tool.inventory.write_text(lab.inventory.read_text().replace('"etcd3"', '"replacement"'))
+    try:
+        unattended = tool.run("recover", "--yes", lab.name)
+        assert (unattended.code, "Plan " in unattended.err, lost in unattended.err) == (10, False, True), unattended.err
+        assert commands_in(unattended.err)[-1].startswith("fleetrecover recover --dead ")
+        done = recover(lab, tool, dead=lost)
+    finally:
+        lab.shell("etcd3", f"hostname {lab.state.hosts[2].hostname}")
+    assert (done.code, done.asked) == (0, (DEAD, CONFIRM)), done.text
+    assert lab.client().verify(written, "etcd3").is_intact
 
 
 def bootstrap_empty_side(lab, written):

@@ -1,20 +1,25 @@
 """An RKE cluster comes back at new addresses by the printed steps, which end with RKE's own restore."""
 
 import json
+import re
 import shlex
 import zipfile
+from dataclasses import fields, replace
 from types import SimpleNamespace
 
 import pytest
 
+from fleetrecover.flows.offline import read_saved_survey
 from fleetrecover.lab import pki, rke
 from fleetrecover.runtime import manual
-from tests.e2e.advice import quoted, type_line, types, with_sudo_password
+from tests.e2e.advice import quoted, run_first, type_line, types, with_rke_login
 from tests.e2e.conftest import ELECTION
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.test_common_outages import assert_served, certify, move_all_hosts, moved, trust, with_a_past
+from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.test_sources import SNAPSHOTS, full_state, in_the_database
 from tests.e2e.tool import Tool
+from tests.terminal import commands_in, on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -51,7 +56,7 @@ def cluster(newcomer, tmp_path, monkeypatch):
         lab.shell(spec.name, "docker restart -t 1 etcd")
     lab.wait_healthy()
     desk.mkdir()
-    lab, tool = with_sudo_password(lab, Tool(lab.inventory, tmp_path / "state"))
+    lab, tool = with_rke_login(lab, Tool(lab.inventory, tmp_path / "state"))
     return SimpleNamespace(lab=lab, tool=tool, authority=authority, desk=desk, keys=with_a_past(lab))
 
 
@@ -76,17 +81,75 @@ def test_new_machines_get_the_state_and_a_repacked_database(cluster):
     refused = tool.run("snapshot", "restore", str(bare), "--yes", lab.name, "--json", cwd=desk)
     assert refused.code == 20 and "--like" not in refused.document["hint"]
     assert [path for host in lab.hosts for path in host.path("/var/lib").glob("etcd*/*")] == []
+    assert "keep the workers" in refused.document["hint"]
     assert [type_line(line).code for line in quoted(refused.document["hint"]) if line.startswith("ssh ")] == [0, 0]
     finish_with_rke(cluster, refused.document["hint"], client)
 
 
-def test_hosts_that_have_moved_with_their_data_lose_no_write(cluster):
+def test_new_machines_with_certificates_are_handed_over_before_or_after_our_own_restore(cluster):
+    lab, tool, desk = cluster.lab, cluster.tool, cluster.desk
+    snapshot = in_the_database(lab)["nightly"]
+    client = move_all_hosts(lab, tool)
+    for spec in lab.state.hosts:
+        lab.shell(spec.name, f"docker rm -f etcd; rm -r /var/lib/etcd/* {rke.SSL}/*; mkdir -p {SNAPSHOTS}")
+        certify(lab, moved(spec), cluster.authority)
+    lab.write("etcd1", f"{SNAPSHOTS}/nightly", snapshot, "600")
+    # A snapshot of other addresses is restored only if a host has it.
+    handed_over = on_terminal(tool.argv("recover"), {}, env=tool.environment, cwd=desk)
+    assert (handed_over.code, "rke etcd snapshot-restore" in handed_over.text) == (20, True), handed_over.text
+    assert [path for host in lab.hosts for path in host.path("/var/lib").glob("etcd*/*")] == []
+
+    restored = tool.run(*shlex.split(commands_in(handed_over.text)[-1])[1:], "--yes", lab.name, cwd=desk)
+    assert restored.code == 0 and "must restore the snapshot again" in " ".join(restored.err.split()), restored
+    assert client.verify(cluster.keys, "etcd3").is_intact
+    ending = restored.out.partition("Kubernetes is not running")[2]
+    assert "rke up" not in restored.out and "keep the workers" in ending, restored.out
+    assert [type_line(line).code for line in quoted(ending) if line.startswith("ssh ")] == [0, 0]
+    finish_with_rke(cluster, ending, client)
+
+
+@pytest.mark.parametrize("internal", [False, True], ids=["etcd listens everywhere", "internal_address"])
+def test_hosts_that_have_moved_with_their_data_lose_no_write(cluster, internal):
+    """Each step is taken from the last screen of the one before it."""
     lab, tool, desk = cluster.lab, cluster.tool, cluster.desk
     (desk / "cluster.rkestate").write_bytes(full_state(lab))
+    for spec in lab.state.hosts if internal else ():
+        lab.remove_etcd(spec.name)
+        run_etcd(lab, spec.name, ("0.0.0.0", spec.address), ("127.0.0.1", spec.address))
+        lab.wait_healthy()
     client = move_all_hosts(lab, tool)
-    findings = tool.run("diagnose", "--json").document["findings"]
-    advice = next(each["advice"] for each in findings if "old address" in (each["advice"] or ""))
-    recover, save = (shlex.split(line)[1:] for line in quoted(advice)[:2])
-    assert tool.run(*recover, "--yes", lab.name).code == 10
-    assert tool.run(*save, cwd=desk).code == 0
-    finish_with_rke(cluster, advice, client)
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20 and "firewall" not in refused.err, refused.err
+    added = re.findall(r"add (\S+) to any interface of (\w+)", refused.error)
+    assert bool(added) is internal
+    for address, host in added[:1]:
+        lab.shell(host, f"ip addr add {address}/32 dev lo")
+
+    recovered = run_first(tool, refused.error, "--yes", lab.name)
+    ending = recovered.out.partition("Recovered:")[2]
+    assert recovered.code == 10 and "firewall" not in recovered.out + recovered.err, recovered
+    assert quoted(ending) == quoted(refused.error)[1:5], ending
+    saved = tool.run(*shlex.split(quoted(ending)[0])[1:], cwd=desk)
+    assert saved.code == 0 and quoted(saved.out + saved.err) == [], saved
+    finish_with_rke(cluster, ending, client)
+
+
+def test_rkes_login_is_shown_what_root_is_shown(fleet, tmp_path):
+    """One member has lost its data, and one its certificate. A probe that gives up under this login changes a fact."""
+    lab, as_root = fleet(3, "3.5.16")
+    __, as_rke = with_rke_login(lab, as_root)
+    lab.shell("etcd2", "docker stop -t 1 etcd; rm -r /var/lib/etcd/member")
+    lab.shell("etcd3", f"docker stop -t 1 etcd; mv {rke.SSL} /root/ssl")
+    try:
+        lab.shell("etcd1", "docker stop -t 1 etcd")
+        surveys = []
+        for tool in (as_root, as_rke):
+            assert tool.run("survey", "--save", str(tmp_path / tool.inventory.stem)).code == 0
+            surveys.append(read_saved_survey(tmp_path / tool.inventory.stem).survey)
+    finally:
+        lab.shell("etcd3", f"mv /root/ssl {rke.SSL}")
+    for by_root, by_rke in zip(*(survey.nodes for survey in surveys), strict=True):
+        differing = {each.name for each in fields(by_root) if getattr(by_root, each.name) != getattr(by_rke, each.name)}
+        assert differing - {"clock_offset", "data", "symptoms"} == {"host", "through"}
+        assert replace(by_rke.symptoms, elected_ago=0) == replace(by_root.symptoms, elected_ago=0)
+        assert replace(by_rke.data, free=0) == replace(by_root.data, free=0)

@@ -12,7 +12,7 @@ import pytest
 from fleetrecover.lab import kubeadm, pki, pods, rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
-from tests.e2e.advice import ACCOUNT, quoted, type_line, types
+from tests.e2e.advice import ACCOUNT, quoted, rke_nodes, type_line, types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.test_certificates import NAME, state_of
 from tests.e2e.test_common_outages import (
@@ -33,7 +33,7 @@ SNAPSHOTS = "/opt/rke/etcd-snapshots"
 
 def first_command(operator, *more):
     return operator.type(
-        f"fleetrecover recover --from root@{operator.lab.hosts[0].address} --cluster prod {' '.join(more)}"
+        f"fleetrecover recover --from {operator.user}@{operator.lab.hosts[0].address} --cluster prod {' '.join(more)}"
     )
 
 
@@ -44,10 +44,14 @@ def test_a_file_gives_the_hosts_and_they_tell_the_sudo_and_the_runtime(newcomer)
     assert all(lab.client().verify(keys, host.name).is_intact for host in lab.hosts)
     lab.power_off("etcd1", "etcd2")
     hosts = "".join(f"{host.name} ansible_host={host.address}\n" for host in lab.hosts)
-    (operator.home / "inventory").write_text(f"[etcd_cluster]\n{hosts}[all:vars]\nansible_user={ACCOUNT}\n")
+    file = operator.home / "inventory"
+    file.write_text(f"[etcd_cluster]\n{hosts}[all:vars]\nansible_user=nobody\n")
     line = "fleetrecover recover --from inventory --cluster prod --dead etcd1,etcd2"
     refused = operator.type(line)
     assert (refused.code, "--group" in refused.text) == (3, True)
+    refused = operator.type(f"{line} --group etcd_cluster")
+    assert (refused.code, "ansible_user" in refused.text) == (12, True)
+    file.write_text(file.read_text().replace("nobody", ACCOUNT))
     assert operator.type(f"{line} --group etcd_cluster").code == 10
     written = tomllib.loads((operator.home / "hosts.toml").read_text())
     assert (written["ssh"]["sudo"], written["etcd"]["runtime"]) == (True, "systemd")
@@ -172,7 +176,8 @@ def field(number, body):
 
 def full_state(lab):
     state = state_of(lab)
-    nodes = [{"address": host.address, "hostnameOverride": host.hostname, "role": ["etcd"]} for host in lab.state.hosts]
+    names = [*(host.hostname for host in lab.state.hosts), "worker1"]
+    nodes = [node | {"hostnameOverride": name} for name, node in zip(names, rke_nodes(lab), strict=True)]
     config = {"nodes": nodes, "systemImages": {"etcd": rke.rke_etcd_image_name(lab.state.etcd)}}
     return json.dumps({name: part | {"rkeConfig": config} for name, part in state.items()}).encode()
 
@@ -215,7 +220,7 @@ def snapshot_of(lab):
 def test_a_snapshot_alone_is_enough(newcomer, files_with_state, source):
     """`rke remove` has run on every host. The bundle of RKE 0.1 names no image, so the restore asks for one."""
     lab, operator = newcomer(3, "3.5.16")
-    keys = with_a_past(lab)
+    operator, keys = operator.with_rke_login(), with_a_past(lab)
     lab.write("etcd1", f"{rke.SSL}/kube-ca-key.pem", pki.Authority().key, "600")
     files = files_with_state(lab)
     for host in lab.hosts:
@@ -249,6 +254,7 @@ def assert_writes_the_state_file_once(lab, line, directory):
 
 def test_a_host_of_the_snapshot_that_is_silent_or_has_other_data_is_left_out(newcomer):
     lab, operator = newcomer(3, "3.5.16")
+    operator = operator.with_rke_login()
     files, image = in_the_database(lab), rke.rke_etcd_image_name(lab.state.etcd)
     lab.power_off("etcd3")
     for name in ("etcd1", "etcd2"):
