@@ -56,6 +56,8 @@ class FleetRecoverError(Exception):
     """The hosts that do not respond, and that `next_command` declares dead."""
     reasons: tuple[str, ...] = ()
     """What happened when each of them was tried."""
+    brief: str = ""
+    """What a screen shows in place of `message` without -v, if that has details which would mislead."""
     diagnosed: object = None
     """The `Diagnosed` whose findings are printed above the error, if a recovery ends without a plan."""
 

@@ -124,8 +124,8 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
         print_message(_("If etcd runs there now or later, it can form a second cluster."))
     print_message(
         ngettext(
-            "Make sure that {hosts} is off, and leave it off until this command ends.",
-            "Make sure that {hosts} are off, and leave them off until this command ends.",
+            "Make sure that {hosts} is off, and leave it off.",
+            "Make sure that {hosts} are off, and leave them off.",
             len(refusal.silent),
             hosts=", ".join(refusal.silent),
         )

@@ -20,7 +20,7 @@ Dead = Annotated[
     typer.Option(
         "--dead",
         metavar="NAME",
-        help=_("A host that is off, and stays off until this command ends. Repeat it, or write a,b."),
+        help=_("A host that is off. Leave it off afterwards too. Repeat it, or write a,b."),
     ),
 ]
 KubernetesVersion = Annotated[

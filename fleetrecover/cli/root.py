@@ -267,7 +267,8 @@ def report_error(error: FleetRecoverError) -> int:
         hint = error.diagnosed.next_step or hint
         print_findings_above_ending(settings.err, error.diagnosed, error.message, hint or "")
         last_line = describe_commented_hosts(error.diagnosed.survey.fleet) if isinstance(error, Degraded) else ""
-    print_wrapped(settings.err, format_text("fleetrecover: {}", error.message), then="  ")
+    message = error.message if settings.verbose else error.brief or error.message
+    print_wrapped(settings.err, format_text("fleetrecover: {}", message), then="  ")
     if hint:
         print_wrapped(settings.err, hint, first="  → ")
     if last_line:

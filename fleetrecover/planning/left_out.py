@@ -98,7 +98,7 @@ def return_hosts_advice(
             len(absent_hosts),
         )
     if second_cluster and len(absent_hosts) > 1:
-        warning = _("Together, {hosts} can form a second cluster.", hosts=", ".join(second_cluster))
+        warning = _("{hosts} can form a second cluster. Do not start them together.", hosts=", ".join(second_cluster))
         return join_paragraphs(
             [warning, format_numbered_steps(_("Next, start one host at a time:"), steps), disk_advice, installer]
         )

@@ -16,7 +16,7 @@ from typing import IO, TYPE_CHECKING, Protocol
 
 from fleetrecover import limits
 from fleetrecover.commands import activity
-from fleetrecover.errors import FleetRecoverError
+from fleetrecover.errors import FleetRecoverError, HostKeyProblem, LoginFailed, SudoFailed
 from fleetrecover.language import _, format_text
 from fleetrecover.model import ARRIVING, Command, Host, Result, Transport
 
@@ -127,6 +127,7 @@ class Waits:
         self._here = threading.local()
         # Reentrant, because the SIGINT handler reads this on a thread that may already hold the lock.
         self._lock = threading.RLock()
+        self._printing = threading.RLock()
         self._some = threading.Event()
         self._thread: threading.Thread | None = None
         self.ended_steps = 0
@@ -157,13 +158,19 @@ class Waits:
     @contextmanager
     def suspend_for_prompt(self) -> Iterator[None]:
         """Keep the view and the progress lines off the terminal while the operator is asked for a password."""
-        self.question_open = True
+        with self._printing:  # a line that is on its way comes before the question
+            self.question_open = True
         try:
             if (view := self.view) is not None:
                 view.draw()  # which clears it
             yield
         finally:
             self.question_open = False
+
+    def _say_unless_asking(self, line: str) -> None:
+        with self._printing:
+            if not self.question_open:
+                self._say(line)
 
     def record_connection_wait(self, node: str, text: str, limit: float) -> None:
         """Note what a node's connection waits for, and for at most how many seconds. `text` is empty when that is over."""
@@ -232,8 +239,8 @@ class Waits:
                 if how == ANSWERED
                 else self._claim_line_if_due(wait.node, how)
             )
-        if wait.was_reported and how and news and not self.question_open:
-            self._say(
+        if wait.was_reported and how and news:
+            self._say_unless_asking(
                 _(
                     "   · {node}: {outcome} after {seconds:.1f} s",
                     node=wait.node,
@@ -279,7 +286,7 @@ class Waits:
                 self._last_line_times[wait.node, ""] = now
                 lines.append(format_text("   … {}: {}", wait.node, text))
         for line in () if self.has_live_view else lines:
-            self._say(line)
+            self._say_unless_asking(line)
 
     def list_running_steps(self) -> tuple[Wait, ...]:
         """Return the running steps, in the order in which they started."""
@@ -427,6 +434,9 @@ class PatientTransport:
         try:
             yield self._waits.get(key)
             how = ANSWERED
+        except (HostKeyProblem, LoginFailed, SudoFailed):
+            how = ""  # The host has answered, and silence would be a reason for --dead. The error says the rest.
+            raise
         finally:
             ARRIVING.reset(before)
             self._waits.end(key, how)

@@ -112,9 +112,9 @@ def move_file(path: str, to: str) -> str:
     return join(("mv", path, to))
 
 
-def end_process(pid: str) -> str:
-    """Ask a process to exit."""
-    return join(("kill", pid))
+def end_process(pid: str, *, force: bool = False) -> str:
+    """Ask a process to exit, or with `force` kill it."""
+    return join(("kill", "-9", pid) if force else ("kill", pid))
 
 
 def mount(point: str) -> str:

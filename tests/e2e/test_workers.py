@@ -141,6 +141,21 @@ def test_a_process_with_a_file_of_a_services_data_open_is_named_before_the_resto
 
 
 @pytest.mark.slow
+def test_a_hung_etcd_outside_its_service_is_ended_by_the_printed_lines(fleet):
+    lab, tool = with_sudo_password(*fleet(1, runtime="systemd"))
+    written = lab.client().fill("/before/", 20)
+    by_hand = "systemctl stop etcd; set -a; . /etc/etcd.env; setsid etcd </dev/null >/dev/null 2>&1 & echo $!"
+    pid = lab.shell("etcd1", by_hand).strip()
+    lab.wait_healthy()
+    lab.shell("etcd1", f"kill -STOP {pid}")
+    refused = tool.run("recover", "--yes", lab.name)
+    assert refused.code == 20, refused.err
+    type_lines(refused.err)
+    assert tool.run("recover", "--yes", lab.name).code == 0
+    assert lab.client().verify(written, "etcd1").is_intact
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("runtime", ["docker", "systemd", "static-pod"])
 def test_no_probe_or_step_waits_for_a_dead_mount_beside_the_data(runtime, tmp_path):
     """The share has a name like the data directory's, in fstab and as a link beside it."""

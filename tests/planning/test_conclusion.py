@@ -202,7 +202,8 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
         "Left to do: (1) start n3, then run `fleetrecover recover`. Keep its disk if you can: it may hold lost writes."
     )
     assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. Together, etcd2, etcd3 can form a second cluster. Next, start one"
+        "The cluster is available on only one member. etcd2, etcd3 can form a second cluster. Do not start them "
+        "together. Next, start one"
     )
 
 

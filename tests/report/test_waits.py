@@ -6,6 +6,7 @@ import io
 import random
 import re
 import subprocess
+import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 from typing import IO, Any
@@ -15,7 +16,7 @@ import pytest
 from fleetrecover import limits
 from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.errors import Unreachable
+from fleetrecover.errors import HostKeyProblem, LoginFailed, SudoFailed, Unreachable
 from fleetrecover.model import Command, Fleet, Host, Result
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
@@ -181,6 +182,36 @@ def test_a_node_that_never_responds_is_reported_when_the_wait_ends() -> None:
     with pytest.raises(Unreachable):
         patient.batch(HOST, [Command("machine", "")])
     assert told.lines[-1] == "   · etcd1: no response after 10.0 s"
+
+
+@pytest.mark.parametrize("refusal", [HostKeyProblem, LoginFailed, SudoFailed])
+def test_a_node_that_refuses_the_login_is_not_reported_as_silent(refusal) -> None:
+    told = Told()
+    patient = PatientTransport(Slow(told, 34.0, {"etcd1": refusal("etcd1", "refused")}), told.waits, 10)
+    with pytest.raises(refusal):
+        patient.batch(HOST, [Command("machine", "")])
+    assert told.lines and not any("no response" in line for line in told.lines)
+
+
+def test_a_question_comes_after_a_line_that_is_being_printed_and_no_line_comes_into_it() -> None:
+    printing, screen, clock = threading.Event(), [], Clock()
+
+    def print_slowly(line: str) -> None:
+        printing.set()
+        time.sleep(0.05)  # the first line imports the console
+        screen.append(line)
+
+    waits = Waits(print_slowly, clock)
+    keys = [waits.begin(node, "collecting state") for node in ("etcd2", "etcd3")]
+    for key in keys:
+        waits.get(key).was_reported = True
+    with ThreadPoolExecutor() as pool:
+        pool.submit(waits.end, keys[0], "no response")
+        printing.wait()
+        with waits.suspend_for_prompt():
+            screen.append("question")
+            waits.end(keys[1], "no response")
+    assert screen == ["   · etcd2: no response after 0.0 s", "question"]
 
 
 def test_background_commands_are_not_reported_as_waits() -> None:

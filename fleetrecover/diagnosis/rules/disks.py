@@ -118,6 +118,11 @@ _PROCESS_USES_DATA = _CONTAINER_USES_DATA.with_wording(
     N_("wait until it exits, or run `{stop}`. Then run {again}"),
 )
 
+_ETCD_USES_DATA = _PROCESS_USES_DATA.with_wording(
+    _PROCESS_USES_DATA.message,
+    N_("run `{stop}`. If the process is still there after 10 seconds, run `{kill}`. Then run {again}"),
+)
+
 _FOREIGN_BACKUP_DIR = FindingType(
     "foreign-backup-dir",
     Severity.ERROR,
@@ -140,6 +145,11 @@ _MEMBER_IS_MOUNTED = FindingType(
 
 def data_user_finding(survey: Survey, node: NodeFacts, user: DataUser) -> Finding:
     """Return the finding for a container or process that keeps the node's data from being moved."""
+    # A hung etcd ignores SIGTERM, and its WAL is made to survive SIGKILL. Another program's output, such as a backup, is not.
+    if user.is_etcd and not user.is_container:
+        end = OnHost(survey.fleet, node.host, manual.end_process(user.id))
+        kill = OnHost(survey.fleet, node.host, manual.end_process(user.id, force=True))
+        return _ETCD_USES_DATA.build_finding(node.name, name=user.name, id=user.id, path=user.path, stop=end, kill=kill)
     if user.is_container:
         finding_type = _POD_USES_DATA if user.name.startswith("k8s_") else _CONTAINER_USES_DATA
         name = user.id if "," in user.name else user.name  # a container that another links to has several names

@@ -44,7 +44,7 @@ from fleetrecover.flows.salvage import precheck_databases
 from fleetrecover.flows.session import Environment, Flow, NothingToDo, Observation, RunHandle, lock_nodes, run_flow
 from fleetrecover.inventory.comments import describe_commented_hosts
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.language import _, join_text
+from fleetrecover.language import _, code_to_message, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
@@ -165,7 +165,11 @@ class _Recover(Flow[Planned, RecoveryReport]):
     def refuse_changed_plan(self, agreed: Observation[Planned], fresh: Observation[Planned]) -> None:
         agreed_diagnosis, agreed_plan = agreed.plan
         fresh_diagnosis, fresh_plan = fresh.plan
-        refuse_if_plan_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
+        try:
+            refuse_if_plan_changed(agreed.survey, agreed_plan, fresh.survey, fresh_plan)
+        except Refused as refusal:
+            refusal.brief = _describe_changed_verdict(agreed_diagnosis.verdict, fresh_diagnosis.verdict)
+            raise
         shown = assess_recovery_loss(agreed.survey, agreed_diagnosis, agreed.losses)
         # "None" then rests on a comparison of keys, which a write on either side makes void.
         must_compare_again = shown.is_none and shown.hosts and fresh is not agreed
@@ -286,6 +290,17 @@ def refuse_if_plan_changed(survey: Survey, plan: Plan, fresh_survey: Survey, fre
             ),
             hint=_("run the same command again"),
         )
+
+
+def _describe_changed_verdict(before: Verdict, now: Verdict) -> str:
+    """Return why a plan no longer holds, if the verdict has changed. Nearly every fact then differs as well."""
+    if before is now:
+        return ""
+    return _(
+        "the cluster changed while you reviewed the plan. It was {before}, and is now {now}; nothing was changed",
+        before=code_to_message(before.value),
+        now=code_to_message(now.value),
+    )
 
 
 def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: Diagnosis) -> RecoveryReport:
