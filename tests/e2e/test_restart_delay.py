@@ -1,13 +1,17 @@
 """`recover` ends the restart delay of a real control plane, and waits for its API server."""
 
 import signal
+from contextlib import contextmanager
 
 import pytest
+import yaml
 
+from fleetrecover.commands.pods import MANIFESTS
 from fleetrecover.lab.control_plane import API_SERVER, CONTROLLER_MANAGER, create_api_client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from tests.e2e.advice import type_lines, types, with_sudo_password
+from tests.e2e.snapshots import saved
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -90,23 +94,44 @@ def test_a_kubelet_that_refuses_its_restart_fails_no_recovery_and_the_printed_li
     wait_until(create_api_client(lab.state).is_ready, "the API server", 300, 1)
 
 
-@types(manual.start_unit)
-def test_a_failed_kubelet_is_named_until_the_printed_line_starts_it_and_a_stopped_one_is_not(fleet):
-    lab, tool = with_sudo_password(*fleet(1, "3.5.16", runtime="static-pod"))
+@contextmanager
+def kubelet_that_cannot_start(lab):
+    """The running kubelet is not affected."""
     drop_in = "/run/systemd/system/kubelet.service.d/upgraded.conf"
-    lab.shell("etcd1", "systemctl stop kubelet")
-    assert tool.run("verify").code == 0
     lab.write(
         "etcd1", drop_in, b"[Service]\nRestart=no\nExecStart=\nExecStart=/bin/sh -c 'echo Error: swap is on; exit 1'\n"
     )
     try:
-        lab.shell("etcd1", "systemctl daemon-reload; systemctl start kubelet")
-        wait_until(
-            lambda: lab.exec("etcd1", ["systemctl", "is-failed", "kubelet"]).returncode == 0, "the kubelet to fail"
-        )
-        screens = [tool.run(command) for command in ("diagnose", "verify")]
+        lab.shell("etcd1", "systemctl daemon-reload")
+        yield
     finally:
         lab.shell("etcd1", f"rm {drop_in}; systemctl daemon-reload")
-    assert all(ran.code == 10 and "the kubelet on etcd1 has failed" in " ".join(ran.out.split()) for ran in screens)
-    type_lines(screens[-1].out)
-    assert lab.shell("etcd1", "systemctl is-active kubelet").strip() == "active" and tool.run("verify").code == 0
+
+
+@types(manual.start_unit)
+def test_a_kubelet_that_a_restore_or_its_undo_has_lost_is_named_and_a_stopped_one_is_not(fleet):
+    """The kubelet is the mock, and the scheduler's pod only prints a version."""
+    lab, tool = with_sudo_password(*fleet(1, "3.5.16", runtime="static-pod"))
+    image = yaml.safe_load(lab.shell("etcd1", f"cat {MANIFESTS}/etcd.yaml"))["spec"]["containers"][0]["image"]
+    container = {"name": "kube-scheduler", "image": image, "command": ["etcd", "--version"]}
+    pod = {"metadata": {"name": "kube-scheduler"}, "spec": {"containers": [container]}}
+    saved(tool, "past")
+    lab.write("etcd1", f"{MANIFESTS}/kube-scheduler.yaml", yaml.safe_dump(pod).encode())
+    try:
+        for words, result in [
+            (("snapshot", "restore", "past", "--replace-living"), "Restored:"),
+            (("undo", "--last"), "is undone"),
+        ]:
+            with kubelet_that_cannot_start(lab):
+                screens = [tool.run(*words, "--yes", lab.name), tool.run("diagnose"), tool.run("verify")]
+            for ran in screens:
+                print(ran.err, ran.out)
+                assert ran.code == 10 and "kubelet on etcd1 has failed: Error: swap is on" in " ".join(ran.out.split())
+            assert result in screens[0].out
+            type_lines(screens[-1].out)
+            assert lab.shell("etcd1", "systemctl is-active kubelet").strip() == "active"
+    finally:
+        lab.shell("etcd1", f"rm {MANIFESTS}/kube-scheduler.yaml")
+    lab.shell("etcd1", "systemctl stop kubelet")
+    assert tool.run("verify").code == 0
+    lab.shell("etcd1", "systemctl start kubelet")
