@@ -250,6 +250,9 @@ API_SERVER = 120.0
 PROMPT_KUBELET = 3
 """A kubelet that has not started etcd after this long is taken to wait for an API server. A stopped one gets twice that."""
 
+NEW_API_SERVER = 15
+"""An API server that is younger when etcd starts has never reached etcd, and so keeps no kubelet waiting."""
+
 KUBELET_STAYS_UP = 2
 """How long a restarted kubelet is watched. One that exits later is found by the run's last check."""
 

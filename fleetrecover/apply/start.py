@@ -67,18 +67,25 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
 
 def start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
     """Give the kubelet etcd's manifest. Unless it starts the pod at once, end the API servers that it may wait for."""
-    offered = driver.run_action_with_retries(step, pods.offer_manifest(step.container_id, step.name))
-    if pods.WAITING not in offered.text.split():
+
+    def is_kubelet_waiting() -> bool:
+        offered = driver.run_action_with_retries(step, pods.offer_manifest(step.container_id, step.name))
+        return pods.WAITING in offered.text.split()
+
+    if step.node in step.ends_api_servers_on:
+        if not is_kubelet_waiting():
+            return
+        driver.run_action(step, end_api_server(restarts_kubelet=True))
+    # Through a load balancer, a kubelet may wait for another host's API server.
+    others = [host for host in step.ends_api_servers_on if host != step.node]
+    if not others or not is_kubelet_waiting():
         return
-    for host in step.ends_api_servers_on:
-        if host == step.node:
-            continue
+    for host in others:
         there = replace(step, node=host, paths=RunPaths.from_data_dir(driver.survey.node(host).data, step.paths.run))
         try:
             driver.run_action(there, end_api_server(restarts_kubelet=False))
         except RemoteError as error:  # another host's fault must not keep this member down
             driver.events.note(error.message)
-    driver.run_action(step, end_api_server(restarts_kubelet=True))
 
 
 def start_rebuilt_etcd(driver: Driver, step: s.StartRebuilt) -> str:

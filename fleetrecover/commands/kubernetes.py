@@ -115,6 +115,8 @@ def end_api_server(*, restarts_kubelet: bool) -> Action:
         # Nothing would bring back an API server without a manifest, or beside a stopped kubelet.
         f'if [ -f "$manifests/{API_SERVER}.yaml" ] && kubelet_runs; then',
         f"  server=$(host_process {API_SERVER})",
+        # One that has just been ended has no cache yet, and a second exit would delay its next start.
+        f'  if is_younger_than {limits.NEW_API_SERVER} "$server"; then server=; fi',
         '  [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]',
         "fi",
     ]

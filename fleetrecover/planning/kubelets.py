@@ -41,12 +41,6 @@ def _awaits_quorum(step: Step) -> bool:
     return isinstance(step, AwaitQuorum) or (isinstance(step, StartOriginal) and step.waits_for == "health")
 
 
-def _starts_own_etcd(step: Step) -> bool:
-    if isinstance(step, PutContainerBack):
-        return step.start and step.restart_policy not in ("no", "")
-    return isinstance(step, StartOriginal)
-
-
 def _may_restart_control_plane(survey: Survey, node: NodeFacts) -> bool:
     # With expired certificates, neither the API server nor the kubelet might come back.
     return (
@@ -59,15 +53,12 @@ def _may_restart_control_plane(survey: Survey, node: NodeFacts) -> bool:
 
 def _mark_starts(survey: Survey, stage: Stage) -> Stage:
     hosts = [node.name for node in survey.nodes if _may_restart_control_plane(survey, node)]
-    servers = [name for name in hosts if survey.node(name).api_server]
-    starting = {step.node for step in stage.steps if _starts_own_etcd(step)}
-    # A kubelet may use any host's API server. A host that starts etcd in this stage ends its own.
-    others = [name for name in servers if name not in starting]
+    servers = tuple(name for name in hosts if survey.node(name).api_server)
 
     def mark(step: Step) -> Step:
-        if not servers or step.node not in hosts or not _starts_own_etcd(step):
+        if step.node not in hosts or not isinstance(step, StartOriginal | PutContainerBack):
             return step
-        assert isinstance(step, StartOriginal | PutContainerBack)
-        return replace(step, ends_api_servers_on=(*others, step.node))
+        stays_down = isinstance(step, PutContainerBack) and (not step.start or step.restart_policy in ("no", ""))
+        return step if stays_down else replace(step, ends_api_servers_on=servers)
 
     return replace(stage, lanes=tuple(tuple(map(mark, lane)) for lane in stage.lanes))

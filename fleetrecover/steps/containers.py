@@ -189,7 +189,7 @@ def _with_api_server_fallback(explained: Explained, hosts: tuple[str, ...]) -> E
     if not hosts:
         return explained
     fallback = _(
-        "# if etcd does not start at once: kill kube-apiserver on {hosts}, and restart this host's kubelet",
+        "# if etcd does not start at once: kill kube-apiserver on {hosts}, this host's first, with a restart of its kubelet",
         hosts=", ".join(hosts),
     )
     return replace(explained, commands=(*explained.commands, fallback), outline=(*explained.outline, fallback))
@@ -202,7 +202,7 @@ class StartOriginal(Step):
     `waits_for` is "health" (until a linearizable read succeeds) or "nothing" (quorum needs the other members).
     `replaces` is a container of this run that has taken its place and is removed first. `candidate` is set if the
     member is the only voter, to trigger an election at once. If a kubelet does not start etcd within seconds, the API
-    servers on the hosts `ends_api_servers_on` are killed, and that kubelet is restarted.
+    servers on the hosts `ends_api_servers_on` are killed: first that kubelet's own, with a restart of the kubelet.
     """
 
     words: ClassVar[str] = _("start etcd")

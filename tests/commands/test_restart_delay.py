@@ -154,11 +154,16 @@ def test_a_kubelet_that_does_not_stay_up_fails_its_restart_with_its_last_line(ho
 
 
 @pytest.mark.parametrize(
-    ("missing", "ending"),
-    [("", signal.SIGKILL), ("kubelet", signal.SIGTERM), (f"manifests/{API_SERVER}.yaml", signal.SIGTERM)],
+    ("missing", "age", "ending"),
+    [
+        ("", 10**6, signal.SIGKILL),
+        ("", 0, signal.SIGTERM),
+        ("kubelet", 10**6, signal.SIGTERM),
+        (f"manifests/{API_SERVER}.yaml", 10**6, signal.SIGTERM),
+    ],
 )
-def test_an_api_server_is_ended_only_if_its_kubelet_will_start_it_again(host, missing, ending):
-    host.run_kubelet(age=600)
+def test_an_api_server_is_ended_only_if_it_is_old_and_its_kubelet_will_start_it_again(host, missing, age, ending):
+    host.run_kubelet(age=age)
     host.run_processes(API_SERVER)
     if missing:
         (host.root / missing).unlink()

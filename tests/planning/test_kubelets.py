@@ -41,17 +41,17 @@ def stage_of(*steps):
     return s.build_stage("stage", "", [[step] for step in steps])
 
 
-def test_members_that_start_together_each_end_their_own_api_server():
+def test_a_reseed_may_end_the_api_servers_and_keeps_its_fingerprint():
     survey, bare = on_kubeadm(stopped_survey(3, wiped=2)), on_kubeadm(stopped_survey(3, wiped=2), ())
     plan, bare_plan = plan_for_survey(survey), plan_for_survey(bare)
-    assert ended_by_host(plan.stages) == {host: (host,) for host in HOSTS}
+    assert ended_by_host(plan.stages) == dict.fromkeys(HOSTS, HOSTS)
     assert "kube-apiserver and the kubelet are restarted" in plan.notes[-1]
     assert (ended_by_host(bare_plan.stages), fingerprint(bare, bare_plan)) == ({}, fingerprint(survey, plan))
 
 
-def test_a_survivor_that_starts_alone_ends_every_api_server_and_the_joiners_none():
+def test_after_a_reset_only_the_survivors_start_ends_api_servers():
     plan = plan_for_survey(on_kubeadm(stopped_survey(3, wiped=2)), RecoverOptions(method="reset"))
-    assert ended_by_host(plan.stages) == {"n1": ("n2", "n3", "n1")}
+    assert ended_by_host(plan.stages) == {"n1": HOSTS}
 
 
 def test_the_repair_of_one_member_ends_no_api_server():
@@ -59,7 +59,7 @@ def test_the_repair_of_one_member_ends_no_api_server():
     assert any(isinstance(step, s.StartOriginal) for step in plan.steps) and not ended_by_host(plan.stages)
 
 
-@pytest.mark.parametrize(("fenced", "ended"), [(HOSTS, {"n1": ("n2", "n3", "n1")}), (HOSTS[:2], {})])
+@pytest.mark.parametrize(("fenced", "ended"), [(HOSTS, {"n1": HOSTS}), (HOSTS[:2], {})])
 def test_a_serving_cluster_loses_its_api_servers_only_once_every_member_is_stopped(fenced, ended):
     fence = stage_of(*(s.Fence(host, PATHS, "/d", ()) for host in fenced))
     start = stage_of(put_back("n1"), put_back("n2", start=False))
@@ -91,12 +91,24 @@ def test_a_kubelet_that_starts_etcd_at_once_is_left_alone(step):
     assert sent == [("n1", "offer-manifest", False), ("n1", "start", False)]
 
 
+OWN, OTHER = ("n1", "end-api-server", True), ("n2", "end-api-server", False)
+
+
 @pytest.mark.parametrize("step", STARTS)
-@pytest.mark.parametrize("other", [b"", failed(1, "no such process")])
-def test_a_waiting_kubelet_is_restarted_after_the_api_servers_even_if_another_host_fails(step, other):
-    answers = {"n1": {"offer-manifest": "waiting\n"}, "n2": {"end-api-server": other}}
-    sent = run_step(replace(step, ends_api_servers_on=("n2", "n1")), answers)
-    assert sent[1:] == [("n2", "end-api-server", False), ("n1", "end-api-server", True), ("n1", "start", False)]
+@pytest.mark.parametrize(
+    ("servers", "offers", "ended"),
+    [
+        (("n1", "n2"), ["waiting", ""], [OWN]),
+        (("n1", "n2"), ["waiting"], [OWN, OTHER]),
+        (("n2",), ["waiting"], [OTHER]),
+    ],
+)
+def test_a_waiting_kubelet_loses_its_own_api_server_first_and_another_hosts_fault_stops_nothing(
+    step, servers, offers, ended
+):
+    answers = {"n1": {"offer-manifest": offers}, "n2": {"end-api-server": failed(1, "no such process")}}
+    sent = run_step(replace(step, ends_api_servers_on=servers), answers)
+    assert [each for each in sent if each[1] != "offer-manifest"] == [*ended, ("n1", "start", False)]
 
 
 def test_an_api_server_that_nothing_will_start_is_not_waited_for():

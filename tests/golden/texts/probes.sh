@@ -257,6 +257,7 @@ FR_NEW_KUBELET=60
 
 if [ -f "$manifests/kube-apiserver.yaml" ] && kubelet_runs; then
   server=$(host_process kube-apiserver)
+  if is_younger_than 15 "$server"; then server=; fi
   [ -z "$server" ] || kill -KILL "${server#/proc/}" || [ ! -d "$server" ]
 fi
 restart_kubelet
