@@ -44,9 +44,8 @@ class Interruption:
     def build_exit_error(self, command: str) -> Interrupted:
         """Return the error to exit with. `command` is the subcommand that was running."""
         steps = self.steps if self.pressed else self.waits.list_running_steps()
-        return build_interrupted_error(
-            command, steps, self.waits.ended_steps, self.waits.run, undoable=self.waits.undoable
-        )
+        run = self.waits.undone_run or self.waits.run
+        return build_interrupted_error(command, steps, self.waits.ended_steps, run, undoable=self.waits.undoable)
 
 
 @contextmanager

@@ -132,6 +132,7 @@ class Waits:
         self._thread: threading.Thread | None = None
         self.ended_steps = 0
         self.run = ""
+        self.undone_run = ""  # the run of a confirmed undo, whose steps may belong to later runs
 
     def begin(
         self,
@@ -191,7 +192,7 @@ class Waits:
 
     def forget_run(self) -> None:
         """Forget a run that has ended, so that an interruption of the next command does not offer to resume it."""
-        self.run, self.ended_steps, self.plan = "", 0, ()
+        self.run, self.undone_run, self.ended_steps, self.plan = "", "", 0, ()
 
     def stage_begins(self, stage: Stage) -> None:
         """Start counting steps for a new stage."""

@@ -13,13 +13,14 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.options import Remedy
+from fleetrecover.cluster.options import RecoverOptions, Remedy
+from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.undo import flow as undo_flow
 from fleetrecover.util.run_names import LAST
 from tests.worlds import hosts, oracle
 from tests.worlds.builders import off, on, product, serving, stopped, wiped  # noqa: F401
 from tests.worlds.disks import ADD, Disk, Entry
-from tests.worlds.harness import Answer, Clock, Command, type_in
+from tests.worlds.harness import Answer, Clock, Command, build_environment, type_in
 from tests.worlds.hints import product_commands
 from tests.worlds.world import Hazard, World
 
@@ -270,10 +271,7 @@ def test_after_a_restore_and_its_undo_a_broken_cluster_is_as_it_was(fault: str) 
 
 @pytest.mark.parametrize("fault", ["refilled", "units"])
 def test_a_restore_that_was_given_up_in_its_trial_changes_no_finding_and_blocks_no_unit(fault: str) -> None:
-    start = broken_cluster(fault)
-    world = start.copy()
-    world.hazard = Hazard(1, "interrupt", when=lambda now: any(len(host.containers) > 1 for host in now.hosts))
-    assert type_in(world, RESTORE).code == 130
+    start, world = broken_cluster(fault), given_up_restore(fault=fault)
     assert not any(host.unit and host.unit.held_by for host in world.hosts)
     assert screens(world) == screens(start)
     assert_backed_out(start, world, UNDO)
@@ -306,9 +304,10 @@ def test_an_undo_on_a_broken_cluster_is_finished_as_diagnose_says_after_every_ef
         assert_backed_out(start, world, assert_every_screen_names_the_undo(world, min(world.hosts[0].kept)))
 
 
-def given_up_restore(late: str = "n1") -> World:
+def given_up_restore(late: str = "n1", fault: str = "healthy") -> World:
     """A busy cluster whose restore was interrupted while the snapshot was tested."""
-    world = busy_cluster(3, late)
+    world = broken_cluster(fault)
+    world.late_host = world.late_host and late
     world.hazard = Hazard(1, "interrupt", when=lambda now: any(len(host.containers) > 1 for host in now.hosts))
     assert type_in(world, RESTORE).code == 130
     return world
@@ -323,11 +322,21 @@ def test_the_undo_of_a_restore_that_stopped_nothing_stops_nothing_and_keeps_its_
     assert snapshot_copies(world) == {("n1", world.last_run)}
 
 
+def test_the_undo_of_a_restore_that_has_only_staged_its_data_removes_that_and_reports_no_change() -> None:
+    world = busy_cluster(3, "n1")
+    world.hazard = Hazard(1, "interrupt", when=lambda now: any(each.restored for each in now.hosts[0].kept.values()))
+    assert type_in(world, RESTORE).code == 130
+    report = undo_flow.undo_run(build_environment(world, Answer(UNDO, 0)), LAST)
+    assert (report.changed_members, report.written_since, report.lowered_revision) == (False, 0, False)
+    assert world.hosts[0].kept[world.last_run].restored is None
+
+
 def test_the_undo_of_a_restore_that_stopped_one_member_starts_it_and_stops_no_other() -> None:
     world = busy_cluster(3, "n3")
     world.hazard = Hazard(1, "interrupt", when=lambda now: now.stops > 0)
     assert type_in(world, RESTORE).code == 130
-    assert type_in(world, UNDO).code == 0
+    answer = type_in(world, UNDO)
+    assert (answer.code, answer.lowered_revision) == (0, False)
     assert world.stops == 1 and len(oracle.serving(world)) == 3
 
 
@@ -609,15 +618,56 @@ def test_a_raise_that_fails_before_it_serves_is_rolled_back_and_the_old_data_sta
 def test_a_raise_that_fails_after_clients_have_written_is_not_rolled_back() -> None:
     world, _, _ = restored_cluster()
     run, before = world.last_run, set(world.acknowledged)
-    world.hazard = Hazard(1, "power", "n3", when=is_serving_raised_data)
-    world.late_host = ""
+    world.host("n3").is_broken = True
     answer = type_in(world, UNDO)
     assert (answer.code, has_raised(world)) == (21, True), answer.message
-    assert all(host.has_api_server for host in oracle.serving(world))
-    on(world, "n3")
-    assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0
+    assert "still to do" in answer.message and "reachable" not in answer.refusal.hint
+    assert all(host.has_api_server for host in world.hosts)
     latest = max(world.acknowledged - before)
+    world.host("n3").is_broken = False
+    world.settle()
+    assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0
     assert [latest in host.disk.writes for host in oracle.serving(world)] == [True] * 3
+
+
+def test_a_raise_that_has_no_quorum_starts_no_api_server() -> None:
+    world, _, _ = restored_cluster()
+    world.host("n2").is_broken = world.host("n3").is_broken = True
+    assert type_in(world, UNDO).code == 21
+    assert has_raised(world) and not any(host.has_api_server for host in world.hosts)
+
+
+def test_an_undo_whose_own_stages_fail_begins_no_raise() -> None:
+    world, _, _ = restored_cluster()
+    world.hazard = Hazard(1, "fail", "n2", when=lambda now: now.host("n2").disk is None)
+    assert "n2: it did not work this once" in assert_undone_without_raise(world).message
+
+
+def test_a_raise_cannot_be_undone_once_its_restore_is_cleaned() -> None:
+    world, _, _ = restored_cluster()
+    run = world.last_run
+    assert type_in(world, UNDO).code == 0
+    for host in world.hosts:
+        del host.kept[run]
+    answer = type_in(world, Command("undo", run=max(world.hosts[0].kept)))
+    assert answer.code == 20 and "is part of the undo" in answer.message
+
+
+@pytest.mark.parametrize("is_idle", [False, True])
+def test_only_the_undo_of_a_restore_that_replaced_the_data_releases_marks(monkeypatch, is_idle: bool) -> None:
+    world, released = given_up_restore() if is_idle else restored_cluster()[0], []
+    run = world.last_run
+    monkeypatch.setattr(undo_flow, "release_marks_of_undone_restore", lambda *given: released.append(given[-1]))
+    assert type_in(world, UNDO).code == 0
+    assert released == ([] if is_idle else [run])
+
+
+def test_an_earlier_undo_that_finds_it_cannot_raise_after_all_says_what_to_restart(monkeypatch) -> None:
+    world, _, _ = restored_cluster()
+    with_restore(world)
+    assert type_in(world, UNDO).code == 0
+    monkeypatch.setattr("fleetrecover.planning.undo.planner.can_raise_revision", lambda *_: has_raised(world))
+    assert_undone_without_raise(world)
 
 
 @pytest.mark.parametrize("when", [open_undos, is_raising, is_serving_raised_data])
@@ -658,8 +708,7 @@ def test_an_open_undo_can_be_finished_after_disks_are_lost(when, names) -> None:
 
 def test_a_restore_that_was_killed_with_a_unit_blocked_is_open_until_its_undo() -> None:
     """Version 0.10.0 blocked the units before the trial, and left them so after Ctrl-C."""
-    world = given_up_restore()
-    with_units(world)
+    world = given_up_restore(fault="units")
     world.host("n2").unit = hosts.Unit(held_by=world.last_run, was_active=True)
     answer = type_in(world, Command("diagnose"))
     assert answer.code == 10 and answer.diagnoses[0].cause.code == "restore-open"
@@ -689,3 +738,50 @@ def test_a_host_that_cannot_stage_the_snapshot_is_left_out_and_its_unit_is_stopp
     answer = type_in(world, RESTORE)
     assert answer.code == 0, answer.message
     assert [host.name for host in oracle.serving(world)] == ["n1", "n2"] and world.host("n3").process is None
+
+
+@pytest.mark.parametrize(("writes", "lowers"), [(0, False), (1, True)])
+def test_without_a_bump_an_undo_lowers_the_revision_only_by_the_writes_since_the_run(writes: int, lowers: bool) -> None:
+    world = serving(3, writes=5)
+    off(world, "n2", "n3")
+    options = RecoverOptions(frozenset({"n2", "n3"}), keep_revision=True)
+    recover(build_environment(world, Answer(RECOVER, 0)), options)
+    world.client_writes(writes)
+    on(world, "n2", "n3")
+    answer = type_in(world, UNDO)
+    assert (answer.code, answer.lowered_revision) == (0, lowers), answer.message
+
+
+@pytest.mark.parametrize("change", ["host away", "member stopped", "container recreated", "disk wiped", ""])
+def test_an_idle_restore_is_resumed_only_if_its_record_still_fits_the_hosts(change: str) -> None:
+    world = given_up_restore(fault="first differs")  # so that none of these changes whether the members agree
+    run, host = world.last_run, world.host("n3")
+    if change == "host away":
+        for record in (each.kept[run] for each in world.hosts):
+            record.note = {**record.note, "hosts": ["n1", "n2"]}
+    elif change == "member stopped":
+        world.stop(host, host.containers[0].id)
+    elif change == "container recreated":
+        host.kept[run].names = {}
+    elif change == "disk wiped":
+        host.disk = host.process = None
+    world.settle()
+    with_restore(world)
+    assert (world.last_run == run) is (not change)
+
+
+def test_a_restore_that_has_blocked_a_unit_is_not_replaced_by_that_of_another_snapshot() -> None:
+    """Only that run or its undo unblocks the unit."""
+    world = given_up_restore(fault="units")
+    run, world.snapshot = world.last_run, world.host("n1").disk
+    world.host("n2").unit = hosts.Unit(held_by=run, was_active=True)
+    assert "is already restoring another snapshot" in type_in(world, RESTORE).message
+
+
+def test_an_undo_whose_backups_are_gone_from_a_majority_begins_no_raise() -> None:
+    world, _, _ = restored_cluster()
+    for host in world.hosts[1:]:
+        del host.kept[world.last_run].parts["original"]
+        host.kept[world.last_run].no_data = True
+    type_in(world, UNDO)
+    assert [len(host.kept) for host in world.hosts] == [1] * 3

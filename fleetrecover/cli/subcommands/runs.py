@@ -267,6 +267,7 @@ def _build_undo_environment(
             _print_clean_plans(out, survey, plans, losses)
         else:
             _print_undo_plan(out, survey, plan)
+            settings.waits.undone_run = plan.run
         if dry_run:
             _end_dry_run(plans, as_list=as_list)
         require_confirmation(plan.cluster, yes)

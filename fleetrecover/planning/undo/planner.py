@@ -410,15 +410,14 @@ def _plan_single_undo(
         **describe_last_copy_risk(survey, run),
     )
     # Without a bump, the revision still goes down by the writes since the run.
-    is_revision_lower = plan.lowers_revision or (kind != Remedy.REPAIR and plan.written_since != 0)
-    if not is_revision_lower or not would_serve_after_undo(
-        survey, run, nodes_to_undo, start_order, was_available=plan.was_available
-    ):
-        return plan
+    if kind != Remedy.REPAIR and plan.written_since != 0:
+        plan = replace(plan, lowers_revision=True)
     # A raise rebuilds every member from one, so it would spread that member's faults and start members that were down.
     did_members_agree = any(note.get("agreed") for note in installed)
     if not may_raise or not did_members_agree or not can_raise_revision(survey, run):
-        return replace(plan, lowers_revision=True)
+        return plan
+    if not would_serve_after_undo(survey, run, nodes_to_undo, start_order, was_available=plan.was_available):
+        return plan
     stages = [
         *_put_data_back_stages(survey, run, kind, nodes_to_undo, start_order),
         _raise_stage(run, nodes_to_undo),
