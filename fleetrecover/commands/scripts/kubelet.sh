@@ -6,11 +6,12 @@ last_kubelet_line() {
     sed '1!d; s/^/; it last logged: /'
 }
 # systemctl succeeds once the program has forked. A kubelet that has run for months may reject its settings a moment later.
+# $1 may say what that means for the caller.
 restart_kubelet() {
   systemctl restart kubelet || return 1
   new_pid=$(kubelet_pid)
   sleep "$FR_STAYS_UP"
   if kubelet_runs && [ "$(kubelet_pid)" = "$new_pid" ]; then return 0; fi
-  echo "the kubelet has exited after its restart$(last_kubelet_line)" >&2
+  echo "the kubelet ${1:-has exited after its restart}$(last_kubelet_line)" >&2
   return 1
 }

@@ -51,6 +51,6 @@ start_pod() {
   # Without an API server, kubelet 1.20.3 needs 50 s to start a pod, and an early restart would begin those again.
   if [ "$engine" = "$FR_DOCKER" ]; then patience=$FR_SLOW_START; else patience=25; fi
   if await_container "$patience"; then return 0; fi
-  restart_kubelet || exit 1
+  restart_kubelet 'does not start etcd' || exit 1
   await_container "$FR_SLOW_START" || { echo "the kubelet does not start etcd$(last_kubelet_line)" >&2; exit 1; }
 }
