@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from datetime import UTC, datetime
 
 import pytest
@@ -102,3 +103,43 @@ def test_a_kept_snapshot_without_a_mark_stays_and_does_not_displace_the_latest_d
     misdated, latest = file("etcd-20270102-0200.db", "02T02:00", revision=7), file("etcd-20270103-0200.db", "03T02:00")
     assert expired([kept, misdated, latest], 1) == []
     assert select_expired_snapshots(make_catalogue([kept, latest]), 1, 0, at("20T00:00"), revision=1000).ahead == ()
+
+
+def copies(*files):
+    """Return the files as copies of one snapshot."""
+    return [replace(each, identity=files[0].identity) for each in files]
+
+
+def test_a_snapshot_stays_if_any_of_its_copies_is_kept():
+    original = file("etcd-20270101-0200.db", "01T02:00")
+    latest = file("etcd-20270103-0200.db", "03T02:00", revision=7)
+    assert expired([original, replace(original, is_kept=True), latest], 1) == []
+
+
+def test_a_snapshot_with_a_date_among_its_names_expires_by_its_oldest_file():
+    latest = file("etcd-20270119.db", "19T02:00", revision=7)
+    old = copies(file("etcd-20270101.db", "01T02:00"), file("copy.db", "19T01:00"))
+    new = copies(file("etcd-20270102.db", "18T02:00"), file("other.db", "18T03:00"))
+    other_latest = file("latest.db", "19T03:00", revision=8)
+    assert expired([*old, *new, latest, other_latest], 1, days=6) == ["etcd-20270101.db"]
+
+
+def test_without_an_age_a_snapshot_from_the_future_expires_by_the_count_alone():
+    future, latest = file("etcd-20270125-0200.db", "25T02:00"), file("etcd-20270119-0200.db", "19T02:00", revision=7)
+    assert expired([future, latest], 1) == [future.name]
+
+
+def test_names_that_differ_only_in_a_number_that_is_no_date_count_with_all_other_names():
+    files = [
+        file("backup-1.db", "11T02:00"),
+        file("backup-2.db", "12T02:00"),
+        file("latest.db", "13T02:00", revision=7),
+    ]
+    assert expired(files, 1) == ["backup-1.db", "backup-2.db"]
+
+
+def test_a_host_that_has_missed_rounds_keeps_no_older_ones_for_that():
+    rounds = [file(f"etcd-202701{day}-0200.db", f"{day}T02:00", revision=day) for day in (11, 12, 13)]
+    behind = replace(rounds[0], node="etcd2")
+    for files in ([behind, *rounds], [*rounds, behind]):
+        assert expired(files, 1) == [each.name for each in rounds[:2]]

@@ -3,11 +3,19 @@
 from __future__ import annotations
 
 import shlex
+from dataclasses import replace
+from unittest import mock
 
 import pytest
 
-from fleetrecover.facts import DataDir, KeptData, RunDir
-from fleetrecover.snapshots.marks import release_marks_of_undone_restore
+from fleetrecover.commands.schedule import PREFIX
+from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
+from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.snapshots.marks import (
+    mark_snapshots_ahead_of_recovery,
+    mark_snapshots_ahead_of_restore,
+    release_marks_of_undone_restore,
+)
 from fleetrecover.snapshots.prune import plan_pruning
 from fleetrecover.snapshots.transfer import ignore_progress
 from tests.fakes.backups import HOUR, TOP, BackedUpCluster, stamp
@@ -90,17 +98,20 @@ def test_a_copy_that_would_fill_the_disk_is_not_made_and_not_promised(cluster, m
     assert not cluster.kept_files()
 
 
-def restore_and_undo(cluster, run, restored, old_revision):
+def restore_and_undo(cluster, run, restored, old_revision, events=None):
     """Restore as the run `run`, and do what its undo does to the marks. The old data is at `old_revision`."""
     cluster.more_facts = {"data": DataDir(f"{TOP}/data/etcd", f"{TOP}/data/etcd", True, True, f"{TOP}/runs")}
     for host in cluster.hosts:
         (cluster.directory / host / "runs" / run).mkdir(parents=True)
     cluster.restore(*restored, run=run)
-    backup = KeptData(f"{TOP}/runs/{run}/original", revision=old_revision)
-    cluster.run_dirs = (RunDir(run, f"{TOP}/runs/{run}", None, original=True, kept=(backup,)),)
+    parts = {"original": old_revision, "withdrawn": cluster.revision}
+    backups = tuple(KeptData(f"{TOP}/runs/{run}/{part}", revision=revision) for part, revision in parts.items())
+    run_dir = RunDir(run, f"{TOP}/runs/{run}", None, original=True, kept=backups)
+    first, second = cluster.survey().nodes
+    unreadable = replace(run_dir, kept=(replace(backups[0], revision=None),))
+    seen = replace(cluster.survey(), nodes=(replace(first, keeps=(run_dir,)), replace(second, keeps=(unreadable,))))
     for _ in range(2):  # an undo can be repeated
-        release_marks_of_undone_restore(cluster.survey(), cluster, Quiet(), run)
-    cluster.run_dirs = ()
+        release_marks_of_undone_restore(seen, cluster, events or Quiet(), run)
 
 
 def named_as_ahead(cluster):
@@ -160,3 +171,60 @@ def test_on_a_share_only_a_series_with_one_file_for_all_hosts_is_pruned(cluster,
     for _ in range(3):
         take(cluster, form)
     assert (cluster.type("prune --keep 1 --yes prod")[0], len(cluster.files())) == (code, left)
+
+
+def with_failing(cluster, monkeypatch, program):
+    run_script, fault = cluster.run_script, f"{program}() {{ echo 'Read-only file system' >&2; return 1; }}\n"
+    monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, fault + text, sent))
+
+
+def test_marks_that_cannot_be_written_or_released_are_reported(cluster, monkeypatch):
+    _, revision, taken = take(cluster)
+    _, back, _ = take(cluster)
+    events = mock.Mock()
+    with_failing(cluster, monkeypatch, "mv")
+    restore_and_undo(cluster, "r1", (revision, taken), back, events)
+    assert "etcd1: its snapshots stay marked" in events.note.call_args_list[0].args[0]
+    with_failing(cluster, monkeypatch, "mkdir")
+    mark_snapshots_ahead_of_restore(cluster.survey(), cluster, events, ChosenSnapshot("", "", "", 0, revision))
+    assert "could not be marked" in events.note.call_args.args[0] and "Read-only" in events.note.call_args.args[0]
+
+
+def test_a_recovery_keeps_another_makers_snapshot_that_is_ahead_of_its_survivor(cluster):
+    _, survivors, _ = take(cluster, f"{PREFIX}%Y-%m-%dT%H:%M:%SZ")
+    ahead, *_ = take(cluster)
+    proof = Proof(survivors, 1, -1, 1, cluster.cluster_id, "3.5.16", bump=10**9)
+    cluster.run_dirs = (RunDir("r1", "/k/r1", None, proof=proof),)
+    assert ahead in mark_snapshots_ahead_of_recovery(cluster.survey(), cluster, Quiet(), "r1")
+    assert cluster.kept_files() == {ahead}
+
+
+def test_a_host_whose_snapshots_cannot_be_read_is_named(cluster):
+    _, *restored = take(cluster)
+    take(cluster)
+    cluster.unlistable = {"etcd1"}
+    cluster.run_script("etcd1", f"mkdir -p {TOP}/rke/fleetrecover; echo '1 2 nightly' > {TOP}/rke/fleetrecover/ahead")
+    assert "The snapshots on etcd1 could not be read" in cluster.restore(*restored, marks=False)
+
+
+def test_another_clusters_snapshot_and_one_without_a_mark_are_not_kept(cluster):
+    _, *restored = take(cluster)
+    cluster.now += HOUR
+    cluster.store("etcd1", stamp(cluster.now), snapshot_at(10**6, "https://10.9.9.9:2380", member_id=77))
+    assert cluster.restore(*restored) == ""
+    take(cluster)
+    assert cluster.restore(*restored, marks=False) == "" and not cluster.kept_files()
+
+
+@pytest.mark.parametrize(
+    ("form", "copies", "is_found"), [("copy-{}.db", 2, True), ("copy-{}.db", 3, False), ("{}-%Y%m%d-%H%M", 1, False)]
+)
+def test_the_search_for_snapshots_ahead_passes_over_two_new_copies_of_an_old_one(cluster, form, copies, is_found):
+    """A file with a time in its name is no copy, so all files before it are older."""
+    _, *restored = take(cluster)
+    take(cluster)
+    for number in range(copies):
+        cluster.now += HOUR
+        cluster.store("etcd1", stamp(cluster.now, form.format(number)), snapshot_at(restored[0]))
+    cluster.restore(*restored)
+    assert bool(cluster.kept_files()) is is_found
