@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.interrupted import mark_idle_restores_undone, mark_stale_runs_finished
+from fleetrecover.cluster.interrupted import mark_idle_restores_undone, mark_run_withdrawn, mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.run_data import has_run_changed_member
 from fleetrecover.cluster.runs import find_open_run, is_left_by_idle_restore, run_by_id
@@ -117,3 +117,12 @@ def test_an_undo_is_hidden_only_from_its_own_raise_or_from_a_recovery_without_a_
     seen = survey(replace(first, keeps=(*first.run_dirs, raising)), node(2, reachable=False))
     undone, later = mark_stale_runs_finished(seen, options).nodes[0].run_dirs
     assert (undone.undoing, undone.undone, later.undone) == (is_open, not is_open, False)
+
+
+def test_a_restore_that_one_host_marks_as_finished_is_not_idle():
+    assert not run_by_id(survey(host({"finished": True}), host(number=2)), "r1").has_only_prepared
+
+
+def test_withdrawing_a_run_leaves_the_other_runs_open():
+    both = node(1, log(1, [(2, 20)]), keeps=(reset_run_dir("r1", "restore"), reset_run_dir("r2")))
+    assert [each.undone for each in mark_run_withdrawn(survey(both), "r1").nodes[0].run_dirs] == [True, False]

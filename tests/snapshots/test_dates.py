@@ -141,5 +141,6 @@ def test_names_that_differ_only_in_a_number_that_is_no_date_count_with_all_other
 def test_a_host_that_has_missed_rounds_keeps_no_older_ones_for_that():
     rounds = [file(f"etcd-202701{day}-0200.db", f"{day}T02:00", revision=day) for day in (11, 12, 13)]
     behind = replace(rounds[0], node="etcd2")
-    for files in ([behind, *rounds], [*rounds, behind]):
-        assert expired(files, 1) == [each.name for each in rounds[:2]]
+    assert expired([behind, *rounds], 1) == [each.name for each in rounds[:2]]
+    late_host = [replace(each, node="etcd2") for each in rounds] + [rounds[0], rounds[1]]
+    assert expired(late_host, 1) == [each.name for each in rounds[:2]]

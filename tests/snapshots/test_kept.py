@@ -11,6 +11,7 @@ import pytest
 from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.facts import DataDir, KeptData, Proof, RunDir
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
+from fleetrecover.snapshots.kept import keep_marked_snapshots
 from fleetrecover.snapshots.marks import (
     mark_snapshots_ahead_of_recovery,
     mark_snapshots_ahead_of_restore,
@@ -18,6 +19,7 @@ from fleetrecover.snapshots.marks import (
 )
 from fleetrecover.snapshots.prune import plan_pruning
 from fleetrecover.snapshots.transfer import ignore_progress
+from fleetrecover.survey.cache import ReadCache
 from tests.fakes.backups import HOUR, TOP, BackedUpCluster, stamp
 from tests.fakes.local import Quiet
 from tests.snapshots.files import snapshot_at
@@ -228,3 +230,26 @@ def test_the_search_for_snapshots_ahead_passes_over_two_new_copies_of_an_old_one
         cluster.store("etcd1", stamp(cluster.now, form.format(number)), snapshot_at(restored[0]))
     cluster.restore(*restored)
     assert bool(cluster.kept_files()) is is_found
+
+
+def test_a_host_that_cannot_be_used_is_left_out_of_marking_and_keeping(cluster):
+    """Its login works, so a restore still marks its files. Only a host that takes part has a directory of the run."""
+    run_dir = RunDir("r1", "/k/r1", None, proof=Proof(1, 1, -1, 1, cluster.cluster_id, "3.5.16", bump=10**9))
+    first, second = cluster.survey().nodes
+    broken = replace(first, keeps=(run_dir,), cli_version=None, data=None)
+    seen, transport, events = replace(cluster.survey(), nodes=(broken, second)), mock.Mock(), mock.Mock()
+    assert not broken.is_accessible
+    release_marks_of_undone_restore(seen, transport, events, "r1")
+    assert keep_marked_snapshots(replace(seen, nodes=(broken,)), transport, ReadCache()) == ""
+    assert transport.mock_calls == events.mock_calls == []
+    ahead, *_ = take(cluster)
+    mark_snapshots_ahead_of_restore(seen, cluster, events, ChosenSnapshot("", "", "", 0, 1), run="r1")
+    assert events.mock_calls == [] and named_as_ahead(cluster) == {ahead}
+
+
+def test_a_damaged_file_among_the_marked_does_not_end_the_search(cluster):
+    _, *restored = take(cluster)
+    ahead, *_ = take(cluster)
+    cluster.now += HOUR
+    cluster.store("etcd1", stamp(cluster.now), b"no database")
+    assert "could not" not in cluster.restore(*restored) and cluster.kept_files() == {ahead}

@@ -1,12 +1,14 @@
 """The guards of an undo that no scenario reaches by itself: its second survey, several runs, and the wait for a leader."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from types import SimpleNamespace
 
 import pytest
 
 from fleetrecover import limits
-from fleetrecover.errors import CheckFailed
+from fleetrecover.errors import CheckFailed, Refused
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, RunDir
 from fleetrecover.flows.undo import flow
 from fleetrecover.planning.undo import planner
 from fleetrecover.planning.undo.planner import UndoPlan
@@ -102,3 +104,27 @@ def test_a_cluster_that_was_available_gets_longer_and_must_come_back(monkeypatch
     assert await_leader(monkeypatch, running=1, was_available=True, elected_at=limits.HEALTHY - 3 * limits.POLL)[0]
     with pytest.raises(CheckFailed, match="has no quorum"):
         await_leader(monkeypatch, running=3, was_available=True)
+
+
+def test_later_runs_are_undone_latest_first_unless_they_are_undone_already(monkeypatch):
+    run_dirs = tuple(RunDir(run, f"/k/{run}", None, undone=run == "r3") for run in ("r1", "r2", "r3", "r4"))
+    monkeypatch.setattr(flow, "list_continuation_runs", lambda *_: ["r2", "r3", "r4"])
+    assert flow._list_later_runs(survey(node(1, keeps=run_dirs)), "r1") == ["r4", "r2"]
+
+
+@pytest.mark.parametrize(
+    ("only", "changes_members", "fails"),
+    [(None, True, True), (["etcd1"], True, True), (["etcd2"], True, False), (None, False, False)],
+)
+def test_an_undo_checks_the_members_that_it_has_changed(monkeypatch, only, changes_members, fails):
+    left = container(id="made", name="made", labels={RUN_LABEL: "r1", ROLE_LABEL: Role.MEMBER.value})
+    seen = survey(node(1, containers=(left,), keeps=(RunDir("r1", "/k/r1", None),)), node(2))
+    monkeypatch.setattr(flow, "take_survey", lambda *_, **__: seen)
+    plan, env = plan_on("etcd1", changes_members=changes_members), flow.UndoEnvironment(None, None, None, None)
+    with pytest.raises(CheckFailed, match="still exists") if fails else nullcontext():
+        assert flow._verify_undo_and_report(env, plan, SimpleNamespace(outcomes=()), {}, only=only).outcome == "undone"
+
+
+def test_a_raise_agrees_to_no_question():
+    with pytest.raises(Refused, match="replaces no member"):
+        flow._refuse_prompt("etcd1")

@@ -4,9 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from fleetrecover.cluster.runs import LAST, find_run_id_on_nodes, run_by_id
 from fleetrecover.facts import RunDir, RunManifest, Supervisor, SupervisorKind
-from fleetrecover.planning.undo import revision
+from fleetrecover.planning.undo import planner, revision
 from fleetrecover.planning.undo.start_order import StartOrder
+from fleetrecover.steps import PutContainerBack
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
 
@@ -96,3 +98,22 @@ def test_the_old_data_serves_if_a_quorum_starts_that_had_one_or_has_returned(
     assert (
         revision.would_serve_after_undo(seen, "r1", to_undo, StartOrder(**order), was_available=was_available) is serves
     )
+
+
+@pytest.mark.parametrize("is_over", [False, True])
+def test_after_the_handover_an_undo_starts_only_the_members_that_the_raise_does_not_have(is_over):
+    marks = {"containers": True, "names": {STOPPED[0].id: "etcd"}, "ran": frozenset({STOPPED[0].id})}
+    undoing, raising = run_dir("r1", undoing=True, **marks), run_dir("r2", "reset", "r1", finished=is_over)
+    run_dirs = {1: (undoing, raising), 2: (undoing,)}
+    seen = survey(*(node(n, log(n, [(2, 20)]), containers=STOPPED, keeps=kept) for n, kept in run_dirs.items()))
+    by_host = {each.name: undoing for each in seen.nodes}
+    plan = planner._plan_undo_after_handover(seen, "r1", by_host, seen.nodes, run_by_id(seen, "r2"))
+    started = {step.node for stage in plan.stages for step in stage.steps if isinstance(step, PutContainerBack)}
+    assert started == ({"etcd2"} if is_over else set())
+    assert plan.agreed and plan.was_available and plan.raises_revision is not is_over
+    assert {line.partition(":")[0] for line in planner.describe_undo_leftovers(seen, "r1")} == {"etcd2"}
+
+
+def test_last_means_a_run_with_a_manifest_that_is_no_raise():
+    seen = one_host(run_dir("r1"), run_dir("r2", "reset", "r1"), RunDir("r3", "/k/r3", None))
+    assert find_run_id_on_nodes(seen, LAST) == "r1"

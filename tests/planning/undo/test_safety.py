@@ -17,7 +17,7 @@ from fleetrecover.cluster.run_data import has_data_for_undo_to_move
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.log import Log
 from fleetrecover.facts import Container, KeptData, NodeFacts, Proof, RunDir, RunManifest, Survey
-from fleetrecover.planning.undo import planner as u
+from fleetrecover.planning.undo import planner as u, safety
 from fleetrecover.planning.undo.clean import (
     AcceptedLoss,
     make_clean_plan,
@@ -31,7 +31,7 @@ from tests.fakes.logs import log
 from tests.fakes.recovery import RUN
 from tests.fakes.surveys import survey
 from tests.fakes.undo import UndoFleet, recovered
-from tests.planning.builders import database_at, with_node
+from tests.planning.builders import database_at, restore_state, with_node
 
 PATH = f"/var/lib/etcd.fleetrecover/{RUN}"
 
@@ -615,6 +615,16 @@ def test_running_members_are_ranked_against_a_backup_but_not_against_each_other(
     assert decide_start_order(survey(*early, late), RUN, [*early, late]).not_these == {}
     backed_up = disk(3, 35, keep=its(original=True, kept=(part("original", 35, 25),)))
     assert len(decide_start_order(survey(*early, backed_up), RUN, [*early, backed_up]).not_these) == 3
+    mixed = [early[0], disk(2, 30), backed_up]
+    assert len(decide_start_order(survey(*mixed), RUN, mixed).not_these) == 3, "the best data at rest counts"
+
+
+def test_writes_since_a_restore_count_from_the_most_advanced_member_and_without_later_bumps(monkeypatch) -> None:
+    run_dir = its(original=True)
+    seen = survey(serves(1, 1030, run_dir), serves(2, 1035, run_dir))
+    states = {node.name: restore_state("adopted", note={"revision": 20}) for node in seen.nodes}
+    monkeypatch.setattr(safety, "count_skipped_revisions", lambda *_: 1000)
+    assert safety._count_revisions_since_restore(seen, dict.fromkeys(states, run_dir), states) == 15
 
 
 def test_no_member_is_held_back_if_the_best_wal_lists_no_voters() -> None:
