@@ -29,7 +29,6 @@ from fleetrecover.language import _, format_text, join_text
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.fencing import plan_leftover_removal
 from fleetrecover.runtime import manual, runtime_of, uses_systemd_unit
-from fleetrecover.runtime.systemd import ServiceManualCommands
 from fleetrecover.steps import (
     EnsureImage,
     Join,
@@ -218,8 +217,7 @@ def note_why_etcd_is_down(ctx: PlanContext, stages: Sequence[Stage | None]) -> N
     for why, names in down.items():
         ctx.notes.append(_("etcd is down on {hosts}: {reason}", hosts=", ".join(names), reason=why))
     for unit, nodes in disabled.items():
-        enable = manual.set_autostart(ServiceManualCommands(), unit, on=True)
-        lines = format_ssh_lines(ctx.survey.fleet, [(node.host, enable) for node in nodes])
+        lines = format_ssh_lines(ctx.survey.fleet, [(node.host, manual.enable_unit(unit)) for node in nodes])
         ctx.notes.append(
             _(
                 "the unit {unit} is disabled on {hosts}, so etcd will be down again after a reboot. To enable it: {commands}",

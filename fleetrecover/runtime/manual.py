@@ -186,6 +186,11 @@ def end_restart_delay(containers: Sequence[str], *, of_kubelet: bool) -> str:
     return _chain_commands(docker, "systemctl restart kubelet" if of_kubelet else "")
 
 
+def enable_unit(name: str) -> str:
+    """Make a systemd unit start at boot."""
+    return join(("systemctl", "enable", name))
+
+
 def disable_unit(name: str) -> str:
     """Stop a systemd unit, and keep it from starting at boot."""
     return join(("systemctl", "disable", "--now", name))

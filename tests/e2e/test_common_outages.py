@@ -115,6 +115,7 @@ def test_a_kubelet_that_is_masked_or_stopped(newcomer):
 
 
 @pytest.mark.slow
+@types(manual.enable_unit)
 @pytest.mark.parametrize(("runtime", "unit"), [("systemd", "etcd"), ("static-pod", "kubelet")])
 def test_a_plan_that_starts_a_disabled_unit_says_so_and_its_line_enables_it(newcomer, runtime, unit):
     lab, operator = newcomer(1, "3.5.16", **(KUBEADM if unit == "kubelet" else {"runtime": runtime}))
