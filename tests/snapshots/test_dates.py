@@ -144,3 +144,12 @@ def test_a_host_that_has_missed_rounds_keeps_no_older_ones_for_that():
     assert expired([behind, *rounds], 1) == [each.name for each in rounds[:2]]
     late_host = [replace(each, node="etcd2") for each in rounds] + [rounds[0], rounds[1]]
     assert expired(late_host, 1) == [each.name for each in rounds[:2]]
+
+
+def test_hosts_keep_their_own_latest_only_if_each_has_a_name_that_the_other_lacks():
+    first, second, third = (file(f"etcd-202701{day}-0200.db", f"{day}T02:00", revision=day) for day in (11, 12, 13))
+    on_etcd2 = [replace(each, node="etcd2") for each in (first, second, third)]
+    assert expired([*on_etcd2, second], 1) == expired([first, second, third, on_etcd2[1]], 1) != []
+    assert len(expired([first, second, third, on_etcd2[1]], 1)) == 2
+    renamed = replace(on_etcd2[1], name="etcd-20270112-0201.db")
+    assert expired([first, second, third, renamed], 1) == [first.name]

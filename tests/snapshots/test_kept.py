@@ -253,3 +253,10 @@ def test_a_damaged_file_among_the_marked_does_not_end_the_search(cluster):
     cluster.now += HOUR
     cluster.store("etcd1", stamp(cluster.now), b"no database")
     assert "could not" not in cluster.restore(*restored) and cluster.kept_files() == {ahead}
+
+
+def test_a_rancher_snapshot_that_cannot_be_kept_is_named_with_its_expiry(cluster, monkeypatch):
+    _, *restored = take(cluster)
+    take(cluster, "c-abcde-rl-x7k2p_%Y-%m-%dT%H:%M:%SZ")
+    with_failing(cluster, monkeypatch, "ln")
+    assert "Rancher deletes c-abcde-rl-x7k2p_" in cluster.restore(*restored)

@@ -410,7 +410,7 @@ def _plan_single_undo(
         **describe_last_copy_risk(survey, run),
     )
     # Without a bump, the revision still goes down by the writes since the run.
-    if kind != Remedy.REPAIR and plan.written_since != 0:
+    if plan.written_since != 0:
         plan = replace(plan, lowers_revision=True)
     # A raise rebuilds every member from one, so it would spread that member's faults and start members that were down.
     did_members_agree = any(note.get("agreed") for note in installed)

@@ -6,13 +6,14 @@ from types import SimpleNamespace
 import pytest
 
 from fleetrecover.cluster.runs import run_by_id
+from fleetrecover.commands.restore import RestoreState
 from fleetrecover.planning.restore import members, planner
 from fleetrecover.planning.restore.inputs import is_restore_binding
 from tests.cluster.builders import reset_run_dir
 from tests.fakes.logs import log
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import container, node, status, survey
-from tests.planning.builders import RECREATING_UNIT, SNAPSHOT, restore_state, with_open_run, with_units
+from tests.planning.builders import RECREATING_UNIT, SNAPSHOT, restore_inputs, restore_state, with_open_run, with_units
 
 OWN = container()
 RECORDED = {"names": {OWN.id: OWN.name}, "ran": frozenset({OWN.id})}
@@ -89,3 +90,12 @@ def test_members_agree_only_if_there_are_some_and_none_is_behind_the_snapshot(re
     seats = [SimpleNamespace(host=each.name) for each in serving]
     inputs = SimpleNamespace(seats=seats, chosen=replace(SNAPSHOT, revision=7))
     assert members.do_all_members_agree(seen, inputs) is agree
+
+
+def test_a_record_on_any_host_counts_and_an_older_idle_restore_is_found_next():
+    older = reset_run_dir("q0", "restore", started="2001-01-01T00:00:00Z", **RECORDED)
+    seen = survey(*(replace(each, keeps=(older, *each.keeps)) for each in (host(1), host(2))))
+    states = {"etcd1": RestoreState(), "etcd2": restore_state(note={"snapshot": "other", "identity": "other"})}
+    inputs = restore_inputs(seen, states=states)
+    assert inputs.open_run.run == "r0"
+    assert planner._withdraw_outdated_restore(seen, inputs)[1].open_run.run == "q0"

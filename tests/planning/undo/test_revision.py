@@ -101,7 +101,8 @@ def test_the_old_data_serves_if_a_quorum_starts_that_had_one_or_has_returned(
 
 
 @pytest.mark.parametrize("is_over", [False, True])
-def test_after_the_handover_an_undo_starts_only_the_members_that_the_raise_does_not_have(is_over):
+def test_after_the_handover_an_undo_starts_only_the_members_that_the_raise_does_not_have(monkeypatch, is_over):
+    monkeypatch.setattr(planner, "_why_instances_stay_stopped", lambda nodes, *_: {each.name: "" for each in nodes})
     marks = {"containers": True, "names": {STOPPED[0].id: "etcd"}, "ran": frozenset({STOPPED[0].id})}
     undoing, raising = run_dir("r1", undoing=True, **marks), run_dir("r2", "reset", "r1", finished=is_over)
     run_dirs = {1: (undoing, raising), 2: (undoing,)}
@@ -109,7 +110,7 @@ def test_after_the_handover_an_undo_starts_only_the_members_that_the_raise_does_
     by_host = {each.name: undoing for each in seen.nodes}
     plan = planner._plan_undo_after_handover(seen, "r1", by_host, seen.nodes, run_by_id(seen, "r2"))
     started = {step.node for stage in plan.stages for step in stage.steps if isinstance(step, PutContainerBack)}
-    assert started == ({"etcd2"} if is_over else set())
+    assert started == set(plan.held_back) == ({"etcd2"} if is_over else set())
     assert plan.agreed and plan.was_available and plan.raises_revision is not is_over
     assert {line.partition(":")[0] for line in planner.describe_undo_leftovers(seen, "r1")} == {"etcd2"}
 

@@ -172,6 +172,7 @@ def test_a_repair_is_undone_only_if_its_backup_is_ahead_of_the_live_cluster() ->
     plan = u.make_undo_plan(repaired(61), RUN)
     assert (plan.written_since, plan.gains) == (0, 31)
     assert "n1" in plan.nodes
+    assert "recovers those writes" in plan.notes[0] and not replace(plan, gains=0).notes and not plan.lowers_revision
 
 
 def test_without_quorum_a_repairs_backup_is_compared_with_the_data_on_disk() -> None:
@@ -181,7 +182,8 @@ def test_without_quorum_a_repairs_backup_is_compared_with_the_data_on_disk() -> 
         survey = with_node(survey, name, status=None, db=database_at(40))
     survey = with_node(survey, "n2", db=database_at(12))
     survey = with_node(survey, "n3", db=database_at(12))
-    assert u.make_undo_plan(survey, RUN).written_since == 10
+    plan = u.make_undo_plan(survey, RUN)
+    assert (plan.written_since, plan.lowers_revision) == (10, True)
     assert u.make_undo_plan(with_node(survey, "n1", db=None), RUN).written_since is None
 
 
@@ -623,7 +625,7 @@ def test_writes_since_a_restore_count_from_the_most_advanced_member_and_without_
     run_dir = its(original=True)
     seen = survey(serves(1, 1030, run_dir), serves(2, 1035, run_dir))
     states = {node.name: restore_state("adopted", note={"revision": 20}) for node in seen.nodes}
-    monkeypatch.setattr(safety, "count_skipped_revisions", lambda *_: 1000)
+    monkeypatch.setattr(safety, "count_skipped_revisions", lambda _nodes, _cluster, _low, high: 1000 * (high == 1035))
     assert safety._count_revisions_since_restore(seen, dict.fromkeys(states, run_dir), states) == 15
 
 
