@@ -24,8 +24,8 @@ from fleetrecover.apply.waiting import (
     wait_healthy,
 )
 from fleetrecover.cluster.members import quorum
-from fleetrecover.commands import activity, pods, units
-from fleetrecover.commands.base import TIMED_OUT
+from fleetrecover.commands import activity, units
+from fleetrecover.commands.base import TIMED_OUT, WAITING
 from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, end_api_server, query_api_server
 from fleetrecover.commands.paths import RunPaths
@@ -67,10 +67,10 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
 
 def start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
     """Give the kubelet etcd's manifest. Unless it starts the pod at once, end the API servers that it may wait for."""
+    offer = driver.runtime_for(step.node).offer(step.container_id, step.name)
 
     def is_kubelet_waiting() -> bool:
-        offered = driver.run_action_with_retries(step, pods.offer_manifest(step.container_id, step.name))
-        return pods.WAITING in offered.text.split()
+        return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
 
     if step.node in step.ends_api_servers_on:
         if not is_kubelet_waiting():

@@ -19,6 +19,8 @@ from fleetrecover.util.parsing import parse_or_raise_format_error
 
 T_co = TypeVar("T_co", covariant=True)
 
+WAITING = "waiting"
+"""The output of an action that has asked another program for a change, which that program has not made yet."""
 TIMED_OUT = 124
 """Exit code of a command that the node killed at its time limit, as with coreutils' timeout."""
 SIGNALLED = 128

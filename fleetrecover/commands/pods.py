@@ -22,7 +22,7 @@ from typing import Any
 
 from fleetrecover import bounds, limits
 from fleetrecover.commands import wal_dir
-from fleetrecover.commands.base import Action, Probe
+from fleetrecover.commands.base import WAITING, Action, Probe
 from fleetrecover.commands.codes import NAME_TAKEN, STILL_RUNNING
 from fleetrecover.commands.data_users import refuse_processes_on_data
 from fleetrecover.commands.paths import RunPaths
@@ -61,8 +61,6 @@ NO_PODMAN = " without podman"
 """The suffix of the version of a CRI-O host that has no Podman to run temporary containers."""
 OWN = "kubelet"
 """Used in place of a container name for the etcd that the kubelet runs."""
-WAITING = "waiting"
-"""The output of `offer_manifest` if the kubelet has not started etcd."""
 MOST = 262_144
 """Bytes of a manifest that are read."""
 ENGINE_UNIT = f"{DETECT}; case $engine in {CRIO}) unit=crio ;; {DOCKER}) unit=docker ;; *) unit=containerd ;; esac\n"

@@ -431,6 +431,13 @@ class Instances(Protocol):
         """Return the action that starts the node's own instance with its original name, autostart and definition."""
         ...
 
+    def offer(self, identity: str, name: str) -> Action | None:
+        """Return the action that hands the instance to the program that starts it, or None if there is no such program.
+
+        The action prints WAITING unless the instance starts within seconds.
+        """
+        ...
+
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Return the action that restores an instance's name and autostart, and starts it if `start` is set."""
         ...

@@ -280,6 +280,10 @@ class Containers(ContainerDefinitions):
         """Start the node's own container with its original name and restart policy."""
         return containers.start_original_container(self.cli, identity, name, policy)
 
+    def offer(self, identity: str, name: str) -> Action | None:
+        """Return None, because the engine starts a container when it is told to."""
+        return None
+
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore a container's name and restart policy."""
         return containers.restore_container(self.cli, identity, name, policy, start=start)

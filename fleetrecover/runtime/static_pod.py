@@ -302,6 +302,10 @@ class StaticPods(ContainerDefinitions):
         """Move the node's own manifest back, unchanged."""
         return pods.activate_manifest(identity, name, start=True)
 
+    def offer(self, identity: str, name: str) -> Action | None:
+        """Give the manifest to the kubelet."""
+        return pods.offer_manifest(identity, name)
+
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the manifest's location and the kubelet's state."""
         if policy in ("no", ""):

@@ -305,6 +305,10 @@ class Systemd(ServiceDefinitions):
         """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""
         return services.restore_and_start_service(identity, name, data=data)
 
+    def offer(self, identity: str, name: str) -> Action | None:
+        """Return None, because systemd starts a unit when it is told to."""
+        return None
+
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the unit, and start it if it was running. If it must not autostart but would, it stays blocked."""
         return services.restore_and_start_service(identity, name, start=start, block_autostart=policy in ("no", ""))
