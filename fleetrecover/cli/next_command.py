@@ -131,9 +131,8 @@ def _ask_whether_dead(fleet: Fleet, refusal: FleetRecoverError) -> bool:
         )
     )
     listed = {host.name: host for host in fleet.hosts}
-    hosts = [
-        listed.get(name) or Host(name, name) for name in refusal.silent
-    ]  # a voter without a host goes by its address
+    # A voter without a host goes by its address.
+    hosts = [listed.get(name) or Host(name, name) for name in refusal.silent]
     question = _("Type their names to declare them dead: ")
     if not listed.keys() >= set(refusal.silent):
         question = _("Type their addresses to declare them dead: ")

@@ -48,7 +48,7 @@ def cause_probes_to_prefetch(fleet: Fleet, node: NodeFacts) -> tuple[Probe[Any],
     likely: list[Probe[Any]] = list(_platform_probes(fleet, node).values())
     if own is None:
         return tuple(likely)
-    if _fixed_listen_addresses(node, own) or _unconfirmed_peer_addresses(node, own) or _binds_peer_address(own):
+    if _fixed_listen_addresses(own) or _unconfirmed_peer_addresses(node, own) or _binds_peer_address(own):
         likely.append(evidence.read_local_addresses())
     if _has_failed(own):
         likely.append(_error_log_probe(fleet, node, own))
@@ -72,7 +72,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
             node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
     if node.status is not None:
         return _collect_fuller_databases(fleet, reader, node, own) if may_have_started_empty(node) else node
-    if (wanted := _fixed_listen_addresses(node, own)) and (
+    if (wanted := _fixed_listen_addresses(own)) and (
         present := _read_or_none(reader, evidence.read_local_addresses())
     ):
         lost, held = sorted(wanted - present), sorted(wanted & present)
@@ -182,7 +182,7 @@ def _has_failed(own: Container) -> bool:
     return own.state == "restarting" or (not own.is_running and own.exit_code not in _STOPPED)
 
 
-def _fixed_listen_addresses(node: NodeFacts, own: Container) -> frozenset[str]:
+def _fixed_listen_addresses(own: Container) -> frozenset[str]:
     """Return the host's addresses that etcd binds."""
     if own.config is None or own.network != "host":
         return frozenset()
@@ -200,7 +200,7 @@ def _unconfirmed_peer_addresses(node: NodeFacts, own: Container) -> dict[str, in
     """Return the peer addresses and ports that etcd does not bind, and at which we have not just reached the host."""
     if own.network != "host":
         return {}
-    proven = {node.host.address, *_fixed_listen_addresses(node, own)}
+    proven = {node.host.address, *_fixed_listen_addresses(own)}
     ports = {host_of_url(url): port_of_url(url) for url in own.peer_urls}
     return {host: port for host, port in ports.items() if _FIXED_ADDRESS.fullmatch(host) and host not in proven}
 
