@@ -3,7 +3,7 @@
     python -m benchmarks.kubernetes [--rounds 3] [--etcd 3.5.30] [--moments late early]
 
 The contenders are `fleetrecover recover` and the fastest script of the manual procedure that we could write
-(runbook-kubeadm.sh). Needs root, the lab and an idle machine, and takes about 11 minutes a round, mostly waiting.
+(runbook-kubeadm.sh). Needs root, the lab and an idle machine, and takes about 9 minutes a round, mostly waiting.
 
 The real kubeadm makes two clusters of three nodes, and the contenders swap them after each round. While one recovers, every
 process of the other cluster is stopped. The first node has the API server and survives, as etcd's leader and as a follower in
