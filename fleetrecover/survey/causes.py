@@ -72,9 +72,7 @@ def collect_failure_causes(fleet: Fleet, reader: NodeReader, node: NodeFacts) ->
             node = replace(node, addresses=tuple(sorted(_read_or_none(reader, evidence.read_local_addresses()) or ())))
     if node.status is not None:
         return _collect_fuller_databases(fleet, reader, node, own) if may_have_started_empty(node) else node
-    if (wanted := _fixed_listen_addresses(own)) and (
-        present := _read_or_none(reader, evidence.read_local_addresses())
-    ):
+    if (wanted := _fixed_listen_addresses(own)) and (present := _read_or_none(reader, evidence.read_local_addresses())):
         lost, held = sorted(wanted - present), sorted(wanted & present)
         node = replace(node, lost_addresses=tuple(lost), listen_addresses=tuple(held))
     if own.server is not None and own.state == "starting":
