@@ -281,7 +281,7 @@ class Containers(ContainerDefinitions):
         return containers.start_original_container(self.cli, identity, name, policy)
 
     def offer(self, identity: str, name: str) -> Action | None:
-        """Return None, because the engine starts a container when it is told to."""
+        """Return None, because the engine starts a container at once."""
         return None
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:

@@ -306,7 +306,7 @@ class Systemd(ServiceDefinitions):
         return services.restore_and_start_service(identity, name, data=data)
 
     def offer(self, identity: str, name: str) -> Action | None:
-        """Return None, because systemd starts a unit when it is told to."""
+        """Return None, because systemd starts a unit at once."""
         return None
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
