@@ -7,6 +7,7 @@ import time
 import pytest
 
 from fleetrecover.lab import Lab
+from fleetrecover.lab.system import wait_until
 from tests.e2e.advice import run_first
 from tests.e2e.conftest import Fleet
 from tests.e2e.tool import Tool, tree_hash
@@ -34,6 +35,12 @@ def begun_anew(lab: Lab, tool: Tool, *, starts: bool) -> dict[str, str]:
     if not starts:
         lab.shell("etcd1", "docker update --restart always etcd")
     return written
+
+
+def has_election_ended(lab: Lab) -> bool:
+    """etcd1's higher term deposes the others' leader. They then elect a new one, unless etcd1's entries make them panic."""
+    has_panicked = any("panic" in lab.shell(name, "docker logs etcd 2>&1") for name in ("etcd2", "etcd3"))
+    return has_panicked or lab.client().healthy("etcd2")
 
 
 def refused_and_obeyed(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
@@ -77,4 +84,5 @@ def test_wiped_members_that_voted_for_the_one_with_data_are_reported_as_diverged
     assert (seen.code, seen.document["verdict"]) == (12, "undetermined"), seen.out
     assert "ahead: etcd1" in seen.document["why"]
     lab.shell("etcd1", "docker stop etcd")
+    wait_until(lambda: has_election_ended(lab), "etcd2 and etcd3 to elect a leader or to panic")
     refused_and_obeyed(lab, tool, keys)
