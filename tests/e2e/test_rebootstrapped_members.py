@@ -37,10 +37,9 @@ def begun_anew(lab: Lab, tool: Tool, *, starts: bool) -> dict[str, str]:
     return written
 
 
-def has_election_ended(lab: Lab) -> bool:
-    """etcd1's higher term deposes the others' leader. They then elect a new one, unless etcd1's entries make them panic."""
-    has_panicked = any("panic" in lab.shell(name, "docker logs etcd 2>&1") for name in ("etcd2", "etcd3"))
-    return has_panicked or lab.client().healthy("etcd2")
+def has_logged(lab: Lab, text: str) -> bool:
+    """Return whether the log of a wiped member has the text."""
+    return any(text in lab.shell(name, "docker logs etcd 2>&1") for name in ("etcd2", "etcd3"))
 
 
 def refused_and_obeyed(lab: Lab, tool: Tool, keys: dict[str, str]) -> None:
@@ -80,9 +79,11 @@ def test_wiped_members_that_voted_for_the_one_with_data_are_reported_as_diverged
     """Its entries then follow theirs in their logs, which no etcd can start with: told as another history, with data."""
     lab, tool = fleet(3, "3.4.23")
     keys = begun_anew(lab, tool, starts=True)
+    wait_until(lambda: has_logged(lab, "failed to find member") or has_logged(lab, "panic"), "a call from etcd1")
+    # While etcd1 runs, it deposes the others' leader. They then elect a new one, unless its entries make them panic.
+    lab.shell("etcd1", "docker stop etcd")
+    wait_until(lambda: has_logged(lab, "panic") or lab.client().healthy("etcd2"), "the end of their election")
     seen = tool.run("diagnose", "--json")
     assert (seen.code, seen.document["verdict"]) == (12, "undetermined"), seen.out
     assert "ahead: etcd1" in seen.document["why"]
-    lab.shell("etcd1", "docker stop etcd")
-    wait_until(lambda: has_election_ended(lab), "etcd2 and etcd3 to elect a leader or to panic")
     refused_and_obeyed(lab, tool, keys)
