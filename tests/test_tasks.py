@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import ast
 import importlib
 import os
 import re
@@ -44,6 +45,12 @@ ORDER = [
     *("survey", "diagnose", "plan", "run-config", "fence", "keep-data", "reset", "start"),
     *("member-add", "join", "promote", "verify", "undo"),
 ]
+
+
+def test_the_top_level_module_names_every_task_and_offers_the_rest_of_the_packages_module() -> None:
+    tree = ast.parse((ROOT / "tasks.py").read_text())
+    named = {alias.name for node in tree.body if isinstance(node, ast.ImportFrom) for alias in node.names}
+    assert named == {"*", *(name.replace("-", "_") for name in ORDER)}
 
 
 @pytest.mark.long
