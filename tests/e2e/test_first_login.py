@@ -125,7 +125,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     written = lab.client().fill("/before/", 100)
     assert lab.client().verify(written, "etcd1").is_intact
     workstation = Workstation(tmp_path / "home", password, lab, typos=["mistyped"])
-    [line] = re.findall(r"`(fleetrecover recover --from \S+)`", (ROOT / "README.md").read_text())
+    [line] = re.findall(r"(?m)^fleetrecover recover --from \S+", (ROOT / "README.md").read_text())
     workstation.dead = "node2, node3"
 
     with watching(lab, "etcd1"):

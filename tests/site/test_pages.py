@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from fleetrecover import errors
+from fleetrecover import __version__, errors
 from fleetrecover.cli.manpage import ManualEntry, list_manual_entries
 from fleetrecover.cli.root import build_click_group
 from fleetrecover.inventory.loader import load_fleet
@@ -95,6 +95,12 @@ def test_the_guides_show_the_current_output() -> None:
     for guide in outputs.guides():
         text = guide.read_text(encoding="utf-8")
         assert text == outputs.refreshed(text), "refresh it: python -m tests.site.outputs"
+
+
+@pytest.mark.parametrize("name", ["README.md", "README.zh.md"])
+def test_the_readme_names_the_current_version_before_its_first_command(name: str) -> None:
+    introduction = (ROOT / name).read_text(encoding="utf-8").partition("```")[0]
+    assert re.findall(r"\d+\.\d+\.\d+", introduction) == [__version__]
 
 
 def test_the_readme_takes_its_figures_from_the_pages() -> None:
