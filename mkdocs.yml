@@ -34,7 +34,7 @@ plugins:
             Outage: 处理故障
             Setup: 安装配置
             Preparation: 日常准备
-            Support: 支持范围
+            Platforms and versions: 平台与版本
             Background: 原理
             Reference: 参考
             For developers: 开发者文档
@@ -61,7 +61,7 @@ nav:
   - Outage: [recover.md, options.md, troubleshooting.md, clients.md, runbook.md, snapshots.md, history.md]
   - Setup: [install.md, inventory.md, ssh.md]
   - Preparation: [check.md, lab.md]
-  - Support: [runtimes.md, versions.md]
+  - Platforms and versions: [runtimes.md, versions.md]
   - Background: [data-loss.md, how-it-works.md, testing.md, comparison.md]
   - Reference:
       - Overview: reference.md
