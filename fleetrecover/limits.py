@@ -250,6 +250,18 @@ API_SERVER = 120.0
 PROMPT_KUBELET = 3
 """A kubelet that has not started etcd after this long is taken to wait for an API server. A stopped one gets twice that."""
 
+NEXT_KUBELET = 1
+"""Replaces PROMPT_KUBELET once another host's kubelet has waited. The same cause is then likely, and the waits add up."""
+
+INITIAL_CHECK = 10
+"""How long a started member may take to load its data and check its peers' hashes, before the next one starts anyway."""
+
+START_TURN = 30.0
+"""How long a member waits for the starts of the others, before it starts anyway."""
+
+YIELD_TURN = 0.3
+"""A host without an API server lets the others start first, since ending theirs frees its kubelet too."""
+
 NEW_API_SERVER = 15
 """An API server that is younger when etcd starts has never reached etcd, and so keeps no kubelet waiting."""
 

@@ -92,6 +92,8 @@ class Driver:
     is_expendable: Callable[[str], bool] | None = field(default=None, init=False)  # as in `LostHosts`
     lost: frozenset[str] = field(default=frozenset(), init=False)  # the hosts that did not respond when last queried
     dead: tuple[str, ...] = field(default=(), init=False)  # the hosts and members to probe before the first start
+    start_turn: threading.Lock = field(default_factory=threading.Lock, init=False)  # see `hand_to_kubelet`
+    has_seen_kubelet_wait: bool = field(default=False, init=False)  # for an API server without etcd
     # When the probe started, and the function that waits for its result.
     _dead_host_probe: tuple[float, Callable[[], None]] | None = field(default=None, init=False)
 

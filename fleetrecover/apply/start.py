@@ -23,12 +23,12 @@ from fleetrecover.apply.waiting import (
     try_trigger_election,
     wait_healthy,
 )
+from fleetrecover.cluster.instances import own_container
 from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import activity, units
 from fleetrecover.commands.base import TIMED_OUT, WAITING
 from fleetrecover.commands.evidence import probe_tcp_ports
 from fleetrecover.commands.kubernetes import ApiServer, end_api_server, query_api_server
-from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError
@@ -53,8 +53,8 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
         if state is not None and state.id != step.container_id:
             remove_run_instance(driver, step, step.replaces)
     link_wal_dir(driver, step)
-    if step.ends_api_servers_on:
-        start_pod_despite_api_servers(driver, step)
+    if step.ends_api_servers_on or step.waits_for == "nothing":
+        hand_to_kubelet(driver, step)
     driver.run_action_with_retries(step, step.start_action(driver.runtime_for(step.node)))
     driver.clients.pop(step.node, None)
     if step.candidate is not None:
@@ -65,27 +65,51 @@ def start_original_etcd(driver: Driver, step: s.StartOriginal) -> str:
     return _("{instance}, restart policy {restart_policy}", instance=step.name, restart_policy=step.restart_policy)
 
 
-def start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
-    """Give the kubelet etcd's manifest. Unless it starts the pod at once, end the API servers that it may wait for."""
-    offer = driver.runtime_for(step.node).offer(step.container_id, step.name)
+def hand_to_kubelet(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
+    """Give etcd's manifest to the kubelet, if there is one. Members with the initial corruption check take turns.
 
-    def is_kubelet_waiting() -> bool:
+    Such a member listens at once, but answers its peers only after it has asked each for a hash. Two that start together
+    wait for each other, for 5 s and two election timeouts a peer (etcd's server/embed/etcd.go, and etcdserver/corrupt.go).
+    """
+    own = own_container(driver.survey, driver.survey.node(step.node))
+    if own is not None and own.config is not None and own.config.has_initial_corruption_check:
+        if step.ends_api_servers_on and step.node not in step.ends_api_servers_on:
+            driver.sleep(limits.YIELD_TURN)
+        # A host that is lost during its turn must not keep the others down. test_a_turn_that_never_ends_stops_no_other_member
+        has_turn = driver.start_turn.acquire(timeout=limits.START_TURN)
+        try:
+            _start_pod_despite_api_servers(driver, step)
+        finally:
+            if has_turn:
+                driver.start_turn.release()
+    elif step.ends_api_servers_on:
+        _start_pod_despite_api_servers(driver, step)
+
+
+def _start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.PutContainerBack) -> None:
+    """Unless the kubelet starts the pod at once, end the API servers that it may wait for."""
+
+    def is_kubelet_waiting(patience: int = limits.PROMPT_KUBELET) -> bool:
+        offer = driver.runtime_for(step.node).offer(step.container_id, step.name, patience)
         return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
 
-    if step.node in step.ends_api_servers_on:
-        if not is_kubelet_waiting():
-            return
-        driver.run_action(step, end_api_server(restarts_kubelet=True))
+    patience = limits.NEXT_KUBELET if driver.has_seen_kubelet_wait else limits.PROMPT_KUBELET
+    if not is_kubelet_waiting(patience) or not step.ends_api_servers_on:
+        return
+    driver.has_seen_kubelet_wait = True
+    # A host without an API server needs the restart too, because one that is starting keeps an old kubelet waiting.
+    driver.run_action(step, end_api_server(restarts_kubelet=True))
     # Through a load balancer, a kubelet may wait for another host's API server.
     others = [host for host in step.ends_api_servers_on if host != step.node]
-    if not others or not is_kubelet_waiting():
+    if not is_kubelet_waiting() or not others:
         return
     for host in others:
-        there = replace(step, node=host, paths=RunPaths.from_data_dir(driver.survey.node(host).data, step.paths.run))
+        there = replace(step, node=host, paths=driver.run_paths_on(step, host))
         try:
             driver.run_action(there, end_api_server(restarts_kubelet=False))
         except RemoteError as error:  # another host's fault must not keep this member down
             driver.events.note(error.message)
+    is_kubelet_waiting()  # the turn lasts until this member answers its peers
 
 
 def start_rebuilt_etcd(driver: Driver, step: s.StartRebuilt) -> str:

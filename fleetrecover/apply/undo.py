@@ -8,7 +8,7 @@ from fleetrecover import limits, steps as s
 from fleetrecover.apply.actions import run_action_step
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.instances import link_wal_dir, query_instance_state
-from fleetrecover.apply.start import start_pod_despite_api_servers, unblock_systemd_unit
+from fleetrecover.apply.start import hand_to_kubelet, unblock_systemd_unit
 from fleetrecover.apply.waiting import poll_with_progress
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.errors import RemoteError
@@ -19,7 +19,7 @@ def restore_original_container(driver: Driver, step: s.PutContainerBack) -> str 
     """Restore the original container."""
     if step.ends_api_servers_on:
         link_wal_dir(driver, step)
-        start_pod_despite_api_servers(driver, step)
+        hand_to_kubelet(driver, step)
     done = run_action_step(driver, step)
     if step.wait:
         await_first_member_start(driver, step.node, step.name)

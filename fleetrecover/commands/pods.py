@@ -311,10 +311,7 @@ def fence_pod(manifest_id: str, name: str, backup_name: str, *, grace: int = lim
             _MOVE_TO_TARGET,
             f"stop_kubelet_etcd || exit {STILL_RUNNING}",
             "ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' \"$target\" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)",
-            "for port in $ports; do",
-            '  hex=$(printf %04X "$port")',
-            f'  ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit {STILL_RUNNING}',
-            "done",
+            f'for port in $ports; do ! is_listening "$port" || exit {STILL_RUNNING}; done',
         ],
         timeout=limits.CONTAINER + limits.STOP_GRACE,
         undo=_("the manifest {file} is moved back", file=manifest_file_name(name)),
@@ -345,8 +342,11 @@ def activate_manifest(manifest_id: str, name: str, *, start: bool) -> Action:
     )
 
 
-def offer_manifest(manifest_id: str, name: str) -> Action:
-    """Move a manifest into the kubelet's directory, and print WAITING unless its pod starts within seconds."""
+def offer_manifest(manifest_id: str, name: str, patience: int) -> Action:
+    """Move a manifest into the kubelet's directory, and wait until etcd answers its peers.
+
+    It prints WAITING unless the pod starts within `patience` seconds. A kubelet that has to start first gets longer.
+    """
     return _build_pod_action(
         "offer-manifest",
         [
@@ -354,10 +354,17 @@ def offer_manifest(manifest_id: str, name: str) -> Action:
             f'target="$manifests"/{quote(manifest_file_name(name))}',
             "earlier_ids=$(kubelet_etcd_ids)",
             _MOVE_TO_TARGET,
-            f"if kubelet_runs; then patience={limits.PROMPT_KUBELET}; else patience={2 * limits.PROMPT_KUBELET}; fi",
+            f"if kubelet_runs; then patience={patience}; else patience={2 * limits.PROMPT_KUBELET}; fi",
             "resume_kubelet",
             # Without an API server, the kubelets of Docker's years need nearly as long as with one that holds them.
-            f'[ "$engine" = {DOCKER} ] || await_container "$patience" || echo {WAITING}',
+            f'[ "$engine" != {DOCKER} ] || exit 0',
+            f'await_container "$patience" || {{ echo {WAITING}; exit 0; }}',
+            # etcd opens its metrics port last, after the initial corruption check.
+            "port=$(sed -n 's/.*--listen-metrics-urls=[^,]*:\\([0-9][0-9]*\\).*/\\1/p' \"$target\")",
+            "tries=0",
+            f'until [ -z "$port" ] || is_listening "$port" || [ "$tries" -ge {limits.INITIAL_CHECK * 10} ]; do',
+            "  sleep 0.1; tries=$((tries + 1))",
+            "done",
         ],
     )
 

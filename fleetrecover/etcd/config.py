@@ -38,6 +38,7 @@ _BOOLEANS = frozenset(
         " socket-reuse-port strict-reconfig-check unsafe-no-fsync version"
     )
 )
+_TRUE = ("1", "t", "T", "true", "TRUE", "True")
 RUNNERS = dict.fromkeys(split_words("tini tini-static docker-init dumb-init catatonit env nice ionice setpriv"), 1) | {
     "gosu": 2,
     "su-exec": 2,
@@ -324,6 +325,12 @@ class EtcdConfig:
         )
 
     @property
+    def has_initial_corruption_check(self) -> bool:
+        """Whether etcd compares its hash with its peers' before it serves. Since 3.6 that is a feature gate."""
+        gates = self.given.get("feature-gates", "").split(",")
+        return "InitialCorruptCheck=true" in gates or self.given.get("experimental-initial-corrupt-check") in _TRUE
+
+    @property
     def effective_wal_dir(self) -> str:
         """Where the WAL is: `--wal-dir`, or `member/wal` in the data directory."""
         return self.wal_dir or clean_path(f"{self.data_dir}/member/wal")
@@ -406,7 +413,7 @@ def parse_bool_flag(value: str | None) -> bool:
     """Whether a boolean flag's text is true; absent is false. Unsupported when etcd would not take it."""
     if value is None or value in ("0", "f", "F", "false", "FALSE", "False", ""):
         return False
-    if value in ("1", "t", "T", "true", "TRUE", "True"):
+    if value in _TRUE:
         return True
     raise Unsupported(_("etcd does not accept {value!r} as a boolean", value=value))
 

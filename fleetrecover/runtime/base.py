@@ -431,10 +431,10 @@ class Instances(Protocol):
         """Return the action that starts the node's own instance with its original name, autostart and definition."""
         ...
 
-    def offer(self, identity: str, name: str) -> Action | None:
+    def offer(self, identity: str, name: str, patience: int) -> Action | None:
         """Return the action that hands the instance to the program that starts it, or None if there is no such program.
 
-        The action prints WAITING unless the instance starts within seconds.
+        The action prints WAITING unless the instance starts within `patience` seconds.
         """
         ...
 

@@ -280,7 +280,7 @@ class Containers(ContainerDefinitions):
         """Start the node's own container with its original name and restart policy."""
         return containers.start_original_container(self.cli, identity, name, policy)
 
-    def offer(self, identity: str, name: str) -> Action | None:
+    def offer(self, identity: str, name: str, patience: int) -> Action | None:
         """Return None, because the engine starts a container at once."""
         return None
 

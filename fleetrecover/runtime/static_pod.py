@@ -302,9 +302,9 @@ class StaticPods(ContainerDefinitions):
         """Move the node's own manifest back, unchanged."""
         return pods.activate_manifest(identity, name, start=True)
 
-    def offer(self, identity: str, name: str) -> Action | None:
+    def offer(self, identity: str, name: str, patience: int) -> Action | None:
         """Give the manifest to the kubelet."""
-        return pods.offer_manifest(identity, name)
+        return pods.offer_manifest(identity, name, patience)
 
     def put_back(self, identity: str, name: str, policy: str, *, start: bool) -> Action:
         """Restore the manifest's location and the kubelet's state."""

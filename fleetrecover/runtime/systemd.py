@@ -305,7 +305,7 @@ class Systemd(ServiceDefinitions):
         """Unblock and start the node's own unit. Fencing never disabled it, so it need not be enabled."""
         return services.restore_and_start_service(identity, name, data=data)
 
-    def offer(self, identity: str, name: str) -> Action | None:
+    def offer(self, identity: str, name: str, patience: int) -> Action | None:
         """Return None, because systemd starts a unit at once."""
         return None
 

@@ -202,7 +202,7 @@ class StartOriginal(Step):
     `waits_for` is "health" (until a linearizable read succeeds) or "nothing" (quorum needs the other members).
     `replaces` is a container of this run that has taken its place and is removed first. `candidate` is set if the
     member is the only voter, to trigger an election at once. If a kubelet does not start etcd within seconds, the API
-    servers on the hosts `ends_api_servers_on` are killed: first that kubelet's own, with a restart of the kubelet.
+    servers on the hosts `ends_api_servers_on` are killed: first that kubelet's own, if any, with a restart of the kubelet.
     """
 
     words: ClassVar[str] = _("start etcd")

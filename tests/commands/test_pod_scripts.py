@@ -9,6 +9,7 @@ import os
 import shlex
 import shutil
 import signal
+import socket
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -306,8 +307,23 @@ def test_of_the_dependents_only_the_api_server_gets_a_short_grace(shell, tmp_pat
 def test_a_manifest_is_offered_without_a_word_only_if_its_pod_starts(shell, tmp_path, world):
     program(tmp_path / "bin", "systemctl", "exit 0")
     listed = world.ask(pods.list_manifests().command).stdout.decode().splitlines()[1].split()
-    command = pods.offer_manifest(listed[3], "etcd").command
-    command = replace(command, script=command.script.replace(f"patience={limits.PROMPT_KUBELET}", "patience=-1"))
+    command = pods.offer_manifest(listed[3], "etcd", 0).command
     assert world.ask(command).stdout == b""
     (tmp_path / "etcd").write_text("none\n")
     assert world.ask(command).stdout.decode().split() == [pods.WAITING]
+
+
+@pytest.mark.parametrize("listens", [True, False])
+def test_an_offer_ends_when_etcd_has_opened_its_metrics_port_or_the_wait_is_over(shell, tmp_path, world, listens):
+    """etcd opens that port after its initial corruption check."""
+    program(tmp_path / "bin", "systemctl", "exit 0")
+    with socket.socket() as metrics:
+        metrics.bind(("127.0.0.1", 0))
+        if listens:
+            metrics.listen()
+        flag = f"    - --listen-metrics-urls=http://127.0.0.1:{metrics.getsockname()[1]}\n"
+        (tmp_path / "manifests/etcd.yaml").write_text(f"image: etcd\ncommand:\n{flag}")
+        listed = world.ask(pods.list_manifests().command).stdout.decode().splitlines()[1].split()
+        command = pods.offer_manifest(listed[3], "etcd", 0).command
+        done = world.ask(replace(command, script=f"sleep() {{ echo slept; }}\n{command.script}"))
+    assert (done.returncode, set(done.stdout.split())) == (0, set() if listens else {b"slept"})

@@ -481,7 +481,7 @@ def _pods() -> Iterator[Made]:
     yield "load_image", pods.load_image("etcd:1")
     yield "logs", pods.read_pod_logs("etcd", 5)
     yield "place", pods.activate_manifest("1f", "etcd", start=True)
-    yield "offer", pods.offer_manifest("1f", "etcd")
+    yield "offer", pods.offer_manifest("1f", "etcd", 3)
     yield "place stopped", pods.activate_manifest("1f", "etcd", start=False)
     yield "quiet", pods.refuse_etcd_using_data("/d", "/fast/wal")
     yield "record", pods.record_manifests(PLAIN, ["1f", "2e"], "/d")

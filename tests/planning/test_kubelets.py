@@ -5,7 +5,7 @@ from unittest import mock
 
 import pytest
 
-from fleetrecover import steps as s
+from fleetrecover import limits, steps as s
 from fleetrecover.apply.driver import Driver
 from fleetrecover.apply.handlers import UNDO
 from fleetrecover.cluster.options import RecoverOptions
@@ -16,7 +16,14 @@ from fleetrecover.model import KubernetesSettings
 from fleetrecover.planning.kubelets import with_api_servers_to_end
 from fleetrecover.planning.recovery.fingerprint import fingerprint
 from tests.fakes.transport import FakeTransport, failed
-from tests.planning.builders import degraded_fleet, healthy_survey, plan_for_survey, stopped_survey, with_node
+from tests.planning.builders import (
+    degraded_fleet,
+    healthy_survey,
+    plan_for_survey,
+    stopped_survey,
+    with_container,
+    with_node,
+)
 
 HOSTS = ("n1", "n2", "n3")
 PATHS = RunPaths("/d.keep", "r1")
@@ -100,7 +107,8 @@ OWN, OTHER = ("n1", "end-api-server", True), ("n2", "end-api-server", False)
     [
         (("n1", "n2"), ["waiting", ""], [OWN]),
         (("n1", "n2"), ["waiting"], [OWN, OTHER]),
-        (("n2",), ["waiting"], [OTHER]),
+        (("n2",), ["waiting", ""], [OWN]),
+        (("n2",), ["waiting"], [OWN, OTHER]),
     ],
 )
 def test_a_waiting_kubelet_loses_its_own_api_server_first_and_another_hosts_fault_stops_nothing(
@@ -109,6 +117,57 @@ def test_a_waiting_kubelet_loses_its_own_api_server_first_and_another_hosts_faul
     answers = {"n1": {"offer-manifest": offers}, "n2": {"end-api-server": failed(1, "no such process")}}
     sent = run_step(replace(step, ends_api_servers_on=servers), answers)
     assert [each for each in sent if each[1] != "offer-manifest"] == [*ended, ("n1", "start", False)]
+
+
+def test_once_a_kubelet_has_waited_the_next_one_gets_less_time():
+    transport = FakeTransport({host: {"*": b"", "offer-manifest": ["waiting", ""]} for host in HOSTS})
+    driver = Driver(on_kubeadm(stopped_survey(3, wiped=0)), transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO)
+    for host in ("n1", "n2"):
+        driver.call_step_handler(replace(put_back(host), ends_api_servers_on=HOSTS))
+    offers = [each.command.script for each in transport.asked if each.name == "offer-manifest"]
+    assert [f"then patience={limits.NEXT_KUBELET};" in each for each in offers] == [False, False, True, False]
+
+
+def checking_peers(survey, flag, value):
+    for node in survey.nodes:
+        survey = with_container(survey, node.name, config=replace(node.containers[0].config, given={flag: value}))
+    return survey
+
+
+@pytest.mark.parametrize("servers", [(), HOSTS])
+@pytest.mark.parametrize(
+    ("flag", "value", "takes_turns"),
+    [
+        ("experimental-initial-corrupt-check", "true", True),
+        ("feature-gates", "StopGRPCServiceOnDefrag=true,InitialCorruptCheck=true", True),
+        ("experimental-initial-corrupt-check", "false", False),
+    ],
+)
+def test_members_with_the_initial_corruption_check_start_one_at_a_time(servers, flag, value, takes_turns):
+    """Each would wait for the hash of another that listens, but answers only after its own check."""
+    others_must_wait = []
+
+    def offer(host, command):
+        others_must_wait.append(driver.start_turn.locked())
+        return "waiting"
+
+    transport = FakeTransport({host: {"*": b"", "offer-manifest": offer} for host in HOSTS})
+    survey = checking_peers(on_kubeadm(stopped_survey(3, wiped=0)), flag, value)
+    driver = Driver(survey, transport, "token", mock.Mock(), mock.Mock(), sleep=mock.Mock(), handlers=UNDO)
+    driver.call_step_handler(replace(STARTS[1], ends_api_servers_on=servers))
+    assert any(others_must_wait) == takes_turns and len(set(others_must_wait)) <= 1
+    assert not driver.start_turn.locked()
+    assert any(each.name == "end-api-server" for each in transport.asked) == bool(servers)
+
+
+def test_a_turn_that_never_ends_stops_no_other_member(monkeypatch):
+    monkeypatch.setattr(limits, "START_TURN", 0)
+    transport = FakeTransport({"n1": {"*": b""}})
+    survey = checking_peers(on_kubeadm(stopped_survey(3, wiped=0)), "experimental-initial-corrupt-check", "true")
+    driver = Driver(survey, transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO)
+    with driver.start_turn:
+        driver.call_step_handler(STARTS[1])
+    assert [each.name for each in transport.asked] == ["offer-manifest", "start"]
 
 
 def test_an_api_server_that_nothing_will_start_is_not_waited_for():

@@ -7,6 +7,7 @@ find_manifest() {
   return 1
 }
 process_exists() { [ -d "/proc/$1" ]; }
+is_listening() { grep -qi ":$(printf %04X "$1") [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null; }
 stop_process() {
   kill "$1" 2>/dev/null || true
   tries=0
@@ -36,11 +37,12 @@ stop_kubelet_etcd() {
   if [ -e "$fenced_dir/$FR_KUBELET" ]; then resume_kubelet; fi
   [ -z "$(kubelet_etcd_pids)" ]
 }
+centiseconds() { sed 's/ .*//; s/[.]//' /proc/uptime; }
 # Waits until etcd runs, or the kubelet has made a new container for it. The caller asks etcd whether it stays up.
 await_container() {
-  deadline=$(($(date +%s) + $1))
+  deadline=$(($(centiseconds) + $1 * 100))
   until [ -n "$(kubelet_etcd_pids)" ] || kubelet_etcd_ids | grep -qvxF "$earlier_ids"; do
-    [ "$(date +%s)" -le "$deadline" ] || return 1
+    [ "$(centiseconds)" -lt "$deadline" ] || return 1
     sleep 0.2
   done
 }

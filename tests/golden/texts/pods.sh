@@ -47,10 +47,7 @@ if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_tempo
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 stop_kubelet_etcd || exit 71
 ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
-for port in $ports; do
-  hex=$(printf %04X "$port")
-  ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit 71
-done
+for port in $ports; do ! is_listening "$port" || exit 71; done
 undo: the manifest etcd.yaml is moved back
 
 === has_image
@@ -124,10 +121,7 @@ if [ "${manifest%/*}" = "$fenced_dir" ]; then file=${manifest##*/}; remove_tempo
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 stop_kubelet_etcd || exit 71
 ports=$(sed -n 's/.*--listen-[a-z]*-urls=//p' "$target" | grep -o ':[0-9][0-9]*' | tr -d : | sort -u)
-for port in $ports; do
-  hex=$(printf %04X "$port")
-  ! grep -qi ":$hex [0-9A-F]*:0000 0A" /proc/net/tcp /proc/net/tcp6 2>/dev/null || exit 71
-done
+for port in $ports; do ! is_listening "$port" || exit 71; done
 undo: the manifest etcd.yaml is moved back
 
 === listing
@@ -272,7 +266,13 @@ earlier_ids=$(kubelet_etcd_ids)
 if [ "$manifest" != "$target" ]; then [ ! -e "$target" ] || exit 68; mv "$manifest" "$target"; flush_manifests; fi
 if kubelet_runs; then patience=3; else patience=6; fi
 resume_kubelet
-[ "$engine" = Docker ] || await_container "$patience" || echo waiting
+[ "$engine" != Docker ] || exit 0
+await_container "$patience" || { echo waiting; exit 0; }
+port=$(sed -n 's/.*--listen-metrics-urls=[^,]*:\([0-9][0-9]*\).*/\1/p' "$target")
+tries=0
+until [ -z "$port" ] || is_listening "$port" || [ "$tries" -ge 100 ]; do
+  sleep 0.1; tries=$((tries + 1))
+done
 undo: -
 
 === place stopped
