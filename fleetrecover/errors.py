@@ -59,7 +59,7 @@ class FleetRecoverError(Exception):
     brief: str = ""
     """What a screen shows in place of `message` without -v, if that has details which would mislead."""
     diagnosed: object = None
-    """The `Diagnosed` whose findings are printed above the error, if a recovery ends without a plan."""
+    """The `Diagnosed` from which the screen is made, if a recovery ends without a plan."""
 
     def __init__(self, message: str, *, hint: str | None = None) -> None:
         super().__init__(message)

@@ -17,9 +17,12 @@ import pyte
 
 ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
 PATIENCE = 300
+_LONG = r"(?:fleetrecover|fab|ssh|for host in|docker|systemctl)(?: [^ `\n]+){3,}"
+_VERBS = "check|clean|diagnose|drill|history|hosts|lab|plan|recover|runs|snapshot|survey|undo|verify"
+_PROGRAMS = "fab|rke|ssh|ssh-keygen|ssh-keyscan|kubectl|unzip|nc|faillock|systemctl"
+_INDENTED = rf"(?:(?<=  )fleetrecover (?:{_VERBS})|(?<=    )(?:{_PROGRAMS}))(?: [^ `\n]+)*"
 COMMAND = re.compile(
-    r"`([^`]+)`|^ *(?:→ |(?!Usage|用法)\w+[:：] +)?((?:fleetrecover|fab|ssh|for host in|docker|systemctl)(?: [^ `\n]+){3,})$",
-    re.MULTILINE,
+    rf"`([^`]+)`|^ *(?:→ |Delete backups: +|(?!Usage|用法)\w+[:：] +)?({_LONG}|{_INDENTED})$", re.MULTILINE
 )
 
 
@@ -28,8 +31,13 @@ NESTED_QUOTE = """'"'"'"""
 
 
 def commands_in(text):
-    """The commands of a screen in order, whether in backquotes or on a line of their own, with continued lines joined."""
-    return [" ".join((quoted or alone).split()) for quoted, alone in COMMAND.findall(re.sub(r" \\\n\s+", " ", text))]
+    """The commands of a screen in order, whether in backquotes or on a line of their own."""
+    return [" ".join((quoted or alone).split()) for quoted, alone in COMMAND.findall(text)]
+
+
+def next_of(text):
+    """The `Next` of a screen, which is its end; empty if it has none."""
+    return "".join(text.rpartition("\nNext:")[1:]).lstrip("\n") if "\nNext:" in text else ""
 
 
 def with_backquotes(text):

@@ -252,7 +252,7 @@ def test_read_only_tasks_also_name_the_next_task(
         assert capsys.readouterr().err.endswith("next: `fab diagnose`\n")
         with pytest.raises(SystemExit):
             tasks.diagnose.body(None, dead="n3")
-        assert capsys.readouterr().out.endswith("Next: `fab plan --dead n3` shows every step.\n")
+        assert capsys.readouterr().out.endswith("begins the recovery:\n    fab fence --dead n3\n")
         tasks.plan.body(None, dead="n3")
         assert "next: `fab fence --dead n3` (record run state, on n1)\n" in capsys.readouterr().err
 

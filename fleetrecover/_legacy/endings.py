@@ -4,13 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from fleetrecover.cluster.lineage import BackupLead, compare_backups_with_cluster
 from fleetrecover.cluster.members import ClusterMember
+from fleetrecover.cluster.runs import closed_run_ids
 from fleetrecover.commands.shell import join
-from fleetrecover.errors import AGAIN
+from fleetrecover.errors import AGAIN, FleetRecoverError
 from fleetrecover.facts import Survey
+from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
 from fleetrecover.planning.conclusion import Conclusion, reduced_cluster_advice
-from fleetrecover.planning.ending import declare_dead_advice
+from fleetrecover.planning.ending import CLEAN_FINISHED, declare_dead_advice
+from fleetrecover.planning.undo.clean import AcceptedLoss
+from fleetrecover.survey.collect import take_survey
+from fleetrecover.survey.kept_data import probe_run_backups
 
 
 def go_on_or_back(hint: str | None, run: str, *, undoable: bool = True) -> str:
@@ -39,3 +45,33 @@ def copy_files(paths: Sequence[str]) -> tuple[str, str]:
     """Return the two ends of a pipe that copies files to another host, with their owner and mode."""
     names = (path.lstrip("/") for path in paths)
     return join(("tar", "-C", "/", "-ch", *names)), "tar -C / --numeric-owner -xp"
+
+
+def clean_backups_advice(leads: Sequence[BackupLead]) -> str:
+    """Return the command that deletes the backups of the runs with these leads, and what it would lose."""
+    most = max(leads, key=lambda lead: lead.count, default=BackupLead())
+    loss = AcceptedLoss(most.count, unknown=any(lead.unknown or lead.v2_hosts for lead in leads))
+    if not loss.cli_argument:
+        return CLEAN_FINISHED
+    command = f"fleetrecover clean --finished --accept-loss {loss.cli_argument}"
+    if loss.unknown:
+        return _("they may hold the last copy of some writes. To lose those: `{command}`", command=command)
+    return _(
+        "they hold {lead} that the cluster lacks. To lose those: `{command}`",
+        lead=most.count_with_unit,
+        command=command,
+    )
+
+
+def compare_backups_for_clean(
+    env: Environment, first_survey: Survey, last_survey: Survey, *, survivor: str | None = None
+) -> str:
+    """Compare the backups with the cluster as `clean` will, and return the command that it will accept."""
+    try:
+        survey = take_survey(env.fleet, env.transport)
+        runs = closed_run_ids(survey)
+        for run in runs:
+            survey = probe_run_backups(survey, env.transport, run)
+    except FleetRecoverError as error:
+        return _("they could not be compared with the cluster: {problem}", problem=error.problem)
+    return clean_backups_advice([compare_backups_with_cluster(survey, run) for run in runs])

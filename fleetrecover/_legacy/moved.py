@@ -1550,6 +1550,9 @@ MOVED: dict[str, dict[str, str]] = {
         "flows.hosts": "document=ssh_settings_document lines=format_ssh_settings targets=resolve_ssh_targets"
     },
     "flows.inspect": {"flows.inspect": "inspect=inspect_local_path"},
+    "flows.last_checks": {
+        "_legacy.endings": "compare_backups_for_clean",
+    },
     "flows.losses": {
         "flows.losses": (
             "losses_of_choice=compute_survivor_choice_losses losses_of_restore=compute_restore_losses "
@@ -1948,10 +1951,11 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "planning.ending": {
+        "_legacy.endings": "clean_backups_advice",
         "planning.ending": (
             "LastLook=FinalState advice_of=failed_results_advice describe_failed=failed_checks_detail_and_advice "
             "ending=describe_stopped_run offer_dead=declare_dead_advice remaining_work=missing_hosts_advice"
-        )
+        ),
     },
     "planning.fencing": {
         "planning.fencing": (
@@ -2319,14 +2323,23 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "report.console": {
-        "_legacy.screens": "print_last_word print_outline",
+        "_legacy.screens": (
+            "print_follow_up print_labelled_rows print_last_word print_lines=print_labelled_rows "
+            "print_next=print_next_step print_next_step print_outline print_verified=print_verify_result "
+            "print_verify_result"
+        ),
+        "planning.conclusion": (
+            "describe_blocking_cause find_blocking_cause next_step_for_survey what_next=next_step_advice"
+        ),
         "report.console": (
             "print_facts=print_name_value_pairs print_judgement=print_verification_checks "
-            "print_lines=print_labelled_rows print_next=print_next_step print_report=print_recovery_report "
-            "print_story=print_run_timeline print_times=print_run_durations print_verified=print_verify_result"
+            "print_report=print_recovery_report print_story=print_run_timeline print_times=print_run_durations"
         ),
-        "planning.conclusion": "what_next=next_step_advice",
         "report.diagnosis": "print_diagnosis",
+        "language.message": "expand_line_breaks",
+        "planning.ending": "CLEAN_FINISHED",
+        "report.fit": "print_to_fit_screen",
+        "report.overview": "print_labelled reason_for_verdict",
     },
     "report.data_loss": {
         "report.data_loss": (
@@ -2335,10 +2348,13 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "report.diagnosis": {
+        "_legacy.screens": "print_findings_above_ending",
+        "diagnosis.merging": "merge_similar_findings merged=merge_similar_findings",
         "report.diagnosis": (
-            "choice_lines=describe_survivor_choice merged=merge_similar_findings print_judged=print_full_diagnosis "
+            "choice_lines=describe_survivor_choice print_judged=print_full_diagnosis "
             "print_question=print_plan_for_confirmation"
-        )
+        ),
+        "report.ending": "print_finding",
     },
     "report.document": {
         "records.documents": (
@@ -2364,10 +2380,12 @@ MOVED: dict[str, dict[str, str]] = {
     "report.history": {"report.history": "print_undeleted=print_undelete_result"},
     "report.html": {"report.html": "render=render_html"},
     "report.judged": {
+        "diagnosis.merging": "joined=merge_similar_findings",
         "report.diagnosis": (
-            "choice_lines=describe_survivor_choice joined=merge_similar_findings print_diagnosis print_finding "
-            "print_judged=print_full_diagnosis print_question=print_plan_for_confirmation"
-        )
+            "choice_lines=describe_survivor_choice print_diagnosis print_judged=print_full_diagnosis "
+            "print_question=print_plan_for_confirmation"
+        ),
+        "report.ending": "print_finding",
     },
     "report.last_word": {
         "_legacy.screens": "last_word",
@@ -2389,10 +2407,10 @@ MOVED: dict[str, dict[str, str]] = {
         )
     },
     "report.overview": {
+        "_legacy.screens": "find_overlong_reason long_reason=find_overlong_reason",
         "report.overview": (
-            "long_reason=find_overlong_reason print_choice=print_survivor_and_loss "
-            "shows_choice=should_show_survivor survivor_of=describe_survivor"
-        )
+            "print_choice=print_survivor_and_loss shows_choice=should_show_survivor survivor_of=describe_survivor"
+        ),
     },
     "report.picture": {
         "report.svg": (

@@ -452,6 +452,8 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "RestoreApplier": "heritage=seed_source memory=cache",
         "Undoer": "heritage=seed_source memory=cache",
     },
+    "_legacy.endings": {"compare_backups_for_clean": "first=first_survey last=last_survey"},
+    "_legacy.screens": {"print_verify_result": "told=conclusion whole=verbose"},
     "apply.driver": {
         "Driver": "heritage=seed_source memory=cache",
         "Driver.pipe_between_hosts": "again=retry what=description",
@@ -647,10 +649,7 @@ KEYWORDS: dict[str, dict[str, str]] = {
     "facts": {"mark_permanent_containers": "keeps=run_dirs"},
     "flows.check": {"check_clusters_in_directory": "keep=on_report reach=connect"},
     "flows.hosts": {"format_ssh_settings": "reached=host_targets", "ssh_settings_document": "reached=host_targets"},
-    "flows.last_checks": {
-        "await_and_check_kubernetes": "last=last_survey",
-        "compare_backups_for_clean": "first=first_survey last=last_survey",
-    },
+    "flows.last_checks": {"await_and_check_kubernetes": "last=last_survey"},
     "flows.new_hosts": {
         "DefinitionFinder.build_definitions": "seats=members",
         "collect_definition_needs": "made=host_definitions",
@@ -856,7 +855,6 @@ KEYWORDS: dict[str, dict[str, str]] = {
         "print_stage_title": "part=stage",
         "print_verification": "whole=verbose",
         "print_verification_checks": "judgement=verification",
-        "print_verify_result": "told=conclusion whole=verbose",
     },
     "report.diagnosis": {"print_diagnosis": "whole=verbose", "print_plan_for_confirmation": "whole=verbose"},
     "report.history": {

@@ -303,11 +303,9 @@ def _build_no_etcd_found_error(found: _HostSearch, error: InputError) -> InputEr
         lines = join_text("", (format_text("\n  {}", place) for place in found.search.places))
         message = _("found no etcd members on {address}. Looked at:", address=node.host.address) + lines
     if found.sudo_refusal is not None:
-        hint = _(
-            "the login user is not root, and sudo failed ({reason}): {advice}",
-            reason=strip_host_prefix(node.name, found.sudo_refusal.message),
-            advice=found.sudo_refusal.hint or _("log in as root"),
-        )
+        reason = strip_host_prefix(node.name, found.sudo_refusal.message)
+        cause = _("the login user is not root, and sudo failed ({reason})", reason=reason)
+        message, hint = format_text("{}; {}", cause, message), found.sudo_refusal.hint or _("log in as root")
     return InputError(message, hint=hint)
 
 

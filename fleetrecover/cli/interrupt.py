@@ -100,9 +100,9 @@ def _resume_advice(command: str, run: str, *, undoable: bool) -> str:
     )
     return (
         (
-            _("run the same command again to resume, `fleetrecover undo {run}` rolls it back", run=run)
+            _("run the same command again to resume; or `fleetrecover undo {run}` rolls it back", run=run)
             if command == "restore"
-            else _("`fleetrecover recover` resumes it, `fleetrecover undo {run}` rolls it back", run=run)
+            else _("`fleetrecover recover` resumes it; or `fleetrecover undo {run}` rolls it back", run=run)
         )
         if undoable
         else again

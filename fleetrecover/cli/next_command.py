@@ -29,13 +29,13 @@ from fleetrecover.facts import Survey
 from fleetrecover.flows.recovery.flow import recover
 from fleetrecover.flows.recovery.observe import Confirm, RecoverEnvironment
 from fleetrecover.language import _, ngettext
-from fleetrecover.language.message import expand_line_breaks
 from fleetrecover.model import Fleet, Host
 from fleetrecover.planning.left_out import second_cluster_note
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.triage import end_with_advice
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.report.console import print_recovery_report
-from fleetrecover.report.tables import print_wrapped
+from fleetrecover.report.ending import print_ending
 
 
 def recover_interactively(env: RecoverEnvironment, options: RecoverOptions) -> RecoveryReport:
@@ -96,8 +96,7 @@ def _run_undelete_after_repair(repair: RecoveryReport, undelete: Rerun) -> int:
         # Its exit code would say that nothing was changed, although the repair has run.
         print_message(_("No key was brought back: {problem}", problem=refusal.problem))
     finally:
-        if left:
-            print_wrapped(settings.out, expand_line_breaks(left), then="")
+        print_ending(settings.out, end_with_advice("", left))
     return code or repair.exit_code
 
 

@@ -57,8 +57,7 @@ def print_saved_survey_diagnosis(origin: Path, options: RecoverOptions) -> int:
         print_json(diagnosis_document(found, conclusion.diagnosis))
     else:
         print_message(_("state at {taken_at}, from {origin}", taken_at=found.taken_at, origin=origin))
-        again = f"fleetrecover diagnose --from {quote(str(origin))}"
-        print_diagnosis(settings.out, found, conclusion.diagnosis, verbose=settings.verbose, again=again)
+        print_diagnosis(settings.out, found, conclusion.diagnosis, verbose=settings.verbose)
     return conclusion.exit_code
 
 

@@ -21,7 +21,7 @@ from fleetrecover.cli.group import CommandGroup, build_lazy_command_group
 from fleetrecover.cli.interrupt import Interruption, handle_ctrl_c
 from fleetrecover.cli.subcommands import check, drill, history, hosts, init, manual, recovery, runs, support, tools
 from fleetrecover.cli.usage import format_usage_error, usage_hint
-from fleetrecover.errors import Degraded, FleetRecoverError, InputError, Interrupted, UsageError
+from fleetrecover.errors import FleetRecoverError, InputError, Interrupted, UsageError
 from fleetrecover.language import LANGUAGES, _, current_translator, detect_language, format_text, set_language
 from fleetrecover.util.signals import Terminated, install_signal_handlers
 
@@ -255,24 +255,10 @@ def report_error(error: FleetRecoverError) -> int:
         from fleetrecover.records.documents import error_document
 
         print_json(error_document(error))
-    from fleetrecover.report.tables import print_wrapped
+    from fleetrecover.report.refusal import print_error
 
-    hint, last_line = error.hint, ""
-    if error.diagnosed is not None and settings.fab_options is None:  # the findings' advice would lead away from `fab`
-        from fleetrecover.inventory.comments import describe_commented_hosts
-        from fleetrecover.planning.conclusion import Diagnosed
-        from fleetrecover.report.diagnosis import print_findings_above_ending
-
-        assert isinstance(error.diagnosed, Diagnosed)
-        hint = error.diagnosed.next_step or hint
-        print_findings_above_ending(settings.err, error.diagnosed, error.message, hint or "")
-        last_line = describe_commented_hosts(error.diagnosed.survey.fleet) if isinstance(error, Degraded) else ""
-    message = error.message if settings.verbose else error.brief or error.message
-    print_wrapped(settings.err, format_text("fleetrecover: {}", message), then="  ")
-    if hint:
-        print_wrapped(settings.err, hint, first="  → ")
-    if last_line:
-        print_wrapped(settings.err, last_line, then="")
+    # The findings' advice would lead away from `fab`.
+    print_error(settings.err, error, verbose=settings.verbose, with_findings=settings.fab_options is None)
     return error.code
 
 

@@ -241,7 +241,7 @@ def _suggest_dead_for_silent_voters(survey: Survey, options: RecoverOptions, fou
     advice = render_advice(
         "make {hosts} reachable; or, if powered off, {choose}", hosts=", ".join(silent), choose=choose
     )
-    cause = replace(conflict, advice=advice)
+    cause = replace(conflict, advice=advice, hosts=silent)
     return replace(found, cause=cause, findings=tuple(cause if each == conflict else each for each in found.findings))
 
 

@@ -37,6 +37,8 @@ class Finding:
     waits: bool = False
     sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
     headline: bool = field(default=False, compare=False, repr=False, kw_only=True)  # see `FindingType.headline`
+    # the hosts whose lack of access it explains
+    hosts: tuple[str, ...] = field(default=(), compare=False, repr=False, kw_only=True)
 
 
 Rule = Callable[[Survey], Iterable[Finding]]

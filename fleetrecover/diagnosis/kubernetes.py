@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.suggestions import OnHost
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.facts import LiveMember, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.runtime import manual
 
 CHECK = "kubernetes"
@@ -99,6 +100,11 @@ class KubernetesHealth:
     findings: tuple[Finding, ...] = ()
     delayed: Mapping[str, Delayed] = field(default_factory=dict, kw_only=True)  # by host, where a component waits
     failed_kubelets: tuple[str, ...] = field(default=(), kw_only=True)  # their hosts
+
+    @property
+    def advice(self) -> str:
+        """The advice for the checks that have failed."""
+        return join_paragraphs(dict.fromkeys(check.hint for check in self.checks if not check.ok))
 
 
 def check_api_servers(survey: Survey, plane: ControlPlane, *, just_recovered: bool = False) -> KubernetesHealth:

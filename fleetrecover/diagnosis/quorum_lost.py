@@ -81,6 +81,7 @@ from fleetrecover.diagnosis.rules.versions import recheck_images_for_survivor
 from fleetrecover.diagnosis.suggestions import render_advice
 from fleetrecover.facts import IN_CONTAINER, RESEED, UNKNOWN_DATA_DIR, NodeFacts, Survey
 from fleetrecover.language import N_, _, join_text, ngettext
+from fleetrecover.language.message import join_clauses
 from fleetrecover.survivor.accounting import (
     find_unaccounted_voters,
     find_unqueried_quorum,
@@ -96,6 +97,7 @@ from fleetrecover.survivor.evidence import (
     weaken_proof_for_earlier_runs,
 )
 from fleetrecover.survivor.startable import find_startable_hosts
+from fleetrecover.util.text import join_host_messages
 
 
 @dataclass(frozen=True)
@@ -305,8 +307,8 @@ def _unreachable_voters_finding(
     if len(without_engine) < len(away):
         return missing
     causes = [runtime_down_finding(survey, node) for node in without_engine]
-    message = join_text("; ", (each.message for each in causes))
-    advice = join_text("; ", (each.advice for each in causes))
+    message = join_host_messages({node.name: each.message for node, each in zip(without_engine, causes, strict=True)})
+    advice = join_clauses(each.advice for each in causes)
     return replace(missing, message=message, advice=advice, headline=True)
 
 

@@ -23,6 +23,8 @@ from fleetrecover.survivor.loss import LossWindow, find_loss_window
 
 NOT_CHECKED = "member-not-checked"
 """The code of the finding for a member whose host responds, but does not let us survey it."""
+SNAPSHOT_INSTEAD = "snapshot-instead"
+"""The code of the finding that names the snapshot to restore if no WAL is readable."""
 
 
 class Verdict(StrEnum):

@@ -1,4 +1,4 @@
-"""What a recovery and a restore read for their last screen, once etcd is verified: Kubernetes, schedules and backups."""
+"""What a recovery and a restore read for their last screen, once etcd is verified: Kubernetes and schedules."""
 
 from __future__ import annotations
 
@@ -9,19 +9,12 @@ from typing import Protocol
 
 from fleetrecover import limits
 from fleetrecover.cluster.distributions import k3s_or_rke2_server_of
-from fleetrecover.cluster.lineage import compare_backups_with_cluster, list_run_backups
-from fleetrecover.cluster.replica import Replica
-from fleetrecover.cluster.runs import closed_run_ids, list_runs
 from fleetrecover.commands.kubernetes import ApiServer
 from fleetrecover.diagnosis.kubernetes import ControlPlane, KubernetesHealth, check_api_servers
-from fleetrecover.errors import FleetRecoverError
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import Survey
 from fleetrecover.flows.session import Environment
 from fleetrecover.language import _, format_text
-from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
 from fleetrecover.snapshots.schedule import OUTDATED, hosts_without_schedule, query_schedule_statuses
-from fleetrecover.survey.collect import take_survey
-from fleetrecover.survey.kept_data import probe_run_backups
 from fleetrecover.survey.kubernetes import (
     poll_api_servers,
     query_control_plane,
@@ -113,32 +106,3 @@ def query_missing_schedules(env: Environment, last_survey: Survey) -> str:
         "`fleetrecover snapshot schedule`",
         hosts=", ".join(lacking),
     )
-
-
-def compare_backups_for_clean(
-    env: Environment, first_survey: Survey, last_survey: Survey, *, survivor: str | None = None
-) -> str:
-    """Compare the backups with the cluster as `clean` will, and return the command that it will accept.
-
-    `first_survey` shows the hosts before any data was moved. After an ordinary recovery nothing is read, because the only backup
-    with data is that of the `survivor`, whose every write the cluster has.
-    """
-    is_ordinary = all(_has_no_unique_data(node, survivor) for node in first_survey.nodes)
-    if is_ordinary or not any(list_run_backups(last_survey, run.id) for run in list_runs(last_survey)):
-        return CLEAN_FINISHED
-    try:
-        survey = take_survey(env.fleet, env.transport)
-        runs = closed_run_ids(survey)
-        for run in runs:
-            survey = probe_run_backups(survey, env.transport, run)
-    except FleetRecoverError as error:  # the run has succeeded all the same
-        return _("they could not be compared with the cluster: {problem}", problem=error.problem)
-    return clean_backups_advice([compare_backups_with_cluster(survey, run) for run in runs])
-
-
-def _has_no_unique_data(node: NodeFacts, survivor: str | None) -> bool:
-    if any(run_dir.has_moved_data or run_dir.discarded or run_dir.withdrawn for run_dir in node.run_dirs):
-        return False
-    if node.name == survivor:
-        return not node.damage and not node.database_doubt and node.pair is None
-    return not node.has_member_data or Replica.from_node(node).is_empty

@@ -44,23 +44,16 @@ def has_wide_chars(text: str) -> bool:
 
 
 def wrap_wide_text(text: str, width: int, first_indent: str, next_indent: str) -> list[str]:
-    """Wrap a text between characters into lines of at most `width` columns. A command is not broken if it fits on a line."""
+    """Wrap a text between characters into lines of at most `width` columns. A command is never broken."""
     lines: list[str] = []
     line, begun = first_indent, False
     end = 0
     for found in PIECE.finditer(text):
         between = text[end : found.start()]
         end = found.end()
-        pieces = [found[0]]
-        if cell_len(found[0]) > width - cell_len(next_indent):
-            # A command that is too long for any line continues after a backslash, so that it can still be pasted.
-            pieces = re.findall(r"\S+\s*", found[0])
-        for at, piece in enumerate(pieces):
-            gap = between if not at else ""
-            more = 2 if at < len(pieces) - 1 else 0
-            if begun and cell_len(line + gap + piece.rstrip()) + more > width:
-                lines.append(line.rstrip() + (" \\" if at else ""))
-                line, gap = next_indent, ""
-            line += gap + piece
-            begun = True
+        if begun and cell_len(line + between + found[0]) > width:
+            lines.append(line.rstrip())
+            line, between = next_indent, ""
+        line += between + found[0]
+        begun = True
     return [*lines, line.rstrip() if begun else line]

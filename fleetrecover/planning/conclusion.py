@@ -6,7 +6,7 @@ also builds the plan, so that it never suggests a `recover` that would be refuse
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.declared_dead import ssh_responds
@@ -17,13 +17,13 @@ from fleetrecover.diagnosis.advice import is_rke, rke_alternative_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity, finding_type_of, sort_by_severity
 from fleetrecover.diagnosis.installers import REINSTALLED
+from fleetrecover.diagnosis.merging import merge_advice
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.disks import DISK_GIVEN_UP
 from fleetrecover.diagnosis.rules.elections import EXITS
 from fleetrecover.diagnosis.rules.reachability import HOST_NOT_MEMBER, NO_SURVIVOR
 from fleetrecover.diagnosis.rules.replicas import NO_DATABASE
 from fleetrecover.diagnosis.rules.runs import RUN_OPEN
-from fleetrecover.diagnosis.suggestions import suggested_commands, suggests_recover, widen_advice_to_hosts
+from fleetrecover.diagnosis.suggestions import suggested_commands, suggests_recover
 from fleetrecover.diagnosis.verification import (
     CheckResult,
     Verification,
@@ -34,7 +34,7 @@ from fleetrecover.diagnosis.verification import (
 from fleetrecover.errors import Refused
 from fleetrecover.facts import RESEED, RESET, Hashes, NodeFacts, Survey
 from fleetrecover.language import N_, _, format_text, join_text
-from fleetrecover.language.message import format_numbered_steps, join_paragraphs
+from fleetrecover.language.message import join_paragraphs, mark_as_fact
 from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
@@ -69,7 +69,7 @@ class Conclusion:
 
 @dataclass(frozen=True)
 class Diagnosed:
-    """What a recovery knew when it ended without a plan. Below the findings, `next_step` replaces the error's hint."""
+    """What a recovery knew when it ended without a plan. `next_step` replaces the advice that follows from the diagnosis."""
 
     survey: Survey
     diagnosis: Diagnosis
@@ -169,32 +169,33 @@ def next_step_advice(
         return _("The cluster is available, but needs your action: {advice}.", advice=diagnosis.cause.advice)
     if diagnosis.remedy is Remedy.BLOCKED:
         return _("Recovery is blocked. See the findings above.")
-    if any(found.code == EXITS.code for found in diagnosis.findings):
+    if diagnosis.remedy is not Remedy.NONE:
         return _(
-            "Next: fix that error. `fleetrecover recover{options}` then starts the members.", options=diagnosis.options
+            "Next: {details}. `fleetrecover plan{options}` shows every step first.",
+            details=describe_recover_step(diagnosis),
+            options=diagnosis.options,
         )
+    if diagnosis.verdict is Verdict.HEALTHY:
+        return _("Nothing to do.")
+    if waits := operator_action_findings(diagnosis):
+        advice = join_text("; ", (each.advice for each in merge_advice(waits)))
+        return _("The cluster is available, but needs your action: {advice}.", advice=advice)
+    if missing:
+        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm, responding=responding)
+    return _SEE_FINDINGS
+
+
+def describe_recover_step(diagnosis: Diagnosis) -> str:
+    """Return the advice to run `recover`, with what it will do. The diagnosis has a remedy that is not blocked."""
+    if any(found.code == EXITS.code for found in diagnosis.findings):
+        return _("fix that error. `fleetrecover recover{options}` then starts the members", options=diagnosis.options)
     verbs = {
         Remedy.RESET: _describe_recovery_method(diagnosis),
         Remedy.START: _("will start the members that have their data, with no reset"),
         Remedy.REPAIR: _("will repair missing or unhealthy members one at a time, with no reset"),
         Remedy.FINISH: _("will finish the open run"),
     }
-    if diagnosis.remedy is not Remedy.NONE:
-        sentence = format_text("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
-        return _(
-            "Next: {details}. `fleetrecover plan{options}` shows every step first.",
-            details=sentence,
-            options=diagnosis.options,
-        )
-    if diagnosis.verdict is Verdict.HEALTHY:
-        return _("Nothing to do.")
-    if waits := operator_action_findings(diagnosis):
-        if any(each.code == DISK_GIVEN_UP.code for each in waits):  # these end a run
-            return format_numbered_steps(_("Left to do:"), [each.advice for each in waits])
-        return _("The cluster is available, but needs your action: {advice}.", advice=_merge_advice(waits))
-    if missing:
-        return reduced_cluster_advice(missing, hosts, rke=rke, kubeadm=kubeadm, responding=responding)
-    return _SEE_FINDINGS
+    return format_text("`fleetrecover recover{}` {}", diagnosis.options, verbs[diagnosis.remedy])
 
 
 def operator_action_findings(diagnosis: Diagnosis) -> list[Finding]:
@@ -203,18 +204,6 @@ def operator_action_findings(diagnosis: Diagnosis) -> list[Finding]:
     if not idle or not _waits_for_operator(diagnosis):
         return []
     return [found for found in diagnosis.findings if found.waits and found.advice]
-
-
-def _merge_advice(findings: Sequence[Finding]) -> str:
-    """Join the findings' advice. What differs only in the host's name is given once, for all those hosts."""
-    alike: dict[str, list[Finding]] = {}
-    for found in findings:
-        alike.setdefault(widen_advice_to_hosts(found.advice, found.node, ["HOST"]), []).append(found)
-    merged = []
-    for same in alike.values():
-        hosts = dict.fromkeys(found.node for found in same if found.node)
-        merged.append(widen_advice_to_hosts(same[0].advice, same[0].node, [*hosts]))
-    return join_text("; ", merged)
 
 
 def _waits_for_operator(diagnosis: Diagnosis) -> bool:
@@ -256,7 +245,7 @@ def reduced_cluster_advice(
     absent = [name for name in missing if name not in responding]
     steps = responding_hosts_advice([name for name in missing if name in responding], absent)
     rest = return_hosts_advice(absent, second_cluster=second_cluster, installer=installer, first_steps=steps)
-    return join_paragraphs([_("The cluster is available on only {members}.", members=on), rest])
+    return join_paragraphs([mark_as_fact(_("The cluster is available on only {members}.", members=on)), rest])
 
 
 @dataclass(frozen=True)

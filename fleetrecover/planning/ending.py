@@ -14,7 +14,6 @@ from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import ssh_responds
 from fleetrecover.cluster.distributions import is_stacked_control_plane, needs_kubeadm_join
 from fleetrecover.cluster.leaders import reported_leader_ids
-from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.cluster.members import ClusterMember, quorum
 from fleetrecover.cluster.runs import can_undo
 from fleetrecover.cluster.symptoms import has_lost_address, raised_alarm_kinds
@@ -50,10 +49,9 @@ from fleetrecover.errors import (
 )
 from fleetrecover.facts import NodeFacts, Survey
 from fleetrecover.language import _, code_to_message, format_text, join_text, ngettext
-from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs
+from fleetrecover.language.message import Message, format_numbered_steps, join_paragraphs, join_steps, mark_as_fact
 from fleetrecover.planning.failed_hosts import writable_members
 from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts_advice
-from fleetrecover.planning.undo.clean import AcceptedLoss
 from fleetrecover.runtime import manual, uses_systemd_unit
 from fleetrecover.util.run_names import short_run_id
 from fleetrecover.util.text import join_host_messages
@@ -77,12 +75,18 @@ def describe_stopped_run(error: FleetRecoverError, final_state: FinalState, run:
         [_("{sentence}.", sentence=error.message), error.guard, _describe_availability(final_state.survey)]
     )
     steps = _advice_after_failure(error, final_state, run)
-    advice = steps[0] if len(steps) == 1 else format_numbered_steps(_("Left to do:"), steps)
+    advice = join_steps(steps)
     is_recorded = any(node.run_dir(run) is not None for node in final_state.survey.nodes)
     if error.undoable and is_recorded and can_undo(final_state.survey, run):
-        back = _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
-        advice = join_paragraphs([_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, back])
+        advice = join_paragraphs(
+            [_("{sentence}.", sentence=advice) if len(steps) == 1 else advice, roll_back_advice(run)]
+        )
     return message, join_paragraphs([advice, error.reminder]) if error.reminder else advice
+
+
+def roll_back_advice(run: str) -> str:
+    """Return the alternative to finishing a run."""
+    return _("Or roll back: `fleetrecover undo {run}` (the original data is preserved)", run=run)
 
 
 def restart_clients_advice() -> str:
@@ -139,7 +143,7 @@ def _advice_after_failure(error: FleetRecoverError, final_state: FinalState, run
         advice = final_state.refusal.hint or _SEE_DIAGNOSIS
         if not isinstance(error.__cause__, Refused | Undetermined):  # otherwise the message has named the problem
             advice = _(
-                "the run is blocked, because {problem} → {advice}", problem=final_state.refusal.problem, advice=advice
+                "the run is blocked, because {problem}; {advice}", problem=final_state.refusal.problem, advice=advice
             )
         steps.append(advice)
     elif lost:
@@ -156,7 +160,7 @@ def _hints_for_failure(host: str, failure: FleetRecoverError, final_state: Final
     causes = [
         each for each in final_state.findings if each.node == host and each.code in (*INCURABLE, WRONG_OWNER.code)
     ]
-    hints = [format_text("{} → {}", each.message, each.advice) for each in causes]
+    hints = [format_text("{}; {}", each.message, each.advice) for each in causes]
     # The advice for a lost connection is outdated, because the host has answered the last survey.
     if failure.hint and not isinstance(failure, _NO_ACCESS):
         hints.append(failure.hint)
@@ -218,11 +222,14 @@ def failed_checks_detail_and_advice(checks: Sequence[CheckResult]) -> tuple[str,
 CLEAN_FINISHED = "`fleetrecover clean --finished`"
 
 
+def finding_as_advice(finding: Finding) -> str:
+    """Return a finding as two paragraphs of a run's advice: the fact, and what to do about it."""
+    return join_paragraphs([mark_as_fact(_("{sentence}.", sentence=finding.message)), finding.advice])
+
+
 def installer_follow_up_advice(first_survey: Survey, last_survey: Survey, saved_state: Path | None = None) -> str:
     """Return what the installer still has to do, or may do, after a recovery or restore; "" if there is nothing."""
-    stand_ins = (
-        format_text("{} → {}.", each.message, each.advice) for each in temporary_rancher_etcd_findings(last_survey)
-    )
+    stand_ins = map(finding_as_advice, temporary_rancher_etcd_findings(last_survey))
     return join_paragraphs(
         [
             etcd_only_advice(first_survey, last_survey, saved_state),
@@ -242,29 +249,13 @@ def drop_in_advice(survey: Survey) -> str:
                 hosts_by_unit.setdefault(instance.name, []).append(node.name)
     return join_paragraphs(
         _(
-            "Left to do on {hosts}: etcd ignores its settings file, because the drop-in {drop_in} overrides it. Move "
+            "On {hosts}, etcd ignores its settings file, because the drop-in {drop_in} overrides it. Move "
             "the settings that the drop-in names into that file, delete the drop-in, and run `{restart}` there.",
             hosts=", ".join(hosts),
             drop_in=f"{unit}.service.d/{RUN_DROP_IN}",
             restart=manual.restart_unit(unit),
         )
         for unit, hosts in hosts_by_unit.items()
-    )
-
-
-def clean_backups_advice(leads: Sequence[BackupLead]) -> str:
-    """Return the command that deletes the backups of the runs with these leads, and what it would lose."""
-    most = max(leads, key=lambda lead: lead.count, default=BackupLead())
-    loss = AcceptedLoss(most.count, unknown=any(lead.unknown or lead.v2_hosts for lead in leads))
-    if not loss.cli_argument:
-        return CLEAN_FINISHED
-    command = f"fleetrecover clean --finished --accept-loss {loss.cli_argument}"
-    if loss.unknown:
-        return _("they may hold the last copy of some writes. To lose those: `{command}`", command=command)
-    return _(
-        "they hold {lead} that the cluster lacks. To lose those: `{command}`",
-        lead=most.count_with_unit,
-        command=command,
     )
 
 
@@ -295,10 +286,10 @@ def missing_hosts_advice(
     absent = [name for name in unexplained if not ssh_responds(last_survey.node(name))]
     reasons = {**unable, **{name: error.message for name, error in (failed or {}).items()}}
     left_out = _("Left out: {reasons}.", reasons=join_host_messages(reasons)) if reasons else ""
+    state = join_paragraphs(map(mark_as_fact, [_describe_availability(last_survey), left_out]))
     if unable and not absent and _needs_rke_restore_for_moved_hosts(first_survey, last_survey):
         # RKE's restore brings back every host, so no host has a step of its own.
-        steps_left = _("Left to do: {advice}", advice=new_address_advice(last_survey))
-        return join_paragraphs([_describe_availability(last_survey), left_out, steps_left])
+        return join_paragraphs([state, new_address_advice(last_survey) or ""])
     steps = [each.advice for each in given_up_disk_findings(first_survey)]
     steps += _obstacle_removal_advice(first_survey, last_survey, unable, absent)
     responding = [name for name in unexplained if name not in absent]
@@ -322,15 +313,7 @@ def missing_hosts_advice(
         recover=recover,
         lossless_hosts=lossless_hosts,
     )
-    return join_paragraphs(
-        [
-            _describe_availability(last_survey),
-            left_out,
-            rest,
-            *or_not,
-            installer_follow_up_advice(first_survey, last_survey, saved_state),
-        ]
-    )
+    return join_paragraphs([state, rest, *or_not, installer_follow_up_advice(first_survey, last_survey, saved_state)])
 
 
 def _needs_rke_restore_for_moved_hosts(first_survey: Survey, last_survey: Survey) -> bool:

@@ -12,7 +12,7 @@ from fleetrecover.cluster.members import quorum, voting_members
 from fleetrecover.diagnosis.rules.disks import data_move_findings
 from fleetrecover.diagnosis.suggestions import RECOVER, Rerun
 from fleetrecover.language import _, ngettext
-from fleetrecover.language.message import format_numbered_steps, join_paragraphs
+from fleetrecover.language.message import join_paragraphs, join_steps
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.data_layout import why_data_is_unmovable
 from fleetrecover.planning.run_record import unused_discard_dir_name
@@ -98,18 +98,11 @@ def return_hosts_advice(
             len(absent_hosts),
         )
     if second_cluster and len(absent_hosts) > 1:
-        warning = _("{hosts} can form a second cluster. Do not start them together.", hosts=", ".join(second_cluster))
-        return join_paragraphs(
-            [warning, format_numbered_steps(_("Next, start one host at a time:"), steps), disk_advice, installer]
-        )
-    return join_paragraphs(
-        [
-            _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else "",
-            format_numbered_steps(_("Left to do:"), steps) if steps else "",
-            disk_advice,
-            installer,
-        ]
-    )
+        warning = _("Do not start {hosts} together: they can form a second cluster.", hosts=", ".join(second_cluster))
+    else:
+        warning = _("{sentence}.", sentence=second_cluster_warning(second_cluster)) if second_cluster else ""
+    todo = _("{sentence}.", sentence=steps[0]) if len(steps) == 1 else join_steps(steps)
+    return join_paragraphs([warning, todo, disk_advice, installer])
 
 
 def _describe_host_return_steps(hosts: Sequence[str], recover: Rerun, *, one_by_one: bool) -> list[str]:

@@ -68,3 +68,12 @@ def add_inventory_option(text: str, inventory: Path | str | None) -> str:
         return f"{command} --inventory {quote(str(inventory))}"
 
     return _COMMAND.sub(add_option, text)
+
+
+def quote_bare_commands(text: str) -> str:
+    """Put backquotes around the commands of a translated hint that have none.
+
+    >>> quote_bare_commands("make a new plan: fleetrecover plan")
+    'make a new plan: `fleetrecover plan`'
+    """
+    return re.sub(f"`[^`]*`|({_BARE_IN_A_HINT})", lambda found: f"`{found[1]}`" if found[1] else found[0], text)

@@ -11,10 +11,10 @@ from rich.console import Console
 
 from fleetrecover.checks.table import Checked, CheckReport
 from fleetrecover.diagnosis.finding import Severity
+from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.flows.check import ClusterRow
 from fleetrecover.language import _, code_to_message, format_text, join_text, pad_text, pluralize
 from fleetrecover.records.documents import finding_document
-from fleetrecover.report.diagnosis import merge_similar_findings
 from fleetrecover.report.fit import Cut, print_to_fit_screen
 from fleetrecover.report.outcomes import MARKS
 from fleetrecover.report.tables import Column, Row, print_table, print_wrapped

@@ -50,17 +50,55 @@ _STOPS = _("the run stops, because it never deviates from a saved plan")
 
 def print_summary(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan, *, verbose: bool = False) -> None:
     """Print the plan in one line, and then its consequences. `verbose` adds what happens if a host fails."""
-    verdict = diagnosis.verdict
+    rows = build_consequence_rows(survey, diagnosis, plan, verbose=verbose)
+    state, style = code_to_message(diagnosis.verdict.value), f"bold {COLOURS[diagnosis.verdict]}"
+    _print_headline(out, survey, state, plan.run, _describe_plan_goal(plan), style)
+    for label, lines in rows:
+        print_labelled(out, label, lines)
+
+
+def print_restore_summary(out: Console, survey: Survey, plan: RestorePlan, *, verbose: bool = False) -> None:
+    """Print a restore in one line, and then its consequences."""
+    goal = _("resume the unfinished run") if plan.resumed else _("restore a snapshot")
+    _print_headline(out, survey, _describe_healthy_hosts(survey), plan.run, goal)
+    for label, text in build_restore_summary(survey, plan, verbose=verbose):
+        print_labelled(out, label, [text])
+
+
+def print_undo_summary(out: Console, survey: Survey, plan: UndoPlan) -> None:
+    """Print an undo in one line, and then its consequences."""
+    _print_headline(out, survey, _describe_healthy_hosts(survey), plan.run, _("undo that run"))
+    if plan.quorum_warning:
+        print_labelled(out, _("Quorum"), [plan.quorum_warning], style="bold red")
+    print_labelled(out, _("Data loss"), [join_text("; ", plan.lost_writes) or _("none")])
+    later = (_("Run {run} continued it after a failure, and is undone first.", run=run) for run in plan.later)
+    rows = [
+        *loss_rows_for_prompt(plan.lost_objects),
+        (_("Downtime"), describe_downtime(survey, plan)),
+        *((_("Clients"), text) for text in plan.client_warnings),
+        *((_("Left out"), text) for text in plan.host_warnings),
+        *((_("Note"), text) for text in (*later, *plan.notes)),
+    ]
+    for label, text in rows:
+        print_labelled(out, label, [text])
+
+
+def _print_headline(out: Console, survey: Survey, state: str, run: str, goal: str, style: str = "bold") -> None:
     headline = _(
         "Cluster {cluster}: {verdict}. Plan {run}: {goal}.",
         cluster=survey.fleet.cluster,
-        verdict=code_to_message(verdict.value),
-        run=short_run_id(plan.run),
-        goal=_describe_plan_goal(plan),
+        verdict=state,
+        run=short_run_id(run),
+        goal=goal,
     )
-    print_wrapped(out, headline, then="  ", style=f"bold {COLOURS[verdict]}")
-    for label, lines in build_consequence_rows(survey, diagnosis, plan, verbose=verbose):
-        print_labelled(out, label, lines)
+    print_wrapped(out, headline, then="  ", style=style)
+
+
+def _describe_healthy_hosts(survey: Survey) -> str:
+    """Describe the cluster's state for a command that makes no diagnosis, and so has no verdict."""
+    state = _("{healthy} of {hosts} members available", healthy=len(survey.healthy_nodes), hosts=len(survey.nodes))
+    unseen = [node.name for node in survey.nodes if not node.is_accessible and not node.is_healthy]
+    return _("{state}, {hosts} not checked", state=state, hosts=", ".join(unseen)) if unseen else state
 
 
 def print_risks(out: Console, survey: Survey, diagnosis: Diagnosis, plan: Plan) -> None:
@@ -99,7 +137,7 @@ def build_consequence_rows(
     ]
 
 
-def list_left_out_hosts(plan: Plan) -> list[tuple[str, str]]:
+def list_left_out_hosts(plan: Plan | RestorePlan) -> list[tuple[str, str]]:
     """Return the hosts that are left out, and why. Hosts with the same reason share a row."""
     hosts: dict[str, list[str]] = {}
     for name, why in plan.left_out.items():
@@ -201,7 +239,9 @@ def describe_downtime(survey: Survey, plan: Plan | RestorePlan | UndoPlan) -> st
     steps = [step for part in plan.stages for step in part.steps]
     fenced = {step.node for step in steps if isinstance(step, Fence | StopUnit)}
     # A member with an old CA cannot be queried, but may still serve the clients that are connected.
-    serving = [node.name for node in survey.nodes if node.name in fenced and (node.is_healthy or node.runs_with_old_ca)]
+    touched = [node for node in survey.nodes if node.name in fenced]
+    stops_service = any(node.is_healthy or node.runs_with_old_ca for node in touched)
+    serving = [node.name for node in touched if node.is_healthy or node.running_containers] if stops_service else []
     dependents = sorted({name for step in steps if isinstance(step, StopNeighbours) for name in step.names} - {ROLLING})
     stopped = [_("etcd is stopped on {serving}", serving=_format_names_or_count(serving, "host"))] if serving else []
     if dependents:  # An undo's plan names them whether they exist or not.
@@ -249,6 +289,8 @@ def build_restore_summary(survey: Survey, plan: RestorePlan, *, verbose: bool = 
         (_("Downtime"), describe_downtime(survey, plan)),
         *((_("Changes"), text) for text in _describe_etcd_installs(survey, plan)),
         *([(_("On failure"), _LEAVES_OUT)] if verbose and _has_other_hosts(survey, plan) else []),
+        *((_("Left out"), format_text("{}: {}", hosts, why)) for hosts, why in list_left_out_hosts(plan)),
+        *((_("Note"), note) for note in plan.notes),
         (
             _("Rollback"),
             _("`fleetrecover undo {run}` (discards writes made after the restore)", run=short_run_id(plan.run)),

@@ -20,33 +20,26 @@ from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.errors import strip_host_prefix
 from fleetrecover.facts import UNMOUNTED, Certificate, NodeFacts, Survey
 from fleetrecover.language import Translated, _, code_to_message, format_text, join_text, pad_text, pluralize
-from fleetrecover.language.message import expand_line_breaks
+from fleetrecover.language.message import join_paragraphs
 from fleetrecover.model import Fleet
-from fleetrecover.planning.conclusion import (
-    Conclusion,
-    describe_blocking_cause,
-    find_blocking_cause,
-    next_step_for_survey,
-)
-from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.planning.plan import Plan
+from fleetrecover.planning.triage import Ending, end_with_advice, end_with_diagnosis
 from fleetrecover.records.results import RecoveryReport, StepResult
 from fleetrecover.report.advice import advice_without_recover, failed_check_advice
 from fleetrecover.report.confirmation import list_left_out_hosts, print_risks
 from fleetrecover.report.data_loss import describe_loss_after_recovery
-from fleetrecover.report.fit import Cut, print_to_fit_screen
+from fleetrecover.report.ending import print_ending
+from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_lost_objects, print_plan_losses
 from fleetrecover.report.outcomes import MARKS, format_check_status, format_member_shortfall, format_outcome
 from fleetrecover.report.overview import (
     UNREACHABLE,
     WAL_UNSEEN,
     describe_unknown_runtime,
-    print_labelled,
-    reason_for_verdict,
 )
 from fleetrecover.report.progress import StageProgress
 from fleetrecover.report.revision import explain_revision_change, format_revision_warning
-from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
+from fleetrecover.report.tables import Column, Row, print_labelled_command, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
 from fleetrecover.report.timeline import Session, Timeline
 from fleetrecover.report.waits import Waits
@@ -70,6 +63,11 @@ def print_survey(out: Console, survey: Survey, *, full: bool = True, narrow: boo
     line.
     """
     out.print(_("Cluster {cluster}", cluster=translate_and_escape(survey.fleet.cluster)), soft_wrap=True)
+    print_survey_table(out, survey, full=full, narrow=narrow)
+
+
+def print_survey_table(out: Console, survey: Survey, *, full: bool, narrow: bool) -> None:
+    """Print what `print_survey` does, without the cluster's name."""
     rows = [
         Row(_build_survey_row(survey, node), note=_describe_node_details(survey, node) if full else "")
         for node in survey.nodes
@@ -239,35 +237,14 @@ def print_plan_notes(out: Console, plan: Plan) -> None:
 
 def print_nothing_to_do(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
     """Print why there is no plan, and what is left for the operator if the cluster is not healthy."""
-    print_wrapped(out, _("Nothing to do: {reason}.", reason=diagnosis.why), then="  ")
-    if diagnosis.verdict is not Verdict.HEALTHY:
-        print_next_step(out, diagnosis, next_step_for_survey(survey, diagnosis))
-
-
-def print_next_step(out: Console, diagnosis: Diagnosis, text: str) -> None:
-    """Print `text`, which says what to type next. The advice for a blocked recovery gets a line of its own."""
-    cause = find_blocking_cause(diagnosis)
-    if cause is None:
-        print_wrapped(out, text, then="  ")
-        return
-    print_wrapped(
-        out, _("Recovery is blocked.") if cause.headline else describe_blocking_cause(cause), then="  ", style="bold"
-    )
-    if cause.advice:
-        print_wrapped(out, cause.advice, first="  → ", then=" " * 4)
+    ending = Ending(cause="") if diagnosis.verdict is Verdict.HEALTHY else end_with_diagnosis(survey, diagnosis)
+    print_ending(out, replace(ending, cause=_("Nothing to do: {reason}.", reason=ending.cause or diagnosis.why)))
 
 
 def print_stage_title(out: Console, stage: Stage) -> None:
     """Print the heading above a stage's steps."""
     out.print()
     print_wrapped(out, stage.title + (_(" (at the same time)") if len(stage.lanes) > 1 else ""), style="bold")
-
-
-def print_labelled_rows(out: Console, words: Sequence[tuple[str, str]]) -> None:
-    """Print labelled lines above a confirmation prompt."""
-    out.print()
-    for label, text in words:
-        print_labelled(out, label, [text], style="bold")
 
 
 def print_steps(out: Console, title: str, steps: Sequence[Step], fleet: Fleet) -> None:
@@ -310,18 +287,17 @@ def print_stage(out: Console, stage: Stage, first: str) -> None:
 
 
 def print_verification_checks(
-    out: Console, verification: Verification, *, brief: bool = False, recovers: bool = True
+    out: Console, verification: Verification, *, brief: bool = False, recovers: bool = True, advise: bool = True
 ) -> None:
-    """Print one row per check, with advice for each failure. `brief` groups the unknown and the passed checks at the
-    end.
+    """Print one row per check. `brief` groups the unknown and the passed checks at the end.
 
-    `recover` is suggested only if `recovers` says that it has something to do.
+    With `advise`, a failure has its advice. That suggests `recover` only if `recovers` says that it has something to do.
     """
     given = set()
     for check in verification.checks:
         if not (brief and check.ok):
             usual = failed_check_advice(check.name) if recovers else advice_without_recover(check.name)
-            hint = "" if check.ok else check.hint or (usual if check.status == "failed" else "")
+            hint = "" if check.ok or not advise else check.hint or (usual if check.status == "failed" else "")
             _print_check(out, MARKS[check.status], check.name, check.detail, "" if hint in given else hint)
             given.add(hint)
     for status in (_("unknown"), _("ok")) if brief else ():
@@ -331,19 +307,6 @@ def print_verification_checks(
             print_wrapped(
                 out, join_text(", ", names), first=format_text("{:>7} ", code_to_message(status)), then=" " * 8
             )
-
-
-def print_verify_result(out: Console, conclusion: Conclusion, *, verbose: bool = False) -> None:
-    """Print the result of `verify`, shortened to fit the screen unless `verbose` is set."""
-    recovers = conclusion.diagnosis.remedy not in (Remedy.NONE, Remedy.BLOCKED)
-
-    def show(to: Console, cut: Cut) -> None:
-        print_verification_checks(to, conclusion.verification, brief=cut.nodes, recovers=recovers)
-        reason = reason_for_verdict(conclusion.diagnosis)
-        print_wrapped(to, conclusion.diagnosis.verdict_word + (format_text(": {}", reason) if reason else ""))
-        print_next_step(to, conclusion.diagnosis, conclusion.next)
-
-    print_to_fit_screen(out, show, iter(()) if verbose else iter((Cut(nodes=True),)))
 
 
 def _print_check(out: Console, mark: str, name: str, detail: str, hint: str) -> None:
@@ -361,35 +324,28 @@ def _print_check(out: Console, mark: str, name: str, detail: str, hint: str) -> 
 
 def print_recovery_report(out: Console, report: RecoveryReport, *, verbose: bool = False) -> None:
     """Print the result of a recovery. `verbose` lists the checks that passed, too."""
+    advice = join_paragraphs([report.next, report.commented_hosts])
     if report.outcome == "healthy":
-        out.print(
-            _(
-                "Nothing to do: the cluster is healthy, at revision {revision_after}.",
-                revision_after=report.revision_after,
-            )
+        result = _(
+            "Nothing to do: the cluster is healthy, at revision {revision_after}.", revision_after=report.revision_after
         )
-    else:
-        _print_result_of_run(out, report, verbose=verbose)
-    if report.commented_hosts:
-        print_wrapped(out, report.commented_hosts, then="")
+        print_ending(out, end_with_advice(result, advice))
+        return
 
+    def print_details(to: Console, __: Cut) -> None:
+        survivor = report.survivor if report.remedy is Remedy.RESET else None
+        for line in describe_loss_after_recovery(survivor, report.loss_window):
+            print_wrapped(to, line, then="  ")
+        if warning := format_revision_warning(report.revision):
+            print_wrapped(to, warning, then="  ", style="bold yellow")
+        if report.verification is not None:
+            print_verification(to, report.verification, verbose=verbose, dead=report.dead)
+        if verbose:
+            print_run_durations(to, report.seconds_to_writable, report.seconds_to_whole)
+        can_clean = report.leaves_backups and report.outcome == "recovered" and not report.left_out
+        print_run_commands(to, report.run, report.cleaning if can_clean else "")
 
-def _print_result_of_run(out: Console, report: RecoveryReport, *, verbose: bool) -> None:
-    if report.verification is not None:
-        print_verification(out, report.verification, verbose=verbose, dead=report.dead)
-    can_clean = report.outcome == "recovered" and not report.left_out
-    print_follow_up(out, report.run, backups=report.leaves_backups, complete=can_clean, cleaning=report.cleaning)
-    print_wrapped(out, _describe_recovery_result(report), then="  ", style="bold")
-    if verbose:
-        print_run_durations(out, report.seconds_to_writable, report.seconds_to_whole)
-    for line in describe_loss_after_recovery(
-        report.survivor if report.remedy is Remedy.RESET else None, report.loss_window
-    ):
-        print_wrapped(out, line, then="  ")
-    if warning := format_revision_warning(report.revision):
-        print_wrapped(out, warning, then="  ", style="bold yellow")
-    if report.next:
-        print_wrapped(out, expand_line_breaks(report.next), then="")
+    print_ending(out, end_with_advice(_describe_recovery_result(report), advice), style="bold", details=print_details)
 
 
 def print_run_durations(out: Console, writable: float | None, complete: float | None) -> None:
@@ -398,19 +354,11 @@ def print_run_durations(out: Console, writable: float | None, complete: float | 
         out.print(_("Writable after {writable} s, complete after {seconds} s.", writable=writable, seconds=complete))
 
 
-def print_follow_up(
-    out: Console, run: str, *, backups: bool, complete: bool = True, remaining: str = "", cleaning: str = CLEAN_FINISHED
-) -> None:
-    """Print the commands for after a run: its report, the `cleaning` of its `backups`, and the `remaining` work."""
-    short = short_run_id(run)
-    print_wrapped(
-        out, f"`fleetrecover report {short} --html report.html`", first=pad_text(_("Report:"), 17), then=" " * 17
-    )
-    if backups and complete and cleaning:  # `clean` refuses until every host is a member
-        print_wrapped(out, pad_text(_("Delete backups:"), 17) + cleaning, then=" " * 17)
-    if remaining:
-        out.print()
-        print_wrapped(out, expand_line_breaks(remaining), then="")
+def print_run_commands(out: Console, run: str, cleaning: str) -> None:
+    """Print the commands for later: the one for a run's report, and the `cleaning` of its backups."""
+    print_labelled_command(out, _("Report:"), f"`fleetrecover report {short_run_id(run)} --html report.html`")
+    if cleaning:
+        print_labelled_command(out, _("Delete backups:"), cleaning)
 
 
 def print_verification(out: Console, verification: Verification, *, verbose: bool, dead: Sequence[str] = ()) -> None:
@@ -427,13 +375,15 @@ def print_verification(out: Console, verification: Verification, *, verbose: boo
         passed_count=statuses.count("ok"),
         checks_count=len(checks),
     )
+    if verification.hash_equal and len(verification.members) > 1:
+        line += _(", hashes match")
     if unknown := statuses.count("unknown"):
         line += _(", {count} unknown", count=unknown)
     if dead:
         line = join_text(". ", [line, _("Declared dead, and not checked: {hosts}", hosts=", ".join(dead))])
     print_wrapped(out, line, then="  ")
     shown = verification.checks if verbose else tuple(check for check in checks if check.status != "ok")
-    print_verification_checks(out, replace(verification, checks=shown))
+    print_verification_checks(out, replace(verification, checks=shown), advise=verbose)
     _print_ready_api_servers(out, [check for check in checks if check not in shown])
 
 
@@ -441,7 +391,7 @@ def print_kubernetes_health(out: Console, health: KubernetesHealth) -> None:
     """Print the API servers' checks that did not pass, and then which servers are ready."""
     for check in health.checks:
         if not check.ok:
-            _print_check(out, MARKS[check.status], check.name, check.detail, check.hint)
+            _print_check(out, MARKS[check.status], check.name, check.detail, "")
     _print_ready_api_servers(out, [check for check in health.checks if check.ok])
 
 
@@ -470,15 +420,13 @@ def _describe_recovery_result(report: RecoveryReport) -> str:
             members=members,
             hosts=total,
         )
-    hashes = _(", hashes match") if report.verification.hash_equal and members > 1 else ""
     raised = _(" (raised)") if report.revision is not None and report.revision.bump else ""
     return _(
-        "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}{hashes}.",
+        "Recovered: {members} of {hosts} members healthy at revision {revision_after}{raised}.",
         members=members,
         hosts=total,
         revision_after=report.revision_after,
         raised=raised,
-        hashes=hashes,
     )
 
 

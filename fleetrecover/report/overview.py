@@ -14,9 +14,10 @@ from fleetrecover.cluster.options import Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
 from fleetrecover.facts import TOO_LARGE, TOO_SLOW, UNMOUNTED, NodeFacts, Survey
 from fleetrecover.language import _, format_text, join_text, ngettext, pad_text
-from fleetrecover.planning.conclusion import find_blocking_cause
+from fleetrecover.planning.conclusion import REFUSED, find_blocking_cause
+from fleetrecover.planning.triage import end_with_diagnosis
 from fleetrecover.report.data_loss import describe_data_loss, is_rebuilt_from_survivor
-from fleetrecover.report.tables import Column, Row, print_table, print_wrapped, wrap_for_terminal
+from fleetrecover.report.tables import Column, Row, print_table, print_wrapped
 from fleetrecover.survivor.choice import Choice
 
 COLOURS = {
@@ -48,23 +49,21 @@ LABEL = 12
 
 
 def print_verdict(out: Console, survey: Survey, diagnosis: Diagnosis) -> None:
-    """Print the cluster's name, the verdict and its reason, unless `find_overlong_reason` finds that too long."""
-    reason = "" if find_overlong_reason(out, survey, diagnosis) else _summarize_verdict_reason(survey, diagnosis)
-    print_wrapped(
-        out, _format_verdict_line(survey, diagnosis, reason), then="  ", style=f"bold {COLOURS[diagnosis.verdict]}"
-    )
+    """Print the cluster's name, the verdict and its cause."""
+    verdict = describe_verdict(survey, diagnosis, end_with_diagnosis(survey, diagnosis).cause)
+    print_wrapped(out, verdict, then="  ", style=f"bold {COLOURS[diagnosis.verdict]}")
 
 
-def find_overlong_reason(out: Console, survey: Survey, diagnosis: Diagnosis) -> str:
-    """Return the verdict's reason if a terminal needs more than two lines for both, and otherwise ""."""
-    reason = _summarize_verdict_reason(survey, diagnosis)
-    lines = wrap_for_terminal(_format_verdict_line(survey, diagnosis, reason), out.width, "", "  ")
-    return reason if out.is_terminal and len(lines) > 2 else ""
-
-
-def _format_verdict_line(survey: Survey, diagnosis: Diagnosis, reason: str) -> str:
+def describe_verdict(survey: Survey, diagnosis: Diagnosis, cause: str) -> str:
+    """Return the cluster's name and the verdict, with the `cause` of the diagnosis' ending or else the verdict's reason."""
     headline = _("Cluster {cluster}: {verdict}", cluster=survey.fleet.cluster, verdict=diagnosis.verdict_word)
-    return headline + (format_text(" ({})", reason) if reason else "")
+    blocker = find_blocking_cause(diagnosis)
+    is_reason = bool(cause) and (blocker is None or blocker.headline)
+    reason = cause if is_reason else _summarize_verdict_reason(survey, diagnosis)
+    headline += format_text(" ({})", reason) if reason else ""
+    if cause and not is_reason:
+        return format_text("{}\n{}", headline, _("Recovery is blocked: {cause}", cause=cause))
+    return headline
 
 
 def _summarize_verdict_reason(survey: Survey, diagnosis: Diagnosis) -> str:
@@ -106,13 +105,13 @@ def _describe_history_conflict(survey: Survey, diagnosis: Diagnosis) -> str:
 
 
 def reason_for_verdict(diagnosis: Diagnosis) -> str:
-    """Return the verdict's reason; empty if it only says what blocks the recovery, which ends the output."""
-    cause = find_blocking_cause(diagnosis)
-    if cause is not None and cause.headline:
-        return cause.message
+    """Return the verdict's own reason; empty if that is only the finding which blocks the recovery."""
     if diagnosis.unchecked_hosts:
         return _("{hosts} not checked, for lack of access", hosts=", ".join(diagnosis.unchecked_hosts))
-    return "" if cause is not None and cause.message == diagnosis.why else diagnosis.why
+    blocker = find_blocking_cause(diagnosis)
+    # The planner refuses after the verdict has its reason. That of a degraded cluster only lists the findings.
+    has_own_reason = blocker is None or (blocker.code == REFUSED and diagnosis.verdict is not Verdict.DEGRADED)
+    return diagnosis.why if has_own_reason else ""
 
 
 def _has_eligible_wal(node: NodeFacts, diagnosis: Diagnosis) -> bool:

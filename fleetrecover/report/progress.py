@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 from rich.cells import cell_len
 
 from fleetrecover.language import _, translate
-from fleetrecover.steps import Stage, Step
+from fleetrecover.steps import RemoveMember, Stage, Step
 from fleetrecover.util.text import escape_control_chars
 
 if TYPE_CHECKING:  # the live view imports this module before the hosts are queried
@@ -22,6 +22,8 @@ _SHARED_LINES = {"bump": "seed", "adopt-first": "start", "adopt": "start"}
 """The stages that are reported on the line of a later one, so that a common recovery fits on 24 rows."""
 _CLOSING = "finish"
 """The stage that only records the end of the run. It has no line; a failure in it is printed like any other."""
+_RAISE = "raise"
+"""`planning.undo.revision.RAISE`, whose import would delay the live view."""
 
 
 def _find_reporting_stage(name: str, plan: Sequence[str]) -> str:
@@ -37,7 +39,8 @@ def find_stage_position(name: str, plan: Sequence[str]) -> tuple[int, int] | Non
     (2, 3)
     """
     lines = [each for each in plan if each != _CLOSING and _find_reporting_stage(each, plan) == each]
-    line = _find_reporting_stage(name, plan)
+    # The stages of the recovery with which an undo raises the revision have the number of the stage that stands for them.
+    line = _find_reporting_stage(name if name in plan else _RAISE, plan)
     return (lines.index(line) + 1, len(lines)) if line in lines else None
 
 
@@ -56,6 +59,10 @@ class StageProgress:
         self._failed: set[str] = set()
         self._started: float = time.monotonic()
         self._title = stage.title
+        # The plan has shown the reason for a removal, which can be a whole error message.
+        removed = [step.member_name for step in stage.steps if isinstance(step, RemoveMember)]
+        if removed and len(removed) == len(stage.steps):
+            self._title = _("Remove {hosts}", hosts=", ".join(removed))
         if earlier is not None and earlier._line == self._line and not earlier.has_line:
             self._hosts |= earlier._hosts
             self._started = earlier._started

@@ -10,16 +10,17 @@ from rich.console import Console
 
 from fleetrecover.diagnosis.advice import RESTORE_FILE_OR_URL
 from fleetrecover.language import _, code_to_message, join_text, pluralize
+from fleetrecover.planning.triage import end_with_advice
 from fleetrecover.records.documents import SCHEMA, checks_document, losses_field, stages_document
-from fleetrecover.report.confirmation import build_restore_summary
+from fleetrecover.report.confirmation import print_restore_summary
 from fleetrecover.report.console import (
-    print_follow_up,
-    print_labelled_rows,
+    print_run_commands,
     print_run_durations,
     print_stages,
     print_verification,
 )
-from fleetrecover.report.fit import Cut, print_to_fit_screen
+from fleetrecover.report.ending import print_ending
+from fleetrecover.report.fit import Cut
 from fleetrecover.report.losses import print_leased_keys, print_plan_losses
 from fleetrecover.report.tables import Column, Row as TableRow, print_table, print_wrapped
 from fleetrecover.report.terminal import translate_and_escape
@@ -285,22 +286,13 @@ def save_result_document(cluster: str, saved: SavedSnapshot) -> dict[str, Any]:
 
 
 def print_restore_plan(out: Console, survey: Survey, plan: RestorePlan, *, commands: bool) -> None:
-    """Print one line per stage, or every step's commands with `commands`, then the summary above the prompt."""
-    # The closing stage has no line in the progress, whose numbers must be the same.
-    stages = [*plan.stages, *([plan.closing] if plan.closing and (commands or not plan.stages) else [])]
-
-    def show(to: Console, cut: Cut) -> None:
-        print_stages(to, stages, steps=not cut.steps, commands_of=survey.fleet if commands else None)
-        for name, why in plan.left_out.items():
-            print_wrapped(to, _("Left out: {name}: {reason}", name=name, reason=why), first=" ")
-        for note in plan.notes:
-            print_wrapped(to, _("Note: {note}", note=note), first=" ")
-        if commands:
-            print_plan_losses(to, plan.lost_objects)
-            print_leased_keys(to, plan.leased)
-        print_labelled_rows(to, build_restore_summary(survey, plan, verbose=commands))
-
-    print_to_fit_screen(out, show, iter(()) if commands else iter((Cut(steps=True),)))
+    """Print the summary above the prompt. `commands` first lists every step with its commands."""
+    if commands:
+        print_stages(out, [*plan.stages, *filter(None, [plan.closing])], commands_of=survey.fleet)
+        print_plan_losses(out, plan.lost_objects)
+        print_leased_keys(out, plan.leased)
+        out.print()
+    print_restore_summary(out, survey, plan, verbose=commands)
 
 
 def restore_dry_run_document(survey: Survey, plan: RestorePlan) -> dict[str, Any]:
@@ -328,25 +320,27 @@ def restore_dry_run_document(survey: Survey, plan: RestorePlan) -> dict[str, Any
 def print_restore_result(out: Console, report: RestoreReport, *, verbose: bool = False) -> None:
     """Print the result of a restore. `verbose` adds the checks that passed, the snapshot's hash and the times."""
     members = len(report.etcd_verification.members)
-    print_verification(out, report.verification, verbose=verbose, dead=report.plan.dead)
-    out.print()
     result = _(
         "Restored: {members} of {hosts} members healthy at revision {revision}.",
         members=members,
         hosts=members + len(report.plan.left_out),
         revision=report.etcd_verification.revision,
     )
-    print_wrapped(out, result, then="  ", style="bold")
-    if verbose and report.trial is not None:
-        tested = _(
-            "In isolation the snapshot had revision {revision} and hash {hash}.",
-            revision=report.trial.revision,
-            hash=report.trial.hash,
-        )
-        print_wrapped(out, tested)
-    if verbose:
-        print_run_durations(out, report.seconds_to_writable, report.seconds_to_whole)
-    print_follow_up(out, report.run, backups=True, remaining=report.next, cleaning=report.cleaning)
+
+    def print_details(to: Console, __: Cut) -> None:
+        print_verification(to, report.verification, verbose=verbose, dead=report.plan.dead)
+        if verbose and report.trial is not None:
+            tested = _(
+                "In isolation the snapshot had revision {revision} and hash {hash}.",
+                revision=report.trial.revision,
+                hash=report.trial.hash,
+            )
+            print_wrapped(to, tested)
+        if verbose:
+            print_run_durations(to, report.seconds_to_writable, report.seconds_to_whole)
+        print_run_commands(to, report.run, report.cleaning)
+
+    print_ending(out, end_with_advice(result, report.next), style="bold", details=print_details)
 
 
 def restore_result_document(cluster: str, report: RestoreReport) -> dict[str, Any]:

@@ -7,18 +7,20 @@ On a terminal, prose is wrapped between words with a hanging indent. In a file o
 from __future__ import annotations
 
 import re
+import sys
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from rich.cells import cell_len
 from rich.console import Console
 from rich.markup import escape
 
-from fleetrecover.language import Translated, format_text, join_text, translate
+from fleetrecover.language import Translated, format_text, join_text, pad_text, translate
 from fleetrecover.language.layout import has_wide_chars, translate_table, wrap_wide_text
 from fleetrecover.language.message import expand_line_breaks
-from fleetrecover.report.advice import add_inventory_option
+from fleetrecover.report.advice import add_inventory_option, quote_bare_commands
+from fleetrecover.report.commands import is_long_command, is_whole_command, split_off_commands
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.util.text import escape_control_chars
 
@@ -27,13 +29,8 @@ INDENT = "    "
 HELD = "\x00"
 """A placeholder for a non-breaking space. Displayed text never contains this character."""
 
+_COMMAND_LABEL = 17
 _LIST_MARKER = re.compile(r"- |\d+\. ")
-_TO_PASTE = re.compile(r"`([a-z][^` ]*(?: [^` ]+){3,})`[.,;。，；]? *")
-"""Matches a command of four words or more, and the punctuation after it. A shorter one is typed from memory."""
-_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|[^ ])+""")
-"""Matches a shell word. A quoted string is one word."""
-_FOR_A_HOST = re.compile(r"(?:'[^']*'|[^ ])+")
-"""Matches a word of an `ssh` command line, whose double-quoted remote command may also be continued with a backslash."""
 
 
 @dataclass(frozen=True)
@@ -128,16 +125,34 @@ def print_wrapped(
     `sign` is a substring of `first` and the style for that substring alone.
     """
     first = translate(first)
-    text = translate(expand_line_breaks(text) if out.is_terminal else text)
-    if isinstance(out, SafeConsole):
-        text = add_inventory_option(text, out.inventory)
-    lines = (
-        wrap_for_terminal(Translated(text), out.width, first, then)
-        if out.is_terminal
-        else [escape_control_chars(first + text)]
-    )
+    if out.is_terminal:
+        lines = wrap_for_terminal(_translate_for(out, expand_line_breaks(text)), out.width, first, then)
+    else:
+        lines = [escape_control_chars(first + _translate_for(out, text))]
+    _print_lines(out, lines, style, sign)
+
+
+def print_instructions(out: Console, text: str, *, first: str, then: str) -> None:
+    """Print advice with each command on a line of its own. A file or pipe gets the same lines, with the prose unwrapped."""
+    # A list without a title begins with a line break of its own.
+    text = quote_bare_commands(_translate_for(out, expand_line_breaks(text))).replace("\n\n", "\n")
+    width = out.width if out.is_terminal else sys.maxsize
+    _print_lines(out, _lay_out(text, width, translate(first), then, is_whole_command))
+
+
+def print_labelled_command(out: Console, label: str, command: str) -> None:
+    """Print a command that is given in backquotes beside its label, without them and unwrapped."""
+    line = translate(pad_text(label, _COMMAND_LABEL)) + _translate_for(out, command).strip("`")
+    _print_lines(out, [escape_control_chars(line)])
+
+
+def _translate_for(out: Console, text: str) -> str:
+    return Translated(add_inventory_option(translate(text), out.inventory if isinstance(out, SafeConsole) else None))
+
+
+def _print_lines(out: Console, lines: Sequence[str], style: str = "", sign: tuple[str, str] | None = None) -> None:
     for at, line in enumerate(lines):
-        # Rich's escape doubles a trailing backslash in case a tag follows, which would change a continued command.
+        # Rich's escape doubles a trailing backslash in case a tag follows, which would change a command.
         shown = f"[{style}]{escape(line)}[/]" if style else escape(f"{line} ")[:-1]
         if sign is not None and not at:
             shown = shown.replace(translate(sign[0]), f"[{sign[1]}]{translate(sign[0])}[/]", 1)
@@ -145,63 +160,37 @@ def print_wrapped(
 
 
 def wrap_for_terminal(text: str, width: int, first: str, then: str) -> list[str]:
-    """Return the lines of a message on a terminal. Each item of a list, and each command to paste, begins a line.
+    """Return the lines of a message on a terminal. Each item of a list, and each command to paste, begins a line."""
+    return _lay_out(translate(expand_line_breaks(text)), width, first, then, is_long_command)
 
-    Such a command loses its backquotes, which a shell would take for a command substitution.
-    """
+
+def _lay_out(text: str, width: int, first: str, then: str, is_command: Callable[[str], bool]) -> list[str]:
+    """Return the lines of a text. A command is never wrapped, and loses its backquotes, which a shell would evaluate."""
     lines: list[str] = []
-    for paragraph in escape_control_chars(translate(expand_line_breaks(text))).split("\n"):
+    for paragraph in escape_control_chars(text).split("\n"):
         marker = _LIST_MARKER.match(paragraph)
         hanging = then + " " * marker.end() if marker else then
-        for at, piece in enumerate(_TO_PASTE.split(paragraph)):
-            if at % 2:
-                lines += _wrap_command(piece, width, hanging + GAP if lines else first, hanging + GAP)
-            elif piece or not paragraph:
+        for at, fragment in enumerate(split_off_commands(paragraph, is_command)):
+            if not fragment.is_command:
                 indent = hanging if at else then
-                lines += wrap_words(piece.rstrip(), width, indent if lines else first, hanging)
-    return lines
-
-
-def _wrap_command(command: str, width: int, first: str, then: str) -> list[str]:
-    opening, *rest = (
-        _break_with_backslashes(command, max(width, 20) - max(cell_len(first), len(then)))
-        .replace(HELD, " ")
-        .split("\n")
-    )
-    return [first + opening, *(then + line for line in rest)]
+                lines += wrap_words(fragment.text, width, indent if lines else first, hanging)
+                continue
+            if not lines and first.strip():
+                lines.append(first.rstrip())
+            lines.append(hanging + GAP + fragment.text)
+    return [line.rstrip() for line in lines]
 
 
 def wrap_words(text: str, width: int, first: str, then: str) -> list[str]:
-    """Wrap text between words to at most `width` columns. A longer word gets a line of its own.
-
-    Text in backquotes is meant to be pasted, so it stays on one line if it fits and otherwise continues with
-    backslashes.
-    """
+    """Wrap text between words to at most `width` columns. A longer word gets a line of its own, as does text in backquotes."""
     if has_wide_chars(text):
         return wrap_wide_text(text, max(width, 20), first, then)
-    room = max(width, 20) - len(then)
-    held = re.sub(r"`[^`]*`", lambda found: _break_with_backslashes(found[0], room), text)
-    lines: list[str] = []
-    for part in held.split("\n"):
-        lines += textwrap.wrap(
-            part,
-            max(width, 20),
-            initial_indent=then if lines else first,
-            subsequent_indent=then,
-            break_long_words=False,
-            break_on_hyphens=False,
-        )
+    lines = textwrap.wrap(
+        re.sub(r"`[^`]*`", lambda found: found[0].replace(" ", HELD), text),
+        max(width, 20),
+        initial_indent=first,
+        subsequent_indent=then,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )
     return [line.replace(HELD, " ") for line in lines] or [first]
-
-
-def _break_with_backslashes(command: str, room: int) -> str:
-    r"""Keep a command on one line, or continue it with shell backslashes if it does not fit."""
-    lines, line = [], ""
-    words = _FOR_A_HOST if command.lstrip("`").startswith("ssh ") else _WORD
-    for word in (found.replace(" ", HELD) for found in words.findall(command)):
-        if line and len(line) + len(word) + 3 > room and len(command) >= room:
-            lines.append(line + HELD + "\\")
-            line = word
-        else:
-            line = f"{line}{HELD}{word}" if line else word
-    return "\n".join([*lines, line])

@@ -14,6 +14,7 @@ from fleetrecover.checks.snapshots import NO_SNAPSHOT, SNAPSHOTS_UNREADABLE
 from fleetrecover.cluster.bumps import count_revisions_since
 from fleetrecover.commands.snapshots import CLOCK_SKEW, MAX_FILES
 from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
+from fleetrecover.diagnosis.result import SNAPSHOT_INSTEAD
 from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.etcd.membership import Member
@@ -435,7 +436,7 @@ _ONLY_FOREIGN = NOTHING_TO_RESTORE.with_wording(
 )
 
 RESTORE_INSTEAD = FindingType(
-    "snapshot-instead", Severity.WARNING, N_("no WAL is readable; the best intact snapshot is {snapshot}"), "{restore}"
+    SNAPSHOT_INSTEAD, Severity.WARNING, N_("no WAL is readable; the best intact snapshot is {snapshot}"), "{restore}"
 )
 
 RESTORE_LATEST = RESTORE_INSTEAD.with_wording(

@@ -21,7 +21,7 @@ from fleetrecover.diagnosis.advice import format_ssh_line
 from fleetrecover.errors import CommandFailed, RemoteError
 from fleetrecover.facts import Survey
 from fleetrecover.language import _, pluralize
-from fleetrecover.language.message import join_paragraphs
+from fleetrecover.language.message import join_paragraphs, mark_as_fact
 from fleetrecover.model import Host, Transport
 from fleetrecover.planning.restore.inputs import are_members_unknown
 from fleetrecover.planning.space import JOIN_MARGIN
@@ -67,10 +67,12 @@ def keep_marked_snapshots(survey: Survey, transport: Transport, cache: ReadCache
             lines += _describe_outcomes(survey, node, found)
             continue
         lines.append(
-            _(
-                "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
-                node=node,
-                reason=found.reason if isinstance(found, RemoteError) else found,
+            mark_as_fact(
+                _(
+                    "The snapshots on {node} could not be read, so their maker may delete one with newer data: {reason}",
+                    node=node,
+                    reason=found.reason if isinstance(found, RemoteError) else found,
+                )
             )
         )
     return join_paragraphs(lines)
@@ -134,13 +136,15 @@ def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) 
     lines = []
     if kept:
         lines.append(
-            _(
-                "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
-                "{directory} until you delete it there.",
-                node=node,
-                snapshots=pluralize(len(kept), "snapshot"),
-                directory=posixpath.dirname(kept[0].link),
-                names=_abbreviate([posixpath.basename(each.link) for each in kept]),
+            mark_as_fact(
+                _(
+                    "{node} has {snapshots} with data that the cluster has given up: {names}. That data stays in "
+                    "{directory} until you delete it there.",
+                    node=node,
+                    snapshots=pluralize(len(kept), "snapshot"),
+                    directory=posixpath.dirname(kept[0].link),
+                    names=_abbreviate([posixpath.basename(each.link) for each in kept]),
+                )
             )
         )
     if failed:

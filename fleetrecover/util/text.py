@@ -92,14 +92,15 @@ def format_version(numbers: tuple[int, ...]) -> str:
 
 
 def join_host_messages(messages: Mapping[str, str]) -> str:
-    """Join messages by host, each prefixed with the host's name exactly once.
+    """Join messages by host, each prefixed with the host's name exactly once. Hosts with the same message share it.
 
-    >>> join_host_messages({"n1": "n1: no answer", "n2": "declared dead"})
-    'n1: no answer; n2: declared dead'
+    >>> join_host_messages({"n1": "n1: no answer", "n2": "declared dead", "n3": "no answer"})
+    'n1, n3: no answer; n2: declared dead'
     """
-    return join_text(
-        "; ", (format_text("{}: {}", name, why.removeprefix(f"{name}: ")) for name, why in messages.items())
-    )
+    hosts_by_reason: dict[str, list[str]] = {}
+    for name, why in messages.items():
+        hosts_by_reason.setdefault(why.removeprefix(f"{name}: "), []).append(name)
+    return join_text("; ", (format_text("{}: {}", ", ".join(names), why) for why, names in hosts_by_reason.items()))
 
 
 def clean_path(path: str) -> str:

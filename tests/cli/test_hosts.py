@@ -147,4 +147,4 @@ def test_init_and_diagnose_report_an_unknown_host_key_alike(
     assert run_command_line(["init", "--from", "root@etcd9", "-o", "-"]) == 12
     said = capsys.readouterr().err
     assert "its host key is not in /kh" in said
-    assert "→ compare the fingerprint" in said
+    assert "Next: compare the fingerprint" in said

@@ -81,7 +81,9 @@ def test_ctrl_c_during_a_step_names_the_step_and_the_next_command(tmp_path: Path
     code, said = interrupted(tmp_path, body, "recover", "--yes", "prod")
     assert code == 130
     assert "interrupted in the middle of etcd1: wait for a leader. It may still run on etcd1" in said
-    assert "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back" in said
+    assert said.endswith(
+        "resumes it:\n    fleetrecover recover\n  or this command rolls it back:\n    fleetrecover undo r1\n"
+    )
     assert "AwaitQuorum" not in said and "Traceback" not in said
 
 
@@ -155,9 +157,9 @@ def steps(*names: str) -> tuple[Wait, ...]:
 @pytest.mark.parametrize(
     ("command", "hint"),
     [
-        ("recover", "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back"),
-        ("step", "`fleetrecover recover` resumes it, `fleetrecover undo r1` rolls it back"),
-        ("restore", "run the same command again to resume, `fleetrecover undo r1` rolls it back"),
+        ("recover", "`fleetrecover recover` resumes it; or `fleetrecover undo r1` rolls it back"),
+        ("step", "`fleetrecover recover` resumes it; or `fleetrecover undo r1` rolls it back"),
+        ("restore", "run the same command again to resume; or `fleetrecover undo r1` rolls it back"),
         ("undo", "`fleetrecover undo r1` resumes it"),
         ("drill", "`fleetrecover drill` starts again"),
         ("clean", "`fleetrecover clean r1` resumes it"),

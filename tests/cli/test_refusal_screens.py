@@ -96,10 +96,10 @@ def test_a_disk_is_to_be_reattached_if_a_crashing_etcd_has_left_only_a_directory
 
 def test_a_silent_host_is_an_error_only_while_it_is_a_member():
     seen = away(serving(), "n3").survey()
-    assert " error " in screen(seen, "diagnose")
+    assert "degraded (n3: no answer)" in screen(seen, "diagnose")
     for each in seen.healthy_nodes:
         seen = with_node(seen, each.name, members=each.members[:2])
-    assert " error " not in screen(seen, "diagnose")
+    assert "degraded (n3 is not a member" in screen(seen, "diagnose") and " error " not in screen(seen, "diagnose")
 
 
 def test_a_line_for_a_new_address_is_printed_only_if_the_host_has_that_address():

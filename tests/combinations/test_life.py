@@ -15,7 +15,7 @@ from tests.e2e.conditions import etcd_exits
 from tests.e2e.conftest import labs  # noqa: F401 - the fixture removes what a killed run has left
 from tests.e2e.tool import Ran
 from tests.e2e.witness import span
-from tests.terminal import commands_in
+from tests.terminal import commands_in, with_backquotes
 
 # On two busy cores, five static pods take over half an hour. So does large data on etcd 3.2, whose keys are read to be hashed.
 pytestmark = [pytest.mark.lab, pytest.mark.slow, pytest.mark.timeout(3600), pytest.mark.usefixtures("labs")]
@@ -55,7 +55,7 @@ class Life:
 
     def assert_full_size(self) -> None:
         self.witness.wait_for_members(*self.site.hosts)
-        checks = self.type("verify", 0).out
+        checks = self.type("verify", 0).out.partition("Next:")[0]
         # A unit from `run-config` does not start at boot until the operator enables it.
         if advice := re.search(r'no restart policy on (\w+) .*`ssh .*"(?:sudo )?([^"]+)"`', checks):
             self.lab.shell(advice[1], advice[2])
@@ -109,8 +109,8 @@ class Life:
 
     def back_to_full_size(self) -> None:
         """Follow the steps of the last screen. A host that returns with writes of its own needs a choice first."""
-        screen = " ".join((self.recovered.err + self.recovered.out).split())
-        steps = re.findall(r"start (?:only )?([\w, ]+?), then run `(fleetrecover recover[^`]*)`", screen)
+        screen = " ".join(with_backquotes(self.recovered.out).split())
+        steps = re.findall(r"start (?:only )?([\w, ]+?), then run: `(fleetrecover recover[^`]*)`", screen)
         assert bool(steps) is (self.row.outage == rows.MACHINES_OFF)
         for hosts, line in steps:
             self.lab.power_on(*(host for host, name in self.names.items() if name in hosts.split(", ")))
@@ -120,7 +120,7 @@ class Life:
                 keep = next(each for each in commands_in(ran.err) if re.search(kept, each))
                 self.type(keep, 0, 10)
         if rows.HOST_FAILS in self.row.twists:
-            [line] = re.findall(r"remove the cause on \w+, then run `(fleetrecover recover[^`]*)`", screen)
+            [line] = re.findall(r"remove the cause on \w+, then run: `(fleetrecover recover[^`]*)`", screen)
             self.type(line, 0)
         self.assert_full_size()
 

@@ -83,7 +83,7 @@ def test_a_survivor_gives_the_disks_up_and_is_only_the_best_available():
 def test_the_line_of_a_disk_that_was_given_up_is_left_to_do():
     found = diagnose_and_verify(with_data_dir(healthy_survey(3), "n2", unused_mount=DISK), RecoverOptions())
     assert found.exit_code == 10
-    assert found.next.startswith(f"Left to do: (1) remove {DATA} from /etc/fstab on n2")
+    assert f"needs your action: remove {DATA} from /etc/fstab on n2" in found.next
 
 
 def test_the_mount_comes_before_a_choice_of_sides():

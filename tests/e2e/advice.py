@@ -125,8 +125,8 @@ def advice_for(tool: Tool, code: str, command: str = "diagnose") -> str:
 
 
 def quoted(text: str) -> list[str]:
-    """Return the commands in backquotes."""
-    return re.findall(r"`([^`]+)`", " ".join(text.split()))
+    """Return the commands of a message or a screen, and whatever else it has in backquotes."""
+    return commands_in(text)
 
 
 def type_line(line: str, answers: Mapping[str, str] | None = None) -> Session:

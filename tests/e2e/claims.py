@@ -12,7 +12,10 @@ from itertools import pairwise
 ELECTION_TIMEOUTS = 4
 """An election begins within two timeouts, and a split vote repeats it."""
 _WORDS_FOR_A_FALL = r"revision (?:goes|has gone) (?:back )?down|revision may be lower|not raised: it may fall"
-_NOT_CHOSEN = r"left out another etcd on this host: .*?, with its data in \S+|`[^`]*` recovers that one"
+_NOT_CHOSEN = (
+    r"left out another etcd on this host: .*?, with its data in \S+"
+    r"|`[^`]*` recovers that one|recovers that one: .*?--instance \S+"
+)
 _HOSTS = r"etcd\d(?:, etcd\d)*"
 
 

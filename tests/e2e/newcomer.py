@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import shlex
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,7 +12,7 @@ import pytest
 from fleetrecover.lab import Lab
 from tests import forked
 from tests.e2e.advice import ACCOUNT, PASSWORD, RKE_ACCOUNT, add_account, add_rke_account, type_line
-from tests.terminal import commands_in
+from tests.terminal import commands_in, next_of
 
 
 @dataclass(frozen=True)
@@ -27,12 +26,12 @@ class Screen:
 
     @property
     def commands(self):
-        """The commands that the screen ends with, without `plan`, which is only offered for reading."""
-        ending = re.split(r"(?m)^(?=Next:|Recovery is blocked|The cluster is available)|(?=fleetrecover: )", self.text)[
-            -1
+        """The commands of the screen's `Next`."""
+        return [
+            line
+            for line in commands_in(next_of(self.text))
+            if line.startswith(("fleetrecover ", "ssh ", "for host in "))
         ]
-        lines = [line for line in commands_in(ending) if line.startswith(("fleetrecover ", "ssh ", "for host in "))]
-        return [line for line in lines if not line.startswith("fleetrecover plan")]
 
 
 @dataclass(frozen=True)

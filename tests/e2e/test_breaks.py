@@ -19,6 +19,7 @@ from tests.e2e.advice import type_lines
 from tests.e2e.conftest import Fleet
 from tests.e2e.scenes import lose_two
 from tests.e2e.tool import Ran, Tool, list_containers, tree_hash
+from tests.terminal import commands_in, with_backquotes
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -146,7 +147,7 @@ def test_one_stale_and_one_wiped_member_are_recovered(fleet: Fleet) -> None:
     lab.power_on(*HOSTS)
     done = recover(lab, tool)
     if done.code == 12:  # the two without data were up first, and have elected one of them: as in break 14
-        assert "ahead: etcd1" in done.err and "`fleetrecover recover --survivor etcd1`" in done.err, done.err
+        assert "ahead: etcd1" in done.err and "fleetrecover recover --survivor etcd1" in commands_in(done.err), done.err
         done = recover(lab, tool, "--survivor", "etcd1")
     assert done.code == 0, done.err
     assert_all_there(lab, tool, keys)
@@ -165,7 +166,7 @@ def test_a_manual_force_new_cluster_beside_two_wiped_members_blocks_until_a_rest
     told = recover(lab, tool)
     if told.code:
         assert told.code == 12, told.err
-        save, restore = re.findall(r"`fleetrecover (snapshot [^`]*)`", told.err)[-2:]
+        save, restore = re.findall(r"`fleetrecover (snapshot [^`]*)`", with_backquotes(told.err))[-2:]
         assert tool.run(*save.split()).code == 0
         restored = tool.run(*restore.split(), "--yes", lab.name)
         assert restored.code == 0, restored.err

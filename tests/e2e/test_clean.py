@@ -6,7 +6,7 @@ import re
 
 import pytest
 
-from tests.e2e.advice import run_first
+from tests.e2e.advice import quoted, run_first
 from tests.e2e.conftest import Fleet
 from tests.e2e.snapshots import saved
 
@@ -98,12 +98,13 @@ def test_clean_needs_no_option_after_clients_have_deleted_the_backups_keys(fleet
     assert cleaned.code == 0 and "Deleted the backups" in cleaned.out, cleaned.err
 
 
-def test_the_clean_that_a_restore_prints_works_as_printed(fleet: Fleet) -> None:
+def test_the_clean_that_a_restore_prints_names_the_option_that_it_needs(fleet: Fleet) -> None:
     lab, tool = fleet(3)
     name = saved(tool, "before")["name"]
     lab.client().fill("/later/", 7)
     restored = tool.run("snapshot", "restore", name, "--replace-living", "--yes", lab.name)
-    offer = restored.out.partition("Delete backups:")[2]
-    assert "--accept-loss" in offer
-    assert tool.run("clean", "--finished", "--yes", lab.name).code == 20
+    assert "--accept-loss" not in restored.out
+    refused = run_first(tool, restored.out.partition("Delete backups:")[2], "--yes", lab.name)
+    assert refused.code == 20
+    offer = next(f"`{each}`" for each in quoted(refused.error) if "--accept-loss" in each)
     assert run_first(tool, offer, "--yes", lab.name).code == 0

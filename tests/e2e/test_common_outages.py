@@ -138,7 +138,7 @@ def follow_until_etcd_is_back(operator, screen):
         if "if etcd has only just started, wait" in last.text:  # on a busy machine it outlasts the wait for an election
             operator.lab.wait_healthy()
             last = operator.type(line)
-        assert last.code == 0 or "etcd is healthy, but Kubernetes needs attention" in last.text
+        assert last.code == 0 or "is degraded (the API server on" in last.text
 
 
 @pytest.mark.slow

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import shlex
 
 import pytest
@@ -10,7 +11,7 @@ from fleetrecover.lab import rke
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual
 from fleetrecover.runtime.containers import ContainerManualCommands
-from tests.e2e.advice import quoted, types
+from tests.e2e.advice import types
 from tests.e2e.newcomer import newcomer_fixture  # noqa: F401 - pytest finds the fixture by its name
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
@@ -142,7 +143,7 @@ def test_a_refusal_for_a_script_names_the_fault_first_and_the_way_out(newcomer):
     damage(lab, "$(docker volume inspect -f '{{.Mountpoint}}' data)/data")
     refused = operator.type("fleetrecover recover")
     assert refused.code == 20 and refused.text.index("database") < refused.text.index("script")
-    program, flags = quoted(refused.text)[-1].split(" ", 1)
+    program, flags = re.search(r"with the entrypoint:?\s+`?([^`\n]+)", refused.text)[1].split(" ", 1)
     lab.shell("etcd1", f"docker rm -f {NAME}")
     run_scripted(lab, "/bitnami/etcd", f"--entrypoint={program} {image} {flags}")
     operator.follow(refused)

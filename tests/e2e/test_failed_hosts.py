@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import signal
 
 import pytest
@@ -37,7 +38,7 @@ def assert_left_out(witness: Witness, ran: Ran, failed: tuple[str, ...], cause: 
     """The others take writes and have the keys, and the ending quotes the error of each failed host."""
     assert ran.code == 10
     ending = " ".join(ran.out.split()).partition("Left out:")[2]
-    assert all(f"{host}:" in ending for host in failed) and ending.count(cause) >= len(failed), ending
+    assert all(re.search(rf"{host}(?:, \w+)*: (?:(?!; etcd\d).)*{re.escape(cause)}", ending) for host in failed), ending
     members = witness.members()
     assert members.keys() == set(witness.hosts) - set(failed)
     assert all(keys - witness.given_up <= has for has in members.values())

@@ -5,6 +5,7 @@ import re
 import secrets
 import shlex
 import sys
+import time
 import tomllib
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
@@ -17,7 +18,7 @@ from tests.e2e.conditions import give_lead, watching
 from tests.e2e.newcomer import Screen, newcomer_fixture  # noqa: F401 - a fixture
 from tests.e2e.rolling_snapshots import save_rolling_snapshots
 from tests.e2e.scenes import lose_two
-from tests.e2e.tool import ROOT, state_of
+from tests.e2e.tool import ROOT, Tool, inventory, state_of
 from tests.terminal import commands_in, on_terminal
 
 pytestmark = pytest.mark.lab
@@ -256,3 +257,24 @@ def test_advised_commands_keep_a_typed_inventory_beside_that_of_another_cluster(
     assert follow(recovered, "fleetrecover report").code == 0
     assert follow(recovered, "fleetrecover clean").code == 0
     assert lab.client().verify(written, "etcd3").is_intact
+
+
+@pytest.mark.slow
+def test_nothing_is_printed_into_the_question_for_a_host_key_while_another_host_is_off(newcomer, tmp_path):
+    """The answer comes only after the connection to the third host has timed out."""
+    lab, _ = newcomer(3)
+    tool = Tool(inventory(lab, tmp_path, {"connect_timeout": 3}), tmp_path / "state")
+    known = tmp_path / "known_hosts"
+    known.write_text(re.sub(rf"(?m)^{re.escape(lab.host('etcd2').address)} .*\n", "", known.read_text()))
+    lab.power_off("etcd3")
+
+    def hesitate():
+        time.sleep(8)
+        return "yes\n"
+
+    done = on_terminal(
+        tool.argv("diagnose"), {HOST_KEYS: hesitate}, env=tool.environment | {"TERM": "xterm"}, cwd=tmp_path
+    )
+    assert (done.code, done.asked) == (10, (HOST_KEYS,))
+    assert done.text.partition("(yes/no)? ")[2].startswith("yes\n")
+    assert "degraded (etcd3: " in done.text

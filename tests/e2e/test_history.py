@@ -11,6 +11,7 @@ from tests import schemas
 from tests.e2e.snapshots import content, destroy, restored, saved
 from tests.e2e.test_distributions import as_installed, release, with_binaries
 from tests.etcd.workload import EVERYTHING, Workload, state_in, text
+from tests.terminal import commands_in
 
 pytestmark = pytest.mark.lab
 SLOW = pytest.mark.slow
@@ -181,6 +182,6 @@ def test_check_suggests_a_shorter_interval_once_the_wal_has_been_purged(fleet):
     assert "snapshot schedule --every 5m" in tool.run("check").out
     refused = tool.run("undelete", "--prefix", "/app/", "--at", str(before), "--yes", lab.name)
     assert refused.code == 20 and "old does not pair with the WAL" in refused.err
-    assert typed(tool, lab, refused.err.split("`")[-2])["created"] == 20
+    assert typed(tool, lab, commands_in(refused.err)[-1])["created"] == 20
     saved(tool, "new")
     assert "to snapshot new" in tool.run("check").out

@@ -75,7 +75,7 @@ def test_two_machines_come_back_by_the_printed_steps_and_the_quorum_holds(stacke
         return cluster.etcd().connect("etcd1").request("POST", "/v3/maintenance/status", {})["raftTerm"]
 
     first_term = term()
-    first, second = re.findall(r"(?m)^\d\. start .*", recovered.out)
+    first, second = re.findall(r"(?m)^  \d\. start .*\n.*", recovered.out)
     lab.host("etcd2").path("/etc/kubernetes/kubelet.conf").unlink()  # so that it never reports as the old node
     lab.power_on("etcd2")
     cluster.erase("etcd2")

@@ -16,6 +16,7 @@ from tests.e2e.test_common_outages import certify, trust
 from tests.e2e.test_unknown import broken
 from tests.e2e.tool import Tool, list_containers, original_containers, state_of, tree_hash
 from tests.snapshots.files import rke_state
+from tests.terminal import next_of
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 needs_systemd = pytest.mark.skipif(not systemd.PROGRAM.exists(), reason="systemd is not installed on this machine")
@@ -215,7 +216,7 @@ def test_missing_certificates_are_copied_by_the_run_and_a_bad_one_only_once_it_i
     assert lab.shell("etcd3", f"cat {third}") == "junk\n"
     journals = "".join(path.read_text() for path in tool.state.rglob("*.json*"))
     assert lab.shell("etcd2", f"sed -n 2p {second}").strip() not in ran.out + ran.err + journals
-    steps = ran.out.partition("Left to do:")[2]
+    steps = next_of(ran.out)
     type_lines(steps)
     assert run_first(tool, steps, "--yes", lab.name).code == 0
     assert_whole(lab, tool, written)
@@ -254,7 +255,7 @@ def test_dead_hosts_come_back_with_their_old_data_in_the_printed_order(fleet, me
     assert ran.code == 10, ran.err
     assert "unreachable" not in ran.out
     written |= lab.client().fill("/since/", 5)
-    steps = re.findall(r"(?m)^\d\. start (?:only )?(\w+)(.*)", ran.out)
+    steps = re.findall(r"(?m)^  \d\. start (?:only )?(\w+)(.*\n.*)", ran.out)
     for (host, step), code in zip(steps, (10, 0), strict=True):
         lab.power_on(host)
         added = run_first(tool, step, "--yes", lab.name)
@@ -271,7 +272,7 @@ def test_an_empty_host_with_a_full_disk_is_left_out_until_space_is_freed(fleet):
     ran = tool.run("recover", "--yes", lab.name)
     assert_serves_without(lab, ran, written, ["etcd2"], "no space is left")
     lab.unfill_disk("etcd2")
-    assert run_first(tool, ran.out.partition("Left to do")[2], "--yes", lab.name).code == 0
+    assert run_first(tool, next_of(ran.out), "--yes", lab.name).code == 0
     assert_whole(lab, tool, written)
 
 
@@ -288,7 +289,7 @@ def test_a_host_behind_a_firewall_is_left_out_before_the_prompt(newcomer, target
     assert "has failed" not in ran.err
     for host in lab.hosts:
         lab.shell(host.name, "iptables -F INPUT")
-    assert "fleetrecover recover" in quoted(ran.out.partition("Left to do")[2])
+    assert "fleetrecover recover" in quoted(next_of(ran.out))
     assert tool.recover(lab.name).code == 0
     assert_whole(lab, tool, written)
 

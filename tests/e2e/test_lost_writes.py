@@ -22,7 +22,7 @@ def said(ran):
 
 def follow(lab, tool, ran, *words):
     """Type the only command of that screen which has all these words."""
-    [command] = {each for each in quoted(said(ran)) if {"fleetrecover", *words} <= set(each.split())}
+    [command] = {each for each in quoted(ran.err + ran.out) if {"fleetrecover", *words} <= set(each.split())}
     return tool.run(*shlex.split(command)[1:], "--yes", lab.name)
 
 

@@ -19,7 +19,7 @@ from tests.e2e.test_common_outages import assert_served, certify, move_all_hosts
 from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.test_sources import SNAPSHOTS, full_state, in_the_database
 from tests.e2e.tool import Tool
-from tests.terminal import commands_in, on_terminal
+from tests.terminal import commands_in, next_of, on_terminal
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -126,7 +126,7 @@ def test_hosts_that_have_moved_with_their_data_lose_no_write(cluster, internal):
         lab.shell(host, f"ip addr add {address}/32 dev lo")
 
     recovered = run_first(tool, refused.error, "--yes", lab.name)
-    ending = recovered.out.partition("Recovered:")[2]
+    ending = next_of(recovered.out)
     assert recovered.code == 10 and "firewall" not in recovered.out + recovered.err, recovered
     assert quoted(ending) == quoted(refused.error)[1:5], ending
     saved = tool.run(*shlex.split(quoted(ending)[0])[1:], cwd=desk)

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import re
-
 import pytest
 
 from fleetrecover.runtime import manual
@@ -12,6 +10,7 @@ from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed
 from tests.e2e.snapshots import content
 from tests.harness.faulty import Point
+from tests.terminal import commands_in
 
 pytestmark = [pytest.mark.lab, pytest.mark.slow]
 
@@ -29,10 +28,10 @@ def test_losing_the_survivor_after_its_data_was_staged_loses_nothing(fleet: Flee
     lab.power_off("etcd1")
     away = tool.run("recover", "--yes", lab.name)
     assert away.code == 12, away.err
-    assert "`fleetrecover recover --dead etcd1`" in " ".join(away.err.split())
+    assert "fleetrecover recover --dead etcd1" in commands_in(away.err)
     ready = tool.run("recover", "--yes", lab.name, "--dead", "etcd1")
     assert ready.code == 12, ready.err
-    lines = re.findall(r"`(ssh [^`]+)`", " ".join(ready.error.split()))
+    lines = [line for line in commands_in(ready.error) if line.startswith("ssh ")]
     assert len(lines) == 2, ready.err
     type_lines(ready.error)
     done = tool.run("recover", "--yes", lab.name, "--dead", "etcd1")

@@ -13,6 +13,7 @@ from tests.e2e.test_bump import assert_watchers_list_again
 from tests.e2e.test_distributions import data
 from tests.e2e.test_printed_commands import run_etcd
 from tests.e2e.tool import original_containers
+from tests.terminal import commands_in, next_of
 
 pytestmark = pytest.mark.lab
 
@@ -86,7 +87,9 @@ def test_with_all_containers_gone_the_survivors_is_rebuilt_from_a_snapshots_defi
     lab.wipe("etcd1")
     lab.wipe("etcd2")
     seen = tool.run("diagnose")
-    assert seen.code == 11 and "Next: `fleetrecover recover`" in seen.out and "rke up" not in seen.out, seen.out
+    assert (
+        seen.code == 11 and commands_in(next_of(seen.out))[0] == "fleetrecover recover" and "rke up" not in seen.out
+    ), seen.out
     assert tool.recover(lab.name).document["survivor"]["name"] == "etcd3"
     assert_whole(lab, tool, keys)
     for name, built in original_containers(lab).items():

@@ -17,6 +17,7 @@ from tests.e2e.snapshots import DIRECTORY, by_clock, content, destroy, hash_at, 
 from tests.e2e.tool import original_containers, state_of
 from tests.harness.faulty import Point
 from tests.schemas import check
+from tests.terminal import with_backquotes
 from tests.worlds.lab import damage
 
 pytestmark = pytest.mark.lab
@@ -84,7 +85,7 @@ def test_a_database_with_a_damaged_wal_is_restored_by_the_printed_command(fleet:
     lab.wipe("etcd3")
     refused = tool.run("recover", "--yes", lab.name)
     assert refused.code in (11, 20), refused.err
-    said = re.search(r"`fleetrecover (snapshot restore [^`]+)`", " ".join(refused.err.split()))
+    said = re.search(r"`fleetrecover (snapshot restore [^`]+)`", with_backquotes(refused.err))
     assert said is not None, refused.err
     killed(lab, Point("AdoptRestored", "etcd1", "adopt-restored"), *said[1].split())
     again = tool.run(*said[1].split(), "--yes", lab.name)
@@ -106,7 +107,7 @@ def test_a_host_left_out_of_a_restore_rejoins_after_the_operator_chooses_a_side(
     lab.power_on("etcd3")
     asked = tool.run("recover", "--yes", lab.name)
     assert asked.code == 12, asked.err
-    said = re.search(r"`fleetrecover (recover --survivor etcd\d)`", " ".join(asked.err.split()))
+    said = re.search(r"`fleetrecover (recover --survivor etcd\d)`", with_backquotes(asked.err))
     assert said is not None, asked.err
     done = tool.run(*said[1].split(), "--yes", lab.name)
     assert done.code == 0, done.err

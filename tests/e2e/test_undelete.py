@@ -38,7 +38,7 @@ def processes(lab, script):
 
 
 def command_in(text):
-    return text.split("`")[1]
+    return quoted(text)[0]
 
 
 def password(kube, name):
@@ -144,7 +144,7 @@ def test_an_interrupted_and_a_killed_undelete_are_finished_by_repeating_them(fle
     diagnosis = document(tool, "diagnose", code=10)
     paused = [each["node"] for each in diagnosis["findings"] if each["code"] == "controllers-paused"]
     assert paused == [host.name for host in lab.hosts]
-    assert "`fleetrecover undelete --namespace shop`" in tool.run("diagnose").out
+    assert "fleetrecover undelete --namespace shop" in quoted(tool.run("diagnose").out)
     assert document(tool, *words)["pause"]["hosts"] == paused
     assert all(processes(lab, MANAGER)) and processes(lab, SERVERS) == servers
     assert kube.state() == had

@@ -52,7 +52,7 @@ class Ran:
 
     @property
     def error(self) -> str:
-        """The error and its advice, without the findings above them."""
+        """The error and its advice, without the progress above them."""
         return self.err.rpartition("fleetrecover: ")[2]
 
     @property

@@ -205,4 +205,4 @@ def test_a_host_that_serves_in_the_open_runs_container_is_not_said_to_have_none(
 def test_after_a_timeout_the_ending_has_its_advice_and_the_way_to_resume(monkeypatch):
     fail_once(monkeypatch, s.Join, lambda step: OutcomeUnknown(step.node, "timed out", hint="wait longer"))
     hint = ending_of(*recovery(wiped, "n3")).hint
-    assert hint == "Left to do: (1) wait longer; (2) n3 responds again: run the same command again to resume."
+    assert hint == "(1) wait longer; (2) n3 responds again: run the same command again to resume."

@@ -62,7 +62,7 @@ def test_the_rest_serve_and_the_same_command_adds_the_mended_hosts(broken, metho
     world.is_busy = True
     report = recover(env(world), RecoverOptions(method=method))
     assert (report.outcome, report.exit_code, report.missing, report.dead) == ("recovered", 10, broken, ())
-    assert all(f"{name}: " in report.next.partition("Left out:")[2] for name in broken)
+    assert all(name in report.next.partition("Left out:")[2].partition(": ")[0] for name in broken)
     assert len(available(world)) == 3 - len(broken) and has_all_writes(world)
     assert not any(world.host(name).disk or world.host(name).named("etcd") for name in broken)
     for name in broken:

@@ -1,40 +1,20 @@
-"""The last screen offers the `clean` that works, and RKE's state file only if it has the CA in use."""
+"""The last screen offers `clean` without an override, and RKE's state file only if it has the CA in use."""
 
 import json
 import zipfile
-from types import SimpleNamespace
-from unittest import mock
 
 import pytest
 
 from fleetrecover.cluster.certificates import ca_key_fingerprints
-from fleetrecover.cluster.lineage import BackupLead
-from fleetrecover.errors import RemoteError
-from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup, RunDir
-from fleetrecover.flows import last_checks
+from fleetrecover.facts import RUN_LABEL, Certificate, PodSetup
 from fleetrecover.flows.rke_sources import find_state_with_trusted_ca, write_state_zip
 from fleetrecover.lab import pki
-from fleetrecover.planning.ending import CLEAN_FINISHED, clean_backups_advice
+from fleetrecover.planning.ending import CLEAN_FINISHED
 from fleetrecover.snapshots.archive import Attachments
 from fleetrecover.survey.kubernetes import collect_pod_setups
-from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, survey
 from tests.fakes.transport import FakeTransport
 from tests.worlds.builders import off, on, product, say, serving, stopped  # noqa: F401 - product is a fixture
-
-
-@pytest.mark.parametrize(
-    ("leads", "accepted"),
-    [
-        ([BackupLead(revisions=3), BackupLead(entries=9)], "9"),
-        ([BackupLead(unknown=("why",))], "unknown"),
-        ([BackupLead(revisions=3), BackupLead(v2_hosts=("n1",))], "3,unknown"),
-    ],
-)
-def test_backups_that_clean_would_refuse_get_the_option_with_its_cost(leads, accepted):
-    advice = clean_backups_advice(leads)
-    assert advice.endswith(f"To lose those: `fleetrecover clean --finished --accept-loss {accepted}`")
-    assert clean_backups_advice([BackupLead()]) == CLEAN_FINISHED
 
 
 def recovered_from_an_old_disk(missed):
@@ -48,22 +28,13 @@ def recovered_from_an_old_disk(missed):
 
 
 @pytest.mark.parametrize("missed", [0, 3])
-def test_plain_clean_is_offered_exactly_if_it_works(missed):
+def test_only_plain_clean_is_offered_and_names_the_option_if_it_refuses(missed):
     world, report = recovered_from_an_old_disk(missed)
-    assert (report.cleaning == CLEAN_FINISHED) is (missed == 0)
-    assert (say(world, "clean", run=report.run).code == 0) is (missed == 0)
-
-
-def test_backups_that_cannot_be_read_get_no_command_and_fail_no_run():
-    with mock.patch.object(last_checks, "probe_run_backups", side_effect=RemoteError("n2", "timed out")):
-        __, report = recovered_from_an_old_disk(3)
-    assert (report.outcome, "`" in report.cleaning, "timed out" in report.cleaning) == ("recovered", False, True)
-
-
-def test_nothing_is_read_if_only_the_survivor_had_data():
-    first = survey(node(1, log(1, [(2, 9)])), node(2))
-    last = survey(node(1, keeps=(RunDir("r1", "/k/r1", None, original=True, finished=True),)), node(2))
-    assert last_checks.compare_backups_for_clean(SimpleNamespace(), first, last, survivor="etcd1") == CLEAN_FINISHED
+    assert report.cleaning == CLEAN_FINISHED
+    answer = say(world, "clean", run=report.run)
+    assert (answer.code, any("--accept-loss" in text for text, *__ in answer.hints)) == (
+        (20, True) if missed else (0, False)
+    )
 
 
 def state_with(ca):

@@ -41,6 +41,7 @@ from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.restore.inputs import ChosenSnapshot
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.snapshots.catalogue import Catalogue
+from fleetrecover.util import parsing
 
 RUN = "r20260102T120000Z-ab12"
 """The run that every plan is made for."""
@@ -219,6 +220,7 @@ def say(situation: Situation, words: Sequence[str], width: int = 80, height: int
     with (
         acted(situation) as plans,
         mock.patch.object(settings, "_consoles", consoles),
+        mock.patch.object(parsing.LOG, "handlers", []),  # -v adds one, which would print into later screens
         mock.patch.object(fleetrecover.report.console, "print_plan", shown),
     ):
         code = root.run_command_line(list(words))

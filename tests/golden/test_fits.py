@@ -13,7 +13,7 @@ from rich.cells import cell_len
 
 from tests.golden.scenes import drawn, names, scene
 from tests.golden.stage import say
-from tests.terminal import commands_in
+from tests.terminal import commands_in, next_of
 
 ASKED = "fleetrecover: confirmation needed"
 """What is said where a person would see a question, which takes an empty line and its own."""
@@ -38,6 +38,7 @@ def test_every_commands_output_fits_the_screen(name: str) -> None:
         seen = text.partition(ASKED)[0].splitlines() + (QUESTION if ASKED in text else ["$ "])
         assert len(seen) <= height, (words, len(seen), text)
         too_wide = [line for line in seen if cell_len(line) > width and len(line.split()) > 1]
+        too_wide = [line for line in too_wide if commands_in(line) != [line.strip()]]  # a command is never wrapped
         assert not too_wide, (words, too_wide)
 
 
@@ -51,24 +52,20 @@ def test_hidden_output_is_shown_by_the_suggested_verbose_command(name: str) -> N
         if not words.startswith("diagnose"):
             continue
         short, whole = (say(situation, shlex.split(typed), *size).text for typed in (words, f"{words} -v"))
-        assert "hidden. To see all" not in whole
-        if any(node.reachable for node in situation.survey.nodes):
-            assert len(whole) >= len(short)
-        else:  # the short table fills its empty columns with dashes, so compare what follows it
-            assert whole.endswith(short.split("\n\n", 2)[2])
-        if "hidden. To see all" in short:
-            assert f"fleetrecover {words} -v" in commands_in(short)
+        assert "hidden; diagnose -v" not in whole
+        assert next_of(whole) == next_of(short)
+        shown = re.findall(r"(?m)^  (?:error|warning|info) ", whole)
+        assert len(shown) >= len(re.findall(r"(?m)^  (?:error|warning|info) ", short)) + ("hidden;" in short)
 
 
 @pytest.mark.sampled(first=2)
 @pytest.mark.parametrize("name", names())
-def test_a_diagnosis_has_a_short_verdict_the_table_and_no_long_command_inside_a_sentence(name: str) -> None:
+def test_a_diagnosis_has_the_verdict_then_the_table_and_no_long_command_inside_a_sentence(name: str) -> None:
     there = scene(name)
     for words in (each for each in there.typed if each.startswith("diagnose")):
         text = say(there.situation(), shlex.split(words), 80, 24).text
         assert [each for each in re.findall(r"`([^`]+)`", text) if len(each.split()) > 3] == []
-        if verdict := re.search(r"(?m)^Cluster .*\n(?:  [^→ ].*\n)*", text):
-            assert verdict[0].count("\n") <= 2 and "\nNODE " in text, text
+        assert re.match(r"querying .*\n(?:Cluster .*\n(?:  .*\n)*\nNODE |fleetrecover: )", text), text
 
 
 def test_a_split_has_one_row_for_each_side_and_ends_with_the_command() -> None:

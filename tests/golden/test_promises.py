@@ -23,7 +23,7 @@ def said(fleet: UndoFleet, *words: str, height: int = ENDLESS) -> str:
 
 @pytest.mark.parametrize(("wal", "method"), [(False, "reseed"), (True, "reset")])
 def test_diagnose_names_the_method_that_recover_uses(wal: bool, method: str) -> None:
-    assert f"Next: `fleetrecover recover` will {method} " in said(lost(wal=wal), "diagnose")
+    assert f"Next: this command will {method} " in said(lost(wal=wal), "diagnose")
     assert f"Plan ab12: {method} " in said(lost(wal=wal), "recover")
 
 
@@ -49,7 +49,7 @@ def test_an_interrupted_repair_is_not_offered_an_undo() -> None:
 def test_verify_does_not_suggest_a_recover_that_has_nothing_to_do() -> None:
     fleet = away(serving(), "n3")
     assert "Nothing to do" in said(fleet, "plan")
-    assert "`fleetrecover recover`" not in said(fleet, "verify")
+    assert re.findall("fleetrecover recover.*", said(fleet, "verify")) == ["fleetrecover recover --dead n3 "]
 
 
 @pytest.mark.parametrize("height", [ENDLESS, 12])

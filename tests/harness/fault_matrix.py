@@ -43,6 +43,7 @@ from fleetrecover.errors import FleetRecoverError
 from fleetrecover.lab import EtcdFailed, Lab
 from tests.harness.faulty import SURVIVOR, Fault, Point, hash_tree, mend
 from tests.harness.shapes import SHAPES
+from tests.terminal import with_backquotes
 
 T = TypeVar("T")
 ROOT = Path(__file__).parents[2]
@@ -366,7 +367,7 @@ def try_cell(lab: Lab, cell: Cell) -> Finding | None:
         healed = Fault(lab.name, elsewhere=cell.elsewhere, hash_file=str(before), shape=cell.shape)
         if code == 10:
             # The run has left the host out. Its last advice brings that back.
-            advised = re.findall(r"`fleetrecover (recover[^`]*)`", " ".join(said.split()))
+            advised = re.findall(r"`fleetrecover (recover[^`]*)`", with_backquotes(said))
             assert advised, f"{cell.key} ended without advice:\n{said}"
             code, said = run(lab, healed, *advised[-1].split(), "--yes", lab.name)
             codes.append(code)

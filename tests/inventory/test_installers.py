@@ -224,7 +224,7 @@ def test_a_file_that_cannot_be_used_names_the_cause_and_no_password(init, text, 
 def test_any_other_file_gets_one_sentence_and_is_not_given_to_ansible(init, monkeypatch, name, text):
     monkeypatch.setattr(program, "find_ansible_inventory", lambda: "/bin/false")
     made, said = init(name, text)
-    sentence, hint = said.splitlines()
+    sentence, __, hint = said.partition("\n\nNext:")
     assert made is None
     assert sentence.endswith(f"{name}: neither an RKE cluster.yml nor a file of Ansible, kubeasz, KubeKey or sealos")
     assert "--from HOST" in hint

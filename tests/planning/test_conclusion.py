@@ -199,11 +199,11 @@ def test_a_cluster_with_a_dead_member_names_it_and_the_next_command() -> None:
     assert (told.exit_code, told.missing) == (10, ("n3",))
     assert told.next == (
         "The cluster is available on only 2 of 3 members. "
-        "Left to do: (1) start n3, then run `fleetrecover recover`. Keep its disk if you can: it may hold lost writes."
+        "start n3, then run `fleetrecover recover`. Keep its disk if you can: it may hold lost writes."
     )
     assert reduced_cluster_advice(("etcd2", "etcd3"), 3).startswith(
-        "The cluster is available on only one member. etcd2, etcd3 can form a second cluster. Do not start them "
-        "together. Next, start one"
+        "The cluster is available on only one member. Do not start etcd2, etcd3 together: they can form a second "
+        "cluster. (1) start only etcd2"
     )
 
 

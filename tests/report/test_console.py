@@ -13,6 +13,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
+from fleetrecover.diagnosis.merging import merge_similar_findings
 from fleetrecover.diagnosis.result import Diagnosis
 from fleetrecover.diagnosis.verification import CheckResult, Verification
 from fleetrecover.facts import Problem, Survey
@@ -259,7 +260,7 @@ def test_clean_is_suggested_only_if_there_are_backups() -> None:
     console.print_recovery_report(started.out, report("OpenRun", "StartOriginal", "AwaitQuorum"))
     console.print_recovery_report(reset.out, report("OpenRun", "Fence"))
     assert "clean" not in started.text
-    assert "`fleetrecover clean --finished`" in reset.text
+    assert "Delete backups:  fleetrecover clean --finished\n" in reset.text
 
 
 def past(run: str, **more: object) -> PastRun:
@@ -318,14 +319,13 @@ def found(node: str | None, message: str, advice: str = "") -> Finding:
 
 def test_findings_that_differ_only_by_node_are_merged() -> None:
     same = [found(n, _("{node}: no answer", node=n), _("log in to {node}", node=n)) for n in ("n1", "n2", "n10")]
-    assert [(f.message, f.advice) for f in judging.merge_similar_findings(same)] == [
+    assert [(f.message, f.advice) for f in merge_similar_findings(same)] == [
         ("n1, n2, n10: no answer", "log in to n1, n2, n10")
     ]
     others = [found("n1", "n1 has no container"), found("n2", "n2 has no container"), found("n1", "n1: no n10 there")]
-    assert judging.merge_similar_findings(others) == others
+    assert merge_similar_findings(others) == others
     assert [
-        f.advice
-        for f in judging.merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])
+        f.advice for f in merge_similar_findings([found("n1", "n1: off"), found("n1", "n1: off", "switch it on")])
     ] == ["switch it on"]
 
 

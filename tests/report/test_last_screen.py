@@ -9,7 +9,7 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.kubernetes import READY
 from fleetrecover.diagnosis.rules.certificates import BAD_FILE
-from fleetrecover.diagnosis.suggestions import render_advice
+from fleetrecover.diagnosis.suggestions import Rerun, render_advice
 from fleetrecover.diagnosis.verification import CheckResult
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.facts import Certificate, FileFault
@@ -40,11 +40,12 @@ def shown(report, *, terminal=True):
 def test_dead_hosts_take_one_line_and_fail_no_check_on_the_screen(terminal):
     __, report = without("n2", "n3")
     text = shown(report, terminal=terminal)
-    assert text.startswith("Verify: 7 of 7 checks passed. Declared dead, and not checked: n2, n3\n")
+    assert text.startswith("Recovered: 1 of 3 members healthy")
+    assert "Verify: 7 of 7 checks passed. Declared dead, and not checked: n2, n3\n" in text
     assert not re.search("unknown|unreachable|hashes match|clean", text)
-    assert text.index("Report:") < text.index("Recovered:") < text.index("1. start") < text.index("Keep their disks")
-    assert re.findall(r"(?m)^\d\. start [^,]*", text) == ["1. start only n2", "2. start n3"]
-    assert "n2, n3 can form a second cluster" in text
+    assert text.index("Report:") < text.index("Next:") < text.index("1. start") < text.index("Keep their disks")
+    assert re.findall(r"(?m)^  (\d\. start [^,]*)", text) == ["1. start only n2", "2. start n3"]
+    assert "\nNext: Do not start n2, n3 together: they can form a second cluster.\n" in text
     assert report.exit_code == 10
     assert [check["status"] for check in report_document(report)["checks"]].count("unknown") == 4
 
@@ -76,7 +77,7 @@ def test_the_run_that_adds_the_last_host_offers_to_delete_the_backups_of_all():
     on(world, "n2")
     assert "clean" not in shown(say(world, "recover", "n3").report)
     on(world, "n3")
-    assert "`fleetrecover clean --finished`" in shown(replace(say(world, "recover").report, outcomes=()))
+    assert "fleetrecover clean --finished\n" in shown(replace(say(world, "recover").report, outcomes=()))
 
 
 def test_a_repair_whose_joiner_failed_does_not_say_recovered():
@@ -111,18 +112,17 @@ def test_diagnose_tells_the_way_back_in_the_words_of_the_last_screen():
 
 
 @pytest.mark.parametrize(
-    ("advice", "is_shown"),
-    [
-        ("`{recover}` copies them from n1", False),
-        ("move the bad files away. Then `{recover}` copies them from n1", True),
-    ],
+    ("command", "is_shown"),
+    [(Rerun(("recover", "--image", "etcd")), False), (Rerun(("snapshot", "restore", "x")), True)],
 )
-def test_recover_does_not_advise_itself_above_its_prompt(advice, is_shown):
+def test_above_its_prompt_recover_gives_no_advice_but_a_restore(command, is_shown):
     world = serving(3, 5)
     off(world, "n3")
     survey, options = world.survey(), RecoverOptions(dead=frozenset({"n3"}))
     diagnosis = diagnose(survey, options)
-    finding = BAD_FILE.build_finding("n2", path="/ssl/n2.pem", problem="is missing", advice=render_advice(advice))
+    finding = BAD_FILE.build_finding(
+        "n2", path="/ssl/n2.pem", problem="is missing", advice=render_advice("`{command}` copies them", command=command)
+    )
     screen = Screen(80)
     print_plan_for_confirmation(
         screen.out,

@@ -89,7 +89,7 @@ def test_no_runtime_shows_guards_or_flushes(survey, method):
 def test_with_two_machines_off_the_verdict_counts_the_reachable_members(options):
     text = screen(fleets.lost(wiped=0, dead=2).survey(), "diagnose", *options)
     assert "(1 of 3 members is reachable, 2 are needed)" in text
-    assert re.findall("info +(.*)", text) == (["n2, n3: declared dead"] if options else [])
+    assert ("2 notes hidden" in text) is bool(options)
 
 
 def test_dead_hosts_share_a_line_and_the_survivor_is_not_reseeded_from_itself():

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import subprocess
 from dataclasses import replace
 
 import pytest
@@ -15,8 +14,8 @@ from fleetrecover.errors import InputError
 from fleetrecover.facts import RunDir, RunManifest, Survey
 from fleetrecover.planning.conclusion import next_step_advice, non_voter_hosts
 from fleetrecover.report.console import print_nothing_to_do
-from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis, print_finding
-from fleetrecover.report.tables import wrap_words
+from fleetrecover.report.diagnosis import describe_survivor_choice, print_diagnosis
+from fleetrecover.report.ending import print_finding
 from fleetrecover.runtime.containers import Containers
 from fleetrecover.steps import AwaitQuorum
 from fleetrecover.survivor.choice import Choice, ProofKind
@@ -120,7 +119,7 @@ def test_a_blocking_finding_is_printed_once() -> None:
     ]
     screen = Screen(100)
     print_diagnosis(screen.out, survey, replace(told, findings=tuple(same)))
-    assert screen.text.count("a pod") == 1 and "→ stop the kubelet" in screen.text
+    assert screen.text.count("a pod") == 1 and screen.text.endswith("  2. stop the kubelet\n")
 
 
 def test_a_node_is_named_once() -> None:
@@ -143,7 +142,8 @@ def test_nothing_to_do_on_a_degraded_cluster_names_the_required_action() -> None
     print_nothing_to_do(screen.out, survey, replace(told, findings=(waits,)))
     assert screen.lines == [
         "Nothing to do: n3 is away.",
-        "The cluster is available, but needs your action: bring n3 back.",
+        "",
+        "Next: bring n3 back",
     ]
     well = Screen(100)
     print_nothing_to_do(well.out, survey, replace(told, verdict=Verdict.HEALTHY))
@@ -153,18 +153,3 @@ def test_nothing_to_do_on_a_degraded_cluster_names_the_required_action() -> None
 def test_the_last_option_without_runs_is_an_input_error() -> None:
     with pytest.raises(InputError, match=r"^--last: there is no run on any node$"):
         match_run_id(LAST, (), where="on any node")
-
-
-COMMAND = "cat /var/lib/etcd/member/snap/db | sha256sum && printf '%s %s' one two && echo done with all of it"
-
-
-@pytest.mark.parametrize("width", range(44, 140, 7))
-@pytest.mark.parametrize("before", ["", "on n1: ", "to go on from n1, n2, n3, which is a long way to go: "])
-def test_a_wrapped_command_can_still_be_pasted(width: int, before: str) -> None:
-    """A shell reads the lines as the one command, wherever they were broken."""
-    lines = wrap_words(f"{before}`{COMMAND}`, then `fleetrecover recover`", width, "  → ", "    ")
-    assert all(len(line) <= width for line in lines)
-    pasted = "\n".join(lines).partition("`")[2].partition("`")[0]
-    shell = ["sh", "-c", f"set -f; set -- {pasted.replace('|', 'X').replace('&&', 'Y')}; printf '<%s>' \"$@\""]
-    plain = [*shell[:2], f"set -f; set -- {COMMAND.replace('|', 'X').replace('&&', 'Y')}; printf '<%s>' \"$@\""]
-    assert subprocess.check_output(shell) == subprocess.check_output(plain)

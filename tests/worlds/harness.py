@@ -16,7 +16,6 @@ from unittest import mock
 
 import fleetrecover.apply.driver
 import fleetrecover.facts
-import fleetrecover.flows.last_checks
 import fleetrecover.flows.leave_out
 import fleetrecover.flows.new_hosts
 import fleetrecover.flows.recovery.flow
@@ -289,7 +288,6 @@ _EXCHANGED: Mapping[Any, Mapping[str, Any]] = {
         "query_missing_schedules": lambda *_: "",
         "compute_survivor_choice_losses": lambda *_: None,
     },
-    fleetrecover.flows.last_checks: {"take_survey": survey_of, "probe_run_backups": kept_of},
     fleetrecover.flows.recovery.replan: {"generate_run_id": Clock.new_run},
     fleetrecover.flows.recovery.single_step: {
         "Driver": Hands,

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from fleetrecover.cli.context import print_json, print_message, settings
+from fleetrecover.cli.context import print_json, settings
 from fleetrecover.cli.discovery import (
     build_unreachable_node_error,
     draft_inventory_from_host,
@@ -30,6 +30,7 @@ from fleetrecover.cli.source import (
 )
 from fleetrecover.errors import InputError, UsageError
 from fleetrecover.language import _
+from fleetrecover.language.message import join_paragraphs
 
 if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
@@ -106,7 +107,10 @@ def init(
 
 
 def _print_next_steps(draft: Draft) -> None:
-    print_message(_("Next: review it, then run `fleetrecover diagnose`."))
+    from fleetrecover.report.ending import print_next_steps
+
+    advice = [_("review it, then run `fleetrecover diagnose`")]
     if draft.snapshot:
         restore = shlex.join(("fleetrecover", "snapshot", "restore", draft.snapshot))
-        print_message(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
+        advice.append(_("If no other host has the cluster's data, `{restore}` restores the snapshot.", restore=restore))
+    print_next_steps(settings.err, [join_paragraphs(advice)])

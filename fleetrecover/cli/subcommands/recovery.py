@@ -150,10 +150,12 @@ def diagnose(
     else:
         next_step = None
         if settings.fab_options is not None and diagnosis.remedy in (Remedy.RESET, Remedy.START, Remedy.REPAIR):
-            next_step = _("Next: `fab plan{options}` shows every step.", options=settings.fab_options)
-        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, next_step=next_step)
+            next_step = _("`fab plan{options}` shows every step and the first task", options=settings.fab_options)
+        if settings.fab_options is not None and diagnosis.remedy is Remedy.RESET and diagnosis.open_run is None:
+            next_step = _("`fab fence{options}` shows the plan and begins the recovery", options=settings.fab_options)
         for each in trials:
             _print_trial(each)
+        print_diagnosis(settings.out, found, diagnosis, verbose=settings.verbose, next_step=next_step)
     raise typer.Exit(diagnosis.verdict.exit_code)
 
 
@@ -307,18 +309,14 @@ def _print_and_save_plan(found: Survey, diagnosis: Diagnosis, recovery_plan: Pla
 
 
 def _print_empty_plan(found: Survey, diagnosis: Diagnosis) -> None:
-    from fleetrecover.planning.conclusion import Diagnosed, next_step_for_survey
+    from fleetrecover.planning.conclusion import drop_recover_promises
     from fleetrecover.report.console import print_nothing_to_do
-    from fleetrecover.report.diagnosis import print_findings_above_ending
 
     if settings.json:
         base = {"schema": 1, "cluster": found.fleet.cluster, "remedy": diagnosis.remedy.value, "method": None}
         print_json({**base, "excluded": [], "stages": []})
     else:
-        if diagnosis.verdict.exit_code:
-            next_step = next_step_for_survey(found, diagnosis)
-            print_findings_above_ending(settings.out, Diagnosed(found, diagnosis, next_step), diagnosis.why, next_step)
-        print_nothing_to_do(settings.out, found, diagnosis)
+        print_nothing_to_do(settings.out, found, drop_recover_promises(diagnosis))
 
 
 PlanFile = Annotated[
@@ -437,7 +435,7 @@ def verify() -> None:
     from fleetrecover.cluster.options import RecoverOptions
     from fleetrecover.flows.recovery.observe import check_and_conclude, survey_for_recovery
     from fleetrecover.records.documents import verification_document
-    from fleetrecover.report.console import print_verify_result
+    from fleetrecover.report.diagnosis import print_verified_cluster
 
     with open_fleet() as (fleet, transport):
         found, options = survey_for_recovery(fleet, transport, RecoverOptions())
@@ -446,7 +444,7 @@ def verify() -> None:
         rest = {"cluster": fleet.cluster, "verdict": conclusion.verdict.value, "missing": list(conclusion.missing)}
         print_json(verification_document(conclusion.verification) | rest | {"next": conclusion.next})
     else:
-        print_verify_result(settings.out, conclusion, verbose=settings.verbose)
+        print_verified_cluster(settings.out, found, conclusion, verbose=settings.verbose)
     raise typer.Exit(conclusion.exit_code)
 
 

@@ -56,9 +56,6 @@ def undo(
 ) -> None:
     """Roll back a run: restore containers, restart policies and data. Run it again to resume."""
     from fleetrecover.flows.undo.flow import undo_run
-    from fleetrecover.planning.ending import restart_clients_advice
-    from fleetrecover.report.console import print_kubernetes_health
-    from fleetrecover.report.tables import print_wrapped
     from fleetrecover.util.run_names import LAST
 
     wanted = _require_run_or_option(run, LAST if last else None, "--last")
@@ -68,13 +65,28 @@ def undo(
     if settings.json:
         print_json(_undo_report_document(done))
     else:
-        for line in _describe_undo_result(done):
-            print_wrapped(settings.out, line)
-        print_kubernetes_health(settings.out, done.kubernetes)
-        if done.lowered_revision and done.is_available:
-            print_wrapped(settings.out, restart_clients_advice())
+        _print_undo_result(done)
     if done.kubernetes.failed_kubelets:
         raise typer.Exit(Degraded.code)
+
+
+def _print_undo_result(done: UndoReport) -> None:
+    from fleetrecover.planning.ending import restart_clients_advice
+    from fleetrecover.planning.triage import Ending
+    from fleetrecover.report.advice import DIAGNOSE_ADVICE
+    from fleetrecover.report.console import print_kubernetes_health
+    from fleetrecover.report.ending import print_ending
+
+    steps = [done.kubernetes.advice]
+    if done.outcome != "nothing" and not done.is_available:
+        steps.append(DIAGNOSE_ADVICE)
+    elif done.lowered_revision:
+        steps.append(restart_clients_advice())
+    result, *facts = _describe_undo_result(done)
+    ending = Ending(cause=result, facts=tuple(facts), steps=tuple(filter(None, steps)))
+    print_ending(
+        settings.out, ending, style="bold", details=lambda to, __: print_kubernetes_health(to, done.kubernetes)
+    )
 
 
 def _describe_undo_result(done: UndoReport) -> list[str]:
@@ -102,7 +114,7 @@ def _describe_undo_result(done: UndoReport) -> list[str]:
         )
     if done.is_available:
         return [*lines, _("The cluster is available.")]
-    return [*lines, _("The cluster has no quorum. `fleetrecover diagnose` shows what to do next.")]
+    return [*lines, _("The cluster has no quorum.")]
 
 
 @app.command()
@@ -289,28 +301,16 @@ def _end_dry_run(plans: Sequence[Any], *, as_list: bool) -> None:
 
 
 def _print_undo_plan(out: Any, survey: Any, plan: Any) -> None:
-    """Print the undo plan, with the warnings last."""
-    from fleetrecover.report.confirmation import describe_downtime
-    from fleetrecover.report.console import print_labelled_rows, print_stages
-    from fleetrecover.report.fit import Cut, print_to_fit_screen
-    from fleetrecover.report.losses import loss_rows_for_prompt, print_plan_losses
-    from fleetrecover.report.tables import print_wrapped
+    """Print the summary of an undo. With -v, every step and every lost object comes before it."""
+    from fleetrecover.report.confirmation import print_undo_summary
+    from fleetrecover.report.console import print_stages
+    from fleetrecover.report.losses import print_plan_losses
 
-    def print_plan_to(to: Any, cut: Cut) -> None:
-        print_wrapped(to, _("Cluster {cluster}: undo run {run}.", cluster=plan.cluster, run=plan.run), style="bold")
-        for run in plan.later:
-            print_wrapped(to, _("Run {run} continued it after a failure, and is undone first.", run=run))
-        print_stages(to, plan.stages, steps=not cut.steps, commands_of=survey.fleet if settings.verbose else None)
-        for note in plan.notes:
-            print_wrapped(to, _("Note: {note}", note=note))
-        for warning in plan.warnings:
-            print_wrapped(to, _("WARNING: {warning}", warning=warning), style="bold red")
-        print_plan_losses(to, plan.lost_objects if settings.verbose else None)
-        print_labelled_rows(
-            to, [*loss_rows_for_prompt(plan.lost_objects), (_("Downtime"), describe_downtime(survey, plan))]
-        )
-
-    print_to_fit_screen(out, print_plan_to, iter(()) if settings.verbose else iter((Cut(steps=True),)))
+    if settings.verbose:
+        print_stages(out, plan.stages, commands_of=survey.fleet)
+        print_plan_losses(out, plan.lost_objects)
+        out.print()
+    print_undo_summary(out, survey, plan)
 
 
 def _print_clean_plans(out: Any, survey: Any, plans: Sequence[Any], losses: Sequence[str]) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from fleetrecover.cluster.declared_dead import (
     dead_argument_for,
@@ -39,12 +39,14 @@ from fleetrecover.diagnosis.finding import Finding, FindingType, Severity
 from fleetrecover.diagnosis.new_addresses import new_address_advice
 from fleetrecover.diagnosis.result import NOT_CHECKED
 from fleetrecover.diagnosis.suggestions import Rerun
-from fleetrecover.errors import InputError, MissingProgram, Refused, strip_host_prefix
+from fleetrecover.errors import InputError, MissingProgram, Refused, SudoFailed, strip_host_prefix
 from fleetrecover.etcd.membership import Member, hex_id
 from fleetrecover.etcd.symptoms import is_database_lock_warning
 from fleetrecover.facts import NodeFacts, Problem, Survey
 from fleetrecover.language import N_, NN_, _, format_text, join_text, ngettext
+from fleetrecover.language.message import join_clauses
 from fleetrecover.runtime import runtime_of
+from fleetrecover.util.text import join_host_messages
 
 _NOT_ABOUT_LOGIN = ("not-ready", "unknown")
 """Kinds of problems of a host that has answered, and has not refused our login."""
@@ -83,8 +85,8 @@ def unaccounted_voters_finding(
             hosts.append(host)
     message = summary or _describe_unaccounted_voters(labels, hosts)
     if hosts:
-        causes = [format_text("{}: {}", node.name, describe_why_inaccessible(survey, node)) for node in hosts]
-        message += format_text(" ({})", join_text("; ", causes))
+        causes = {node.name: describe_why_inaccessible(survey, node) for node in hosts}
+        message += format_text(" ({})", join_host_messages(causes))
     advice = _unaccounted_voters_advice(survey, labels, hosts, by_label, Again(command, dead))
     if without_host:
         # `--dead` gives up a member's writes, so every place where its disk may be is named first.
@@ -95,7 +97,8 @@ def unaccounted_voters_finding(
         advice = _prepend_unmatched_hosts_advice(survey, known, without_host, advice)
         if not unread:
             advice = _prepend_dead_hosts_advice(survey, dead, without_host, advice)
-    return UNACCOUNTED.build_finding(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
+    finding = UNACCOUNTED.build_finding(labels[0] if len(labels) == 1 else None, problem=message, advice=advice)
+    return replace(finding, hosts=tuple(node.name for node in hosts))
 
 
 def _index_by_label(survey: Survey, members: Sequence[ClusterMember]) -> dict[str, ClusterMember | NodeFacts]:
@@ -318,9 +321,10 @@ def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str
         if ssh_responds(node)
         else _("bring {node} back, then run the same command again", node=node.name)
     )
-    return SURVIVOR_UNREACHABLE.build_finding(
+    finding = SURVIVOR_UNREACHABLE.build_finding(
         node.name, cause=describe_why_inaccessible(survey, node), fix=fix, otherwise=otherwise
     )
+    return replace(finding, hosts=(node.name,))
 
 
 def _find_node_for_label(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
@@ -427,7 +431,7 @@ def _unaccounted_voters_advice(
                 hints=join_text("; ", hints) or _("`fleetrecover survey` shows what was tried"),
             )
         )
-        return join_text("; ", remedies)
+        return join_clauses(remedies)
     words = [
         _dead_argument_for_label(survey, label, by_label.get(label))
         for label in labels
@@ -439,7 +443,7 @@ def _unaccounted_voters_advice(
         )
         advice = _silent_voters_advice(survey, names, again, words, has_hosts=bool(hosts))
         remedies.append(_prepend_moved_hosts_advice(survey, names, advice) if silent else advice)
-    return join_text("; ", remedies)
+    return join_clauses(remedies)
 
 
 def _prepend_moved_hosts_advice(survey: Survey, silent: str, advice: str) -> str:
@@ -476,7 +480,7 @@ def _restore_access_advice(survey: Survey, node: NodeFacts) -> str:
     remedy = problem.kind, problem.hint
     alike = [each.name for each in survey.nodes if each.problem and (each.problem.kind, each.problem.hint) == remedy]
     hosts, hint = ", ".join(alike) or node.name, problem.hint or _("see `fleetrecover survey`")
-    if problem.kind in (MissingProgram.kind, *_NOT_ABOUT_LOGIN):
+    if problem.kind in (MissingProgram.kind, SudoFailed.kind, *_NOT_ABOUT_LOGIN):
         return format_text("{}: {}", hosts, hint)
     return ngettext(
         "{node} is powered on, but the login failed: {hint}",

@@ -148,7 +148,7 @@ def remaining_backup_findings(survey: Survey) -> Iterator[Finding]:
         if len(runs) == 1
         else (_("{count} finished runs left", count=len(runs)), "--finished")
     )
-    what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of backups")
+    what = _("{size:,.0f} MB of backups", size=size) if size >= 1 else _("less than 1 MB of files")
     yield BACKUPS_REMAIN.build_finding(None, runs=who, what=what, names=names, which=word)
 
 

@@ -12,11 +12,9 @@ from functools import partial
 from typing import Any
 
 from fleetrecover.cluster.histories import highest_revision
-from fleetrecover.cluster.members import quorum
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.hosts import first_host_obstacle_finding
 from fleetrecover.errors import (
     CheckFailed,
     Degraded,
@@ -48,12 +46,11 @@ from fleetrecover.language import _, code_to_message, join_text
 from fleetrecover.language.message import join_paragraphs
 from fleetrecover.planning.conclusion import (
     LEFT_OUT,
-    Conclusion,
     Diagnosed,
     standalone_next_advice,
 )
 from fleetrecover.planning.data_loss import assess_recovery_loss, refuse_grown_loss
-from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice, missing_hosts_advice
+from fleetrecover.planning.ending import FinalState, failed_checks_detail_and_advice
 from fleetrecover.planning.plan import Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.fingerprint import (
     build_fingerprint_basis,
@@ -61,6 +58,7 @@ from fleetrecover.planning.recovery.fingerprint import (
     fingerprint,
     first_format_fingerprint,
 )
+from fleetrecover.planning.triage import join_obstacles_advice
 from fleetrecover.records.documents import diagnosis_document, plan_document, report_document
 from fleetrecover.records.results import RecoveryReport
 from fleetrecover.records.saved_plan import SavedPlan
@@ -308,12 +306,11 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
     conclusion = check_and_conclude(survey, diagnosis, env.transport)
     if conclusion.verdict is not Verdict.HEALTHY:
         away = [finding.message for finding in conclusion.diagnosis.findings if finding.code == LEFT_OUT]
-        obstacles = _obstacles_advice(survey, conclusion)
         error = Degraded(
             join_text("; ", [conclusion.diagnosis.why, *away, _("nothing was done")]),
-            hint=obstacles or standalone_next_advice(conclusion),
+            hint=join_obstacles_advice(survey) or standalone_next_advice(conclusion),
         )
-        error.diagnosed = Diagnosed(survey, conclusion.diagnosis, "" if obstacles else conclusion.next)
+        error.diagnosed = Diagnosed(survey, conclusion.diagnosis)
         raise error
     revision = max((node.status.revision for node in survey.nodes if node.status), default=0)
     return RecoveryReport(
@@ -326,23 +323,6 @@ def build_report_if_healthy(env: RecoverEnvironment, survey: Survey, diagnosis: 
         judgement=None,
         seconds_to_writable=None,
         seconds_to_whole=None,
-    )
-
-
-def _obstacles_advice(survey: Survey, conclusion: Conclusion) -> str:
-    """Return the steps for the hosts that are there but cannot join; empty if there is none."""
-    unable = {}
-    for node in map(survey.node, conclusion.missing):
-        if (
-            node.is_accessible
-            and (cause := first_host_obstacle_finding(survey, node, survey.healthy_nodes[0])) is not None
-        ):
-            unable[node.name] = cause.message
-    if not unable:
-        return ""
-    second_cluster = conclusion.missing if len(conclusion.missing) >= quorum(len(survey.nodes)) else ()
-    return missing_hosts_advice(
-        survey, survey, missing=conclusion.missing, unable=unable, second_cluster=second_cluster
     )
 
 

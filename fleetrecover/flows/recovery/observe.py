@@ -54,7 +54,12 @@ from fleetrecover.flows.new_hosts import (
     find_removed_definitions,
     find_survivor_definition,
 )
-from fleetrecover.flows.recovery.refusal import build_refusal_error, find_harmless_next_command, with_restore_options
+from fleetrecover.flows.recovery.refusal import (
+    build_refusal_error,
+    find_harmless_next_command,
+    repeat_options_in_restores,
+    with_restore_options,
+)
 from fleetrecover.flows.rke_sources import download_latest_attachments
 from fleetrecover.flows.salvage import check_files_and_compare_hashes
 from fleetrecover.flows.session import generate_run_id, raise_held_if_run_is_active
@@ -162,6 +167,8 @@ def attach_next_command_to_refusal(survey: Survey, options: RecoverOptions, diag
         yield
     except (Degraded, Refused, Undetermined) as refusal:
         refusal.hint = refusal.hint and with_restore_options(refusal.hint, options)
+        if isinstance(refusal.diagnosed, Diagnosed):
+            refusal.diagnosed = Diagnosed(survey, repeat_options_in_restores(refusal.diagnosed.diagnosis, options))
         silent = [node for node in survey.nodes if not ssh_responds(node) and node.name not in options.dead]
         outside = _find_voters_that_block_additions(survey, diagnosis)
         command = _suggest_recover_with_dead(survey, options, diagnosis, [node.name for node in silent], list(outside))

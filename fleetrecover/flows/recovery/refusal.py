@@ -1,4 +1,4 @@
-"""The error with which a recovery ends before it begins. The other findings are printed above it."""
+"""The error with which a recovery ends before it begins."""
 
 from __future__ import annotations
 
@@ -8,13 +8,12 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.replica import loss_of_replacing
 from fleetrecover.diagnosis.finding import Finding
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.reachability import NO_SURVIVOR
 from fleetrecover.diagnosis.rules.unknown import absent_disk_findings
 from fleetrecover.diagnosis.suggestions import Rerun, suggested_commands
 from fleetrecover.errors import Refused, Undetermined
 from fleetrecover.facts import Survey
 from fleetrecover.language.message import map_fields
-from fleetrecover.snapshots.catalogue import RESTORE_INSTEAD
+from fleetrecover.planning.triage import find_restore_instead
 
 
 def build_refusal_error(diagnosis: Diagnosis, survey: Survey | None) -> Refused | Undetermined | None:
@@ -27,7 +26,7 @@ def build_refusal_error(diagnosis: Diagnosis, survey: Survey | None) -> Refused 
     cause = diagnosis.cause
     if cause is None:
         return kind.with_nothing_changed(diagnosis.why)
-    if (restore := _restore_instead_finding(diagnosis, cause, survey)) is not None:
+    if survey is not None and (restore := find_restore_instead(survey, diagnosis)) is not None:
         return kind.with_nothing_changed(restore.message, hint=restore.advice)
     return kind.with_nothing_changed(diagnosis.why, hint=cause.advice)
 
@@ -40,7 +39,7 @@ def find_harmless_next_command(
     if cause is None or len(commands) != 1:
         return None
     [command] = commands
-    if _restore_instead_finding(diagnosis, cause, survey) is not None:
+    if find_restore_instead(survey, diagnosis) is not None:
         # A host that was not read may have data. test_a_restore_is_not_begun_while_a_host_may_have_data
         return command if all(node.is_accessible or node.name in options.dead for node in survey.nodes) else None
     # The operator has chosen a side, or must first mount a disk that may have the real data.
@@ -64,8 +63,11 @@ def with_restore_options(advice: str, options: RecoverOptions) -> str:
     return map_fields(advice, add_options_to_restore)
 
 
-def _restore_instead_finding(diagnosis: Diagnosis, cause: Finding, survey: Survey | None) -> Finding | None:
-    """Return the finding that names the restore, if no host has any data that could be newer than the snapshot."""
-    if cause.code != NO_SURVIVOR.code or survey is None or any(node.has_member_data for node in survey.nodes):
-        return None
-    return next((each for each in diagnosis.findings if each.code == RESTORE_INSTEAD.code and each.advice), None)
+def repeat_options_in_restores(diagnosis: Diagnosis, options: RecoverOptions) -> Diagnosis:
+    """Return the diagnosis with `with_restore_options` applied to all its advice."""
+
+    def repeat_options(finding: Finding) -> Finding:
+        return replace(finding, advice=with_restore_options(finding.advice, options))
+
+    cause = None if diagnosis.cause is None else repeat_options(diagnosis.cause)
+    return replace(diagnosis, findings=tuple(map(repeat_options, diagnosis.findings)), cause=cause)

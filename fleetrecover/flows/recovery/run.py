@@ -38,7 +38,6 @@ from fleetrecover.errors import (
 from fleetrecover.facts import RESEED, NodeFacts, Proof, Survey, mark_permanent_containers
 from fleetrecover.flows.last_checks import (
     await_and_check_kubernetes,
-    compare_backups_for_clean,
     query_missing_schedules,
 )
 from fleetrecover.flows.leave_out import LeftOut, describe_continuation_run, journal_continuation_run
@@ -50,15 +49,21 @@ from fleetrecover.flows.run_phases import await_unhealthy_members, block_units_f
 from fleetrecover.flows.salvage import assemble_database_and_wal
 from fleetrecover.flows.session import RunHandle
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.language import _, format_text
-from fleetrecover.language.message import join_paragraphs
+from fleetrecover.language import _
+from fleetrecover.language.message import join_paragraphs, join_steps, mark_as_fact
 from fleetrecover.planning.conclusion import (
     Conclusion,
     Excluded,
     diagnose_and_verify,
     explain_excluded_hosts,
 )
-from fleetrecover.planning.ending import drop_in_advice, installer_follow_up_advice, missing_hosts_advice
+from fleetrecover.planning.ending import (
+    CLEAN_FINISHED,
+    drop_in_advice,
+    finding_as_advice,
+    installer_follow_up_advice,
+    missing_hosts_advice,
+)
 from fleetrecover.planning.failed_hosts import Attempt, Failures, Guard, writable_members
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.agreement import (
@@ -68,6 +73,7 @@ from fleetrecover.planning.recovery.agreement import (
     split_stage_before_backup,
 )
 from fleetrecover.planning.recovery.alarms import stale_clients_warning
+from fleetrecover.planning.triage import end_with_diagnosis
 from fleetrecover.planning.undo.planner import plan_restart_after_fence
 from fleetrecover.planning.units import HOLD
 from fleetrecover.records.results import RecoveryReport, StepResult
@@ -490,12 +496,11 @@ class RecoveryRun:
         confirmed = (
             self._confirmed.plan if self._confirmed is not None and (failed or self._left_out.later_runs) else plan
         )
+        remaining = self.describe_remaining_work(survey, latest_survey, plan, conclusion)
+        if self._lacks_hosts(plan, conclusion):  # otherwise that advice is among the conclusion's
+            remaining = join_paragraphs([kubernetes.advice, remaining])
         # `clean` refuses until every host is a member.
-        cleaning = (
-            self._compare_backups_for_clean(survey, latest_survey)
-            if outcome == "recovered" and not absent_hosts and not self.options.undoes
-            else ""
-        )
+        can_clean = outcome == "recovered" and not absent_hosts and not self.options.undoes
         return RecoveryReport(
             run=confirmed.run,
             outcome=outcome,
@@ -518,12 +523,10 @@ class RecoveryRun:
                 if member.host is None
             ),
             exit_code=_exit_code_from_conclusion(conclusion) if outcome == "recovered" else 0,
-            next=join_paragraphs(
-                [self.describe_remaining_work(survey, latest_survey, plan, conclusion), kept, schedules, *delays]
-            ),
+            next=join_paragraphs([remaining, kept, schedules, *delays]),
             guard=self._left_out.guard,
             has_backups=any(each.original or each.elsewhere for node in latest_survey.nodes for each in node.run_dirs),
-            cleaning=cleaning,
+            cleaning=CLEAN_FINISHED if can_clean else "",
             method=self.method,
             excluded=(*(each for each in self.excluded if each.host not in failed), *_list_failed_as_excluded(failed)),
             revision=confirmed.revision,
@@ -531,32 +534,27 @@ class RecoveryRun:
             unreachable=(*lost, *(name for name in plan.postponed_hosts if not survey.node(name).is_accessible)),
         )
 
-    def _compare_backups_for_clean(self, survey: Survey, latest_survey: Survey) -> str:
-        if self._confirmed is None:
-            return compare_backups_for_clean(self.env, survey, latest_survey)
-        return compare_backups_for_clean(
-            self.env, self._confirmed.survey, latest_survey, survivor=self._confirmed.plan.survivor
-        )
-
     def describe_remaining_work(self, survey: Survey, latest_survey: Survey, plan: Plan, conclusion: Conclusion) -> str:
         """Return what is left for the operator to do, or "". `survey` is the plan's, and `latest_survey` the last one."""
-        unable = {name: plan.left_out[name] for name in plan.hosts_unable_to_join}
-        failed = self._left_out.errors
-        if conclusion.missing or unable or self.second_cluster or failed:
+        if self._lacks_hosts(plan, conclusion):
             rest = missing_hosts_advice(
                 survey,
                 latest_survey,
                 missing=conclusion.missing,
-                unable=unable,
+                unable={name: plan.left_out[name] for name in plan.hosts_unable_to_join},
                 second_cluster=self.second_cluster,
-                failed=failed,
+                failed=self._left_out.errors,
                 lossless_hosts=self._list_lossless_hosts(),
             )
             return join_paragraphs([*map(describe_continuation_run, self._left_out.later_runs), rest])
         if conclusion.verdict is Verdict.HEALTHY:
             return installer_follow_up_advice(survey, latest_survey)
-        state = format_text("{}. {}", conclusion.diagnosis.why, conclusion.next)
-        return join_paragraphs([state, drop_in_advice(latest_survey)])
+        state = mark_as_fact(_("{sentence}.", sentence=conclusion.diagnosis.why))
+        steps = end_with_diagnosis(latest_survey, conclusion.diagnosis).steps
+        return join_paragraphs([state, join_steps(steps), drop_in_advice(latest_survey)])
+
+    def _lacks_hosts(self, plan: Plan, conclusion: Conclusion) -> bool:
+        return bool(conclusion.missing or plan.hosts_unable_to_join or self.second_cluster or self._left_out.errors)
 
     def _list_lossless_hosts(self) -> list[str]:
         """Return the hosts that were members when a plan without any possible loss was confirmed."""
@@ -610,7 +608,7 @@ class RecoveryRun:
 
 def _with_remaining_outage_causes(report: RecoveryReport, causes: Sequence[Finding]) -> RecoveryReport:
     """Return the report of a cluster that is available for now, but still has the causes of its outage."""
-    remaining = (format_text("{} → {}.", each.message, each.advice) for each in causes)
+    remaining = map(finding_as_advice, causes)
     rest = report.next if report.missing else ""
     return replace(
         report,

@@ -40,7 +40,6 @@ from fleetrecover.etcd.membership import hex_id
 from fleetrecover.facts import Proof, Survey
 from fleetrecover.flows.last_checks import (
     await_and_check_kubernetes,
-    compare_backups_for_clean,
     query_missing_schedules,
 )
 from fleetrecover.flows.leave_out import (
@@ -244,6 +243,8 @@ class RestoreRun:
         remaining = self._prepare_remaining_work(survey, latest_survey, plan)
         schedules = query_missing_schedules(self.env, latest_survey) if closed else ""
         kept = keep_marked_snapshots(latest_survey, self.env.transport, self.planner.snapshot_reads)
+        kubernetes = await_and_check_kubernetes(self.env, latest_survey, self.env.clock)
+        later_runs = map(describe_continuation_run, self._left_out.later_runs)
         return RestoreReport(
             run=plan.run,
             outcome="restored" if closed else "partial" if verification.ok else "check-failed",
@@ -255,12 +256,10 @@ class RestoreRun:
             outcomes=tuple(self.outcomes),
             failures=dict(self.failures),
             guard=self._left_out.guard,
-            kubernetes=await_and_check_kubernetes(self.env, latest_survey, self.env.clock),
-            next=join_paragraphs(
-                [*map(describe_continuation_run, self._left_out.later_runs), remaining, kept, schedules]
-            ),
+            kubernetes=kubernetes,
+            next=join_paragraphs([*later_runs, kubernetes.advice, remaining, kept, schedules]),
             lacks_members=bool(_members_to_bring_back(latest_survey, plan)),
-            cleaning=compare_backups_for_clean(self.env, survey, latest_survey) if closed and not plan.left_out else "",
+            cleaning=CLEAN_FINISHED if closed and not plan.left_out else "",
         )
 
     def _prepare_remaining_work(self, survey: Survey, latest_survey: Survey, plan: RestorePlan) -> str:

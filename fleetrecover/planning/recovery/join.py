@@ -368,7 +368,7 @@ def switch_to_own_instances_stage(
                 steps.append(Reopen(node.name, paths, data, spec=spec, name=ctx.instance_name(node)))
                 steps.append(RestorePolicy(node.name, paths, data, name=ctx.instance_name(node), restart_policy=policy))
     has_originals = any(isinstance(step, StartOriginal) for step in steps)
-    title = _("Switch back to the original containers") if has_originals else _("Make the new members permanent")
+    title = _("Start etcd with its original settings") if has_originals else _("Make the new members permanent")
     return build_stage("settle", title, [steps])
 
 

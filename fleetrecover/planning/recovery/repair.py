@@ -40,9 +40,11 @@ from fleetrecover.cluster.placement import (
 )
 from fleetrecover.cluster.replica import Replica, find_rebootstrapped_hosts, uninstalled_snapshot_index
 from fleetrecover.cluster.supervisors import units_starting_etcd
+from fleetrecover.cluster.versions import oldest_running_version
 from fleetrecover.diagnosis.rules.damage import has_corrupt_alarm
 from fleetrecover.diagnosis.rules.prerequisites import peer_trust_findings
 from fleetrecover.diagnosis.rules.reachability import host_may_hold_member_advice
+from fleetrecover.diagnosis.rules.versions import FIRST, FIXES_MEMBERSHIP
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.membership import hex_id
 from fleetrecover.etcd.output import FORGOTTEN
@@ -312,6 +314,13 @@ def _plan_peer_url_updates(ctx: PlanContext, contact: NodeFacts, work: _Work) ->
                 member=one.member.label,
                 url=", ".join(one.wanted),
                 other_member=other.label_with_noun,
+            )
+        )
+    if made and FIRST <= oldest_running_version(ctx.survey) < FIXES_MEMBERSHIP:
+        ctx.notes.append(
+            _(
+                "this etcd may keep the old peer URL in its database, and the cluster then counts as degraded. "
+                "That is harmless until an upgrade to 3.6"
             )
         )
     return [

@@ -121,7 +121,13 @@ class UndoPlan:
     @property
     def warnings(self) -> tuple[str, ...]:
         """What the operator must know before confirming."""
-        details = self._describe_lost_writes()
+        quorum = [self.quorum_warning] if self.quorum_warning else []
+        return (*self.lost_writes, *self.client_warnings, *quorum, *self.host_warnings)
+
+    @property
+    def client_warnings(self) -> tuple[str, ...]:
+        """Which clients have to be restarted afterwards."""
+        details = []
         if self.lowers_revision and self.stages:
             details.append(
                 _(
@@ -133,17 +139,24 @@ class UndoPlan:
             details.append(
                 _("the Raft term goes back down. Restart the clients that reject a lower term, such as Patroni")
             )
-        works = self.finished and self.serving and not self.was_available
-        if works and self.kind == RESTORE and self.was_available is None:
-            details.append(
-                _(
-                    "the cluster is available now. The undo returns it to its state before the restore, which may "
-                    "have had no quorum"
-                )
+        return tuple(details)
+
+    @property
+    def quorum_warning(self) -> str:
+        """The warning that an available cluster may or will lose its quorum; empty if it does not."""
+        if not self.finished or not self.serving or self.was_available:
+            return ""
+        if self.kind == RESTORE and self.was_available is None:
+            return _(
+                "the cluster is available now. The undo returns it to its state before the restore, which may "
+                "have had no quorum"
             )
-        elif works and not self.serves_on:
-            details.append(_("the cluster is available now, and will lose quorum again after the undo"))
-        details += [_("{node} is left out: {reason}", node=name, reason=why) for name, why in self.away.items()]
+        return "" if self.serves_on else _("the cluster is available now, and will lose quorum again after the undo")
+
+    @property
+    def host_warnings(self) -> tuple[str, ...]:
+        """The hosts and containers that are not put back as they were."""
+        details = [_("{node} is left out: {reason}", node=name, reason=why) for name, why in self.away.items()]
         details += [
             _("{node}: {name} is not started: {reason}", node=node, name=name, reason=why)
             for (node, name), why in self.held_back.items()
@@ -171,7 +184,9 @@ class UndoPlan:
             )
         return tuple(notes)
 
-    def _describe_lost_writes(self) -> list[str]:
+    @property
+    def lost_writes(self) -> tuple[str, ...]:
+        """What the cluster loses of that which clients have written since the run."""
         details = []
         subject = _("the restore") if self.kind == RESTORE else _("the recovery")
         if self.written_since:
@@ -200,7 +215,7 @@ class UndoPlan:
                     subject=subject,
                 )
             )
-        return details
+        return tuple(details)
 
     @property
     def lost_container_warnings(self) -> tuple[str, ...]:
@@ -238,7 +253,7 @@ def _put_data_back_stages(
         for n in nodes_to_undo
     ]
     return [
-        *stop_leader_last_stages(survey, build_stage("stop", _("Stop and remove the run's containers"), stopping)),
+        *stop_leader_last_stages(survey, build_stage("stop", _("Stop and remove the run's etcd instances"), stopping)),
         build_stage(
             "data",
             _("Restore the original data"),
@@ -252,7 +267,7 @@ def _start_members_stages(
 ) -> list[Stage | None]:
     first, rest = _restore_containers_lanes(survey, nodes_to_undo, run, start_order)
     return [
-        build_stage("containers", _("Restore the original containers"), first),
+        build_stage("containers", _("Restore the original etcd instances"), first),
         build_stage("containers-rest", _("Start the remaining members"), rest),
         *_unblock_units_stages(survey, run, nodes_to_undo, start_order),
     ]

@@ -272,7 +272,7 @@ def kept(run: str, **more: object) -> RunDir:
         ((kept("r1"), kept("r2")), (), "`fleetrecover clean --finished`"),
         ((kept("r1", finished=False),), (kept("r2", finished=False, undone=True),), "run r2 left 2 MB"),
         ((kept("r1", bytes=0, elsewhere_bytes=10**6),), (), "left 1 MB"),
-        ((kept("r1", bytes=10**6 - 1),), (), "left less than 1 MB of backups"),
+        ((kept("r1", bytes=10**6 - 1),), (), "left less than 1 MB of files"),
         ((kept("r1"),), (kept("r1", undoing=True),), ""),
         ((kept("r1"),), (kept("r1", undoing=True, undone=True),), "run r1 left 4 MB"),
         ((kept("r1", finished=False),), (), ""),

@@ -121,7 +121,7 @@ def test_the_finding_names_each_unaccounted_voter_and_the_reason() -> None:
     assert (two.node, two.message) == (
         None,
         "etcd2, etcd3 are unreachable and not declared dead, and may still be running behind a network partition "
-        "(etcd2: no route to it; etcd3: no route to it)",
+        "(etcd2, etcd3: no route to it)",
     )
     assert two.advice.endswith("`fleetrecover undo r1 --dead etcd2 --dead etcd3`")
     one = unaccounted_voters_finding(there, ["etcd9"], seats(there, 1, 9))

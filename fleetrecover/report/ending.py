@@ -1,0 +1,71 @@
+"""Print the end of a command: its cause, the facts, and the next steps."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from itertools import chain, zip_longest
+
+from rich.console import Console
+
+from fleetrecover.diagnosis.finding import Finding
+from fleetrecover.diagnosis.merging import describe_finding
+from fleetrecover.language import _, code_to_message, format_text, join_text, pluralize
+from fleetrecover.planning.triage import Ending
+from fleetrecover.report.fit import WHOLE, Cut, format_severity_counts, list_finding_cuts, print_to_fit_screen
+from fleetrecover.report.tables import print_instructions, print_wrapped
+
+Details = Callable[[Console, Cut], None]
+
+
+def print_ending(
+    out: Console, ending: Ending, *, style: str = "", details: Details | None = None, cuts: Iterable[Cut] = ()
+) -> None:
+    """Print an ending. `details` prints the command's own facts, such as its table, and `cuts` are its shorter forms.
+
+    On a small terminal the warnings give way after those cuts. The cause, the errors and the next steps never do.
+    """
+    forms = [WHOLE, *cuts]
+
+    def show(to: Console, cut: Cut) -> None:
+        if ending.cause:
+            print_wrapped(to, ending.cause, then="  ", style=style)
+        if details is not None:
+            details(to, cut)
+        shown = len(ending.warnings) - cut.findings
+        hidden = [*ending.warnings[shown:], *ending.notes]
+        print_findings(to, [*ending.findings, *ending.warnings[:shown]], hidden, len(ending.symptoms))
+        for fact in ending.facts:
+            print_wrapped(to, fact, then="  ")
+        print_next_steps(to, ending.steps)
+
+    print_to_fit_screen(out, show, chain(forms[1:], list_finding_cuts(ending.warnings, forms[-1])))
+
+
+def print_next_steps(out: Console, steps: Sequence[str]) -> None:
+    """Print `Next`. Several steps are numbered."""
+    if not steps:
+        return
+    out.print()
+    beside, numbered = (steps[0], ()) if len(steps) == 1 else ("", steps)
+    print_instructions(out, beside, first=_("Next: "), then="  ")
+    for number, step in enumerate(numbered, 1):
+        print_instructions(out, step, first=f"  {number}. ", then=" " * 5)
+
+
+def print_findings(out: Console, shown: Sequence[Finding], hidden: Sequence[Finding] = (), symptoms: int = 0) -> None:
+    """Print findings, and count the `hidden` ones and the `symptoms`. Neighbours with the same advice share it."""
+    for finding, after in zip_longest(shown, shown[1:]):
+        print_finding(out, finding, advise=after is None or after.advice != finding.advice)
+    counts = [pluralize(symptoms, "symptom")] if symptoms else []
+    counts += [format_severity_counts(hidden)] if hidden else []
+    if counts:
+        left_out = join_text(", ", counts)
+        print_wrapped(out, _("{left_out} hidden; diagnose -v shows them.", left_out=left_out), then="  ")
+
+
+def print_finding(out: Console, finding: Finding, *, advise: bool = True) -> None:
+    """Print one finding, followed by its advice if `advise` is set."""
+    severity = format_text("  {:7} ", code_to_message(finding.severity.value))
+    print_wrapped(out, describe_finding(finding), first=severity, then=" " * 10)
+    if finding.advice and advise:
+        print_wrapped(out, finding.advice, first="          → ", then=" " * 12)

@@ -1,0 +1,81 @@
+"""An ending has its cause first and `Next` last. Each command there follows a whole clause, on a line of its own."""
+
+from pathlib import Path
+
+import pytest
+
+from fleetrecover.language import _, set_language
+from fleetrecover.language.message import format_numbered_steps, join_paragraphs, mark_as_fact
+from fleetrecover.planning.triage import Ending, end_with_advice
+from fleetrecover.report.ending import print_ending
+from tests.report.test_console import Screen
+
+LONG = "ssh 10.0.0.1 \"docker stop -t 30 etcd && mv /var/lib/etcd/member /var/lib/etcd/member.copy && echo 'a  b'\""
+
+
+def lines_of(advice, *, terminal=True, width=80):
+    screen = Screen(width, terminal=terminal)
+    print_ending(screen.out, end_with_advice("it failed", advice))
+    assert screen.lines[:2] == ["it failed", ""]
+    return screen.lines[2:]
+
+
+@pytest.mark.parametrize("terminal", [True, False])
+@pytest.mark.parametrize(
+    ("advice", "lines"),
+    [
+        ("if powered off: `fab fence`", ["Next: if powered off:", "    fab fence"]),
+        ("`fab fence` stops etcd. Then wait", ["Next: this command stops etcd:", "    fab fence", "  Then wait"]),
+        ("wait. `fab join` adds it", ["Next: wait. This command adds it:", "    fab join"]),
+        ("run `fab fence` and `fab reset`", ["Next: run:", "    fab fence", "  and:", "    fab reset"]),
+        ("`fab fence`, `fab reset`, then wait", ["Next:", "    fab fence", "    fab reset", "  then wait"]),
+        ("Or roll back: `fab undo r1` (it is safe)", ["Next: Or roll back (it is safe):", "    fab undo r1"]),
+        ("make a new plan: fleetrecover plan", ["Next: make a new plan:", "    fleetrecover plan"]),
+        ("set `sudo = true`; `recover` asks", ["Next: set `sudo = true`; `recover` asks"]),
+        ("the same `fleetrecover snapshot restore` again", ["Next: the same `fleetrecover snapshot restore` again"]),
+        (join_paragraphs(["Wait.", format_numbered_steps("", ["a", "b"])]), ["Next: Wait.", "  1. a", "  2. b"]),
+        (
+            format_numbered_steps("", ["start n2", "run `rke up`"]),
+            ["Next:", "  1. start n2", "  2. run:", "       rke up"],
+        ),
+    ],
+)
+def test_a_terminal_and_a_pipe_get_the_same_lines(advice, lines, terminal):
+    assert lines_of(advice, terminal=terminal) == lines
+
+
+@pytest.mark.parametrize("width", [20, 44, 80])
+def test_a_command_is_never_wrapped(width):
+    assert f"    {LONG}" in lines_of(f"move the copy away: `{LONG}`", width=width)
+
+
+def test_a_command_that_needs_an_argument_stays_in_its_sentence_with_an_inventory_too():
+    screen = Screen(200)
+    screen.out.inventory = Path("a.toml")
+    print_ending(screen.out, end_with_advice("", "`fleetrecover verify`, or `fleetrecover undo` first"))
+    assert screen.lines[2:] == [
+        "    fleetrecover verify --inventory a.toml",
+        "  or `fleetrecover undo --inventory a.toml` first",
+    ]
+
+
+def test_facts_come_before_next_wherever_the_advice_has_them():
+    screen = Screen(80)
+    print_ending(screen.out, end_with_advice("done", join_paragraphs(["start n2", mark_as_fact("n1 has a snapshot.")])))
+    assert screen.lines == ["done", "n1 has a snapshot.", "", "Next: start n2"]
+
+
+def test_several_steps_are_numbered():
+    screen = Screen(80)
+    print_ending(screen.out, Ending(cause="down", steps=("run `fab fence`", "wait")))
+    assert screen.lines[2:] == ["Next:", "  1. run:", "       fab fence", "  2. wait"]
+
+
+def test_chinese_has_the_same_layout():
+    advice = _("`{recover}` repairs it, with no reset", recover="fleetrecover recover")
+    set_language("zh")
+    try:
+        [clause, command] = lines_of(advice)
+    finally:
+        set_language("en")
+    assert clause.startswith("下一步：此命令") and clause.endswith("：") and command == "    fleetrecover recover"
