@@ -78,7 +78,8 @@ def inspect_etcd_containers(cli: str, name: str) -> Probe[tuple[Mapping[str, Any
         f"{quote(cli)} inspect --type container $ids && code=0 || code=$?\n"
         # After the documents, list the containers that have processes.
         # BusyBox before 1.32 does not split a pattern at newlines, so each id gets its own -e.
-        "runs=$(grep -hsF $(printf -- '-e %s ' $ids) /proc/[0-9]*/cgroup"
+        "patterns=$(printf -- '-e %s ' $ids)\n"
+        "runs=$(grep -hsF $patterns /proc/[0-9]*/cgroup"
         " | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :\n"
         f"printf '%s\\n' \"{RUNS}$runs\"\n"
         'exit "$code"\n'

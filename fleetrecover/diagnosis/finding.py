@@ -37,7 +37,7 @@ class Finding:
     waits: bool = False
     sides: tuple[tuple[str, ...], ...] = field(default=(), compare=False, repr=False)
     headline: bool = field(default=False, compare=False, repr=False, kw_only=True)  # see `FindingType.headline`
-    # the hosts whose lack of access it explains
+    # the hosts whose own findings it quotes
     hosts: tuple[str, ...] = field(default=(), compare=False, repr=False, kw_only=True)
 
 

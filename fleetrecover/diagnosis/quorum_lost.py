@@ -515,7 +515,11 @@ def _no_survivor_finding(
         advice = join_text("; ", (salvage_advice, advice))
     if isinstance(other, Choice):
         advice = _("leave --survivor out: {survivor} would be the survivor", survivor=other.survivor)
-    return (DIVERGED if choice.contradiction else NO_SURVIVOR).build_finding(None, problem=choice.reason, advice=advice)
+    finding = (DIVERGED if choice.contradiction else NO_SURVIVOR).build_finding(
+        None, problem=choice.reason, advice=advice
+    )
+    # Without `--survivor`, the reason says why each of these WALs cannot be used.
+    return replace(finding, hosts=tuple(each.host for each in choice.aside)) if other is None else finding
 
 
 def _diverged_logs_finding(survey: Survey, choice: Choice | NoChoice, unqueried_hosts: Sequence[str]) -> Finding | None:

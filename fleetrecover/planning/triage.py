@@ -83,7 +83,8 @@ def end_with_diagnosis(survey: Survey, diagnosis: Diagnosis, *, verbose: bool = 
         return replace(ending, findings=tuple(merge_similar_findings(others)))
     kept = [each for each in shown if each.severity is Severity.ERROR or each.code in _ALWAYS_SHOWN]
     warnings = [each for each in shown if each not in kept]
-    return replace(ending, findings=tuple(kept), warnings=tuple(warnings), symptoms=symptoms, notes=notes)
+    hidden = tuple(each for each in symptoms if each.code != POSSIBLE_LOSS.code)  # the row on data loss has those
+    return replace(ending, findings=tuple(kept), warnings=tuple(warnings), symptoms=hidden, notes=notes)
 
 
 def find_restore_instead(survey: Survey, diagnosis: Diagnosis) -> Finding | None:
@@ -117,6 +118,8 @@ def is_symptom(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool:
         # A host that a recovery has left out is expected to be off, and the warning about it quotes the error.
         is_left_out = any(each.code == HOST_NOT_MEMBER.code for each in on_host)
         return (cause is not None and finding.node in cause.hosts) or (is_left_out and _is_silent(survey, finding))
+    if cause is not None and cause.code == NO_SURVIVOR.code and finding.node in cause.hosts:
+        return finding.severity is Severity.WARNING and not _says_to_keep_disk(finding)
     if finding.code in _ABOUT_MEMBERSHIP:
         is_left_out = finding.code == HOST_NOT_MEMBER.code and _is_silent(survey, finding)
         return not is_left_out and any(_is_fault(each) and each.code not in _ABOUT_MEMBERSHIP for each in on_host)
@@ -149,9 +152,13 @@ def _is_silent(survey: Survey, finding: Finding) -> bool:
     return any(node.name == finding.node and not ssh_responds(node) for node in survey.nodes)
 
 
+def _says_to_keep_disk(finding: Finding) -> bool:
+    return finding.code == NO_DATABASE.code and bool(finding.advice)
+
+
 def as_fact(finding: Finding) -> Finding:
     """Return a finding without its advice. The advice to keep a disk becomes part of the message."""
-    if finding.code == NO_DATABASE.code and finding.advice:
+    if _says_to_keep_disk(finding):
         return replace(finding, message=format_text("{}; {}", finding.message, finding.advice), advice="")
     return replace(finding, advice="")
 
@@ -162,6 +169,8 @@ def as_fact(finding: Finding) -> Finding:
 def _list_next_steps(survey: Survey, diagnosis: Diagnosis, blocker: Finding | None) -> list[str]:
     """Return the way out, and then a step for each obstacle. Without either, every remaining advice is a step."""
     advised = [each for each in diagnosis.findings if each.advice and each != blocker]
+    if blocker is not None:
+        advised = [each for each in advised if not _repeats_restore(each, blocker)]
     obstacles = [each for each in advised if _is_obstacle(survey, diagnosis, each)]
     restores = [each.advice for each in advised if each not in obstacles and offers_restore(each)]
     way_out = ""
@@ -217,6 +226,12 @@ def _is_obstacle(survey: Survey, diagnosis: Diagnosis, finding: Finding) -> bool
 def offers_restore(finding: Finding) -> bool:
     """Return whether a finding's advice is a restore, which is another way out than `recover`."""
     return not _is_note(finding) and any(command.is_restore for command in suggested_commands(finding.advice))
+
+
+def _repeats_restore(finding: Finding, blocker: Finding) -> bool:
+    return offers_restore(finding) and set(suggested_commands(finding.advice)) <= set(
+        suggested_commands(blocker.advice)
+    )
 
 
 def _describe_way_back(survey: Survey, diagnosis: Diagnosis) -> str:

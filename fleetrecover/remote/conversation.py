@@ -385,7 +385,8 @@ def sudo_failed_error(host: str, user: str, output: str) -> SudoFailed:
         return SudoFailed(host, reason, hint=failures.locked_account_advice(user))
     hint = _(
         "allow it as root on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) ALL` "
-        "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or log in as root and set sudo = false",
+        "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or set sudo = false, and log in as "
+        "root or as a member of the docker group",
         user=user or "USER",
     )
     return SudoFailed(host, reason, hint=hint)

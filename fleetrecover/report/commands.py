@@ -67,7 +67,7 @@ def split_off_commands(paragraph: str, is_command: Callable[[str], bool]) -> Ite
 
 def _build_clause(before: str, tail: str) -> str:
     """Return the words around a command, ending with a colon; empty if there are none."""
-    if tail.strip().startswith(("(", "（")) and before:  # a remark needs no subject
+    if tail.strip().startswith(("(", "（", ")", "）")) and before:  # a remark in brackets needs no subject
         clause = before.rstrip(" :：") + tail
     elif tail.strip():
         this = translate(_("this command"))

@@ -126,3 +126,12 @@ def test_verbose_keeps_every_finding_with_its_advice():
     assert diagnosis.remedy is Remedy.REPAIR
     ending = end_with_diagnosis(survey, replace(diagnosis, findings=(*diagnosis.findings, LOOPS)), verbose=True)
     assert ending.findings == (*diagnosis.findings, LOOPS)
+
+
+def test_a_cause_without_a_survivor_stands_for_its_hosts_warnings_and_their_restore():
+    cause = replace(error(None, NO_SURVIVOR.code, "n1 has no database", RESTORE), hosts=("n1",))
+    same = Finding(Severity.WARNING, None, "member-not-stored", "the database lacks n1", RESTORE + ".", waits=True)
+    quoted, other = (Finding(Severity.WARNING, node, "wal-lost-data", f"{node} is not used") for node in ("n1", "n2"))
+    keep = NO_DATABASE.build_finding("n1", problem="n1 has none")
+    ending = blocked_by(cause, same, quoted, other, keep)
+    assert (ending.steps, ending.symptoms, codes(ending.findings)) == ((RESTORE,), (quoted,), [NO_DATABASE.code])

@@ -454,7 +454,8 @@ listed=$(docker ps -a --no-trunc --format '{{.ID}} {{.Image}} {{.Names}} {{.Comm
 ids=$(printf '%s\n' "$listed" | grep -i -F -e etcd -e etcd -e fleetrecover.run -e /rancher: -e ' "entrypoint.sh' | NAME=etcd awk '$1 ~ /^[0-9a-f]+$/ && ($0 !~ /io\.kubernetes\.pod\.uid[=:][0-9a-f]+-/ || $3 == ENVIRON["NAME"] || index($3, ENVIRON["NAME"] ".") == 1) { print $1 }')
 [ -n "$ids" ] || { echo '[]'; exit 0; }
 docker inspect --type container $ids && code=0 || code=$?
-runs=$(grep -hsF $(printf -- '-e %s ' $ids) /proc/[0-9]*/cgroup | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :
+patterns=$(printf -- '-e %s ' $ids)
+runs=$(grep -hsF $patterns /proc/[0-9]*/cgroup | grep -oE '(/|docker-|libpod-)[0-9a-f]{64}' | sort -u) || :
 printf '%s\n' "runs: $runs"
 exit "$code"
 
