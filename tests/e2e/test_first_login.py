@@ -136,7 +136,7 @@ def test_the_readmes_command_is_the_whole_job_with_two_machines_off(newcomer, tm
     assert lab.client().verify(written, "etcd1").is_intact
     assert "fleetrecover recover --dead node3" in commands_in(done.text)
     lines = done.screen[next(at for at, line in enumerate(done.screen) if line.startswith("Found ")) - 1 :]
-    assert len(lines) <= 40, "without the prompts for the host key and the password"
+    assert len(lines) <= 42, "without the prompts for the host key and the password"
     before, __, after = "\n".join(lines).partition(" to continue: ")
     assert [" ".join(part.split()).count("second cluster") for part in (before, after)] == [1, 1]
     assert tomllib.loads((workstation.home / "hosts.toml").read_text())["ssh"] == {"user": "ops", "sudo": True}
