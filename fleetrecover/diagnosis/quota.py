@@ -12,6 +12,7 @@ from fleetrecover.diagnosis.suggestions import OnHost, Rerun
 from fleetrecover.facts import Container, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import REGISTRY
 from fleetrecover.language import _, format_text, join_text, pluralize
+from fleetrecover.language.message import join_paragraphs, mark_as_fact
 from fleetrecover.runtime import is_rancher, manual, runtime_name_of, runtime_of
 from fleetrecover.util.text import escape_control_chars
 
@@ -52,7 +53,7 @@ def _key_group_prefix(key: bytes) -> bytes:
 
 def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) -> str:
     """Return the advice for a member whose database still has `size` bytes after its defragmentation."""
-    lines = _format_key_usage(usage)
+    lines = []
     quota = (size * 3 // 2 // _GIB + 1) * _GIB  # whole GiB, with room to grow by half
     instances = [(each, own) for each in survey.nodes if each.status and (own := own_container(survey, each))]
     if any(is_rancher(own.spec) for __, own in instances):
@@ -74,7 +75,8 @@ def quota_advice(survey: Survey, node: NodeFacts, size: int, usage: KeyUsage) ->
         )
     )
     lines.append(_("Make one of these changes, then run the same command again"))
-    return join_text("\n", lines)
+    largest = mark_as_fact(join_text("\n", _format_key_usage(usage)))
+    return join_paragraphs([largest, *lines], separator="\n")
 
 
 def _persist_quota_advice(survey: Survey, node: NodeFacts, quota: int) -> str:

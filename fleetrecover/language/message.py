@@ -205,9 +205,9 @@ def join_steps(steps: Sequence[str]) -> str:
     return format_numbered_steps("", steps) if len(steps) > 1 else join_paragraphs(steps)
 
 
-def join_paragraphs(texts: Iterable[str]) -> str:
-    """Join the texts that are not empty with spaces. On a terminal, each begins a line."""
-    joined = join_text(_make_line_break(" ", "\n"), filter(None, texts))
+def join_paragraphs(texts: Iterable[str], *, separator: str = " ") -> str:
+    """Join the texts that are not empty. On a terminal, each begins a line."""
+    joined = join_text(_make_line_break(separator, "\n"), filter(None, texts))
     vars(joined)["has_paragraphs"] = True
     return joined
 

@@ -30,7 +30,7 @@ HELD = "\x00"
 """A placeholder for a non-breaking space. Displayed text never contains this character."""
 
 _COMMAND_LABEL = 17
-_LIST_MARKER = re.compile(r"- |\d+\. ")
+_LIST_MARKER = re.compile(r"- |\d+\. | +")
 
 
 @dataclass(frozen=True)

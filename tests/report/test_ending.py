@@ -31,6 +31,7 @@ def lines_of(advice, *, terminal=True, width=80):
         ("`fab fence`, `fab reset`, then wait", ["Next:", "    fab fence", "    fab reset", "  then wait"]),
         ("Or roll back: `fab undo r1` (it is safe)", ["Next: Or roll back (it is safe):", "    fab undo r1"]),
         ("rebuild it (steps: `fab plan`).", ["Next: rebuild it (steps):", "    fab plan"]),
+        ("On each:\n  n1: run `fab join`", ["Next: On each:", "    n1: run:", "      fab join"]),
         ("make a new plan: fleetrecover plan", ["Next: make a new plan:", "    fleetrecover plan"]),
         ("set `sudo = true`; `recover` asks", ["Next: set `sudo = true`; `recover` asks"]),
         ("the same `fleetrecover snapshot restore` again", ["Next: the same `fleetrecover snapshot restore` again"]),
