@@ -386,7 +386,7 @@ def sudo_failed_error(host: str, user: str, output: str) -> SudoFailed:
     hint = _(
         "allow it as root on the node with `visudo -f /etc/sudoers.d/fleetrecover`: `{user} ALL=(root) ALL` "
         "and, if sudo requires a terminal, `Defaults:{user} !requiretty`. Or set sudo = false, and log in as "
-        "root or as a member of the docker group",
+        "root or as a user who may use the container runtime",
         user=user or "USER",
     )
     return SudoFailed(host, reason, hint=hint)
