@@ -81,7 +81,9 @@ def end_with_diagnosis(survey: Survey, diagnosis: Diagnosis, *, verbose: bool = 
     ending = replace(ending, steps=(*ending.steps, *more_steps))
     if verbose:
         return replace(ending, findings=tuple(merge_similar_findings(others)))
-    kept = [each for each in shown if each.severity is Severity.ERROR or each.code in _ALWAYS_SHOWN]
+    # A restore in `Next` makes sense only with the finding that names its snapshot.
+    essential = {*_ALWAYS_SHOWN, *(each.code for each in others if offers_restore(each))}
+    kept = [each for each in shown if each.severity is Severity.ERROR or each.code in essential]
     warnings = [each for each in shown if each not in kept]
     hidden = tuple(each for each in symptoms if each.code != POSSIBLE_LOSS.code)  # the row on data loss has those
     return replace(ending, findings=tuple(kept), warnings=tuple(warnings), symptoms=hidden, notes=notes)
@@ -229,9 +231,8 @@ def offers_restore(finding: Finding) -> bool:
 
 
 def _repeats_restore(finding: Finding, blocker: Finding) -> bool:
-    return offers_restore(finding) and set(suggested_commands(finding.advice)) <= set(
-        suggested_commands(blocker.advice)
-    )
+    offered = set(suggested_commands(blocker.advice))
+    return offers_restore(finding) and offered.issuperset(suggested_commands(finding.advice))
 
 
 def _describe_way_back(survey: Survey, diagnosis: Diagnosis) -> str:

@@ -13,7 +13,7 @@ from fleetrecover.facts import RunDir, RunManifest
 from fleetrecover.planning.undo.planner import make_undo_plan
 from tests.fakes.recovery import RUN, finish
 from tests.fakes.undo import UndoFleet
-from tests.golden.fleets import away, interrupted, lost, serving, situation_of, wiped_last
+from tests.golden.fleets import away, interrupted, lost, recovered, serving, situation_of, wiped_last
 from tests.golden.stage import ENDLESS, say
 
 
@@ -78,3 +78,13 @@ def test_dead_hosts_may_be_separated_by_commas() -> None:
 @pytest.mark.parametrize("command", ["diagnose", "recover"])
 def test_the_data_loss_is_shown_on_the_smallest_screen(command: str) -> None:
     assert "Data loss: possible (best available, not proven complete)" in said(lost(), command, height=8)
+
+
+@pytest.mark.parametrize(
+    ("fleet", "words"),
+    [(lost, ["recover"]), (lost, ["snapshot", "restore", "nightly"]), (lambda: recovered(lost()), ["undo", RUN])],
+)
+def test_each_question_has_the_clusters_state_and_the_data_loss_and_steps_only_with_v(fleet, words) -> None:
+    short, whole = (say(situation_of(fleet()), typed).text for typed in ([*words, *more] for more in ([], ["-v"])))
+    assert re.search(r"(?m)^Cluster fake: [^.]+\. Plan \w+: ", short) and "\nData loss: " in short
+    assert [bool(re.search(r"(?m)^ +1\. ", text)) for text in (short, whole)] == [False, True]

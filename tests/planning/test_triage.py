@@ -103,7 +103,9 @@ def test_a_restore_that_cures_the_exit_comes_before_its_log_and_replaces_recover
 )
 def test_a_snapshot_comes_first_only_if_the_cause_offers_no_command(advice, is_first):
     snapshot = Finding(Severity.WARNING, None, SNAPSHOT_INSTEAD, "there is a snapshot", RESTORE)
-    [step] = blocked_by(error(None, NO_SURVIVOR.code, "no WAL", advice), snapshot).steps
+    ending = blocked_by(error(None, NO_SURVIVOR.code, "no WAL", advice), snapshot)
+    assert codes(ending.findings) == [SNAPSHOT_INSTEAD]
+    [step] = ending.steps
     assert RESTORE in step and advice in step and step.startswith(RESTORE) is is_first
 
 
@@ -134,4 +136,4 @@ def test_a_cause_without_a_survivor_stands_for_its_hosts_warnings_and_their_rest
     quoted, other = (Finding(Severity.WARNING, node, "wal-lost-data", f"{node} is not used") for node in ("n1", "n2"))
     keep = NO_DATABASE.build_finding("n1", problem="n1 has none")
     ending = blocked_by(cause, same, quoted, other, keep)
-    assert (ending.steps, ending.symptoms, codes(ending.findings)) == ((RESTORE,), (quoted,), [NO_DATABASE.code])
+    assert (ending.steps, ending.symptoms, codes(ending.findings)) == ((RESTORE,), (quoted,), [same.code, keep.code])

@@ -7,7 +7,7 @@ import pytest
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.planning.recovery.planner import make_plan
-from fleetrecover.report.confirmation import build_consequence_rows, print_summary
+from fleetrecover.report.confirmation import build_consequence_rows, describe_downtime, print_summary
 from fleetrecover.steps import ROLLING, Fence, Stage, StopNeighbours
 from fleetrecover.survivor.choice import CONDITION, ProofKind
 from tests.diagnosis.builders import healthy_survey, with_node_facts
@@ -105,3 +105,14 @@ def test_the_container_that_takes_snapshots_is_no_downtime(names, said):
     step = plan.steps[0]
     stopping = Stage("fence", "", ((StopNeighbours(step.node, step.paths, step.data, names),),))
     assert summary(survey, diagnosis, replace(plan, stages=(stopping,)))["Downtime"] == said
+
+
+def test_the_downtime_names_a_running_member_without_a_leader_only_beside_one_that_serves():
+    survey, __, plan = fleet(3)
+    paths = plan.steps[0].paths
+    fences = Stage("fence", "Stop", tuple((Fence(node.name, paths, "/data", ()),) for node in survey.nodes))
+    plan, healthy = replace(plan, stages=(fences,)), healthy_survey()
+    assert describe_downtime(with_node_facts(healthy, "n3", status=None), plan) == "etcd is stopped on n1, n2, n3"
+    for node in healthy.nodes:
+        healthy = with_node_facts(healthy, node.name, status=None)
+    assert describe_downtime(healthy, plan) == "none added (the cluster is already down)"

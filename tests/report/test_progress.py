@@ -6,11 +6,13 @@ import re
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.model import Fleet, Host
+from fleetrecover.planning.undo.revision import RAISE
 from fleetrecover.records.results import StepResult
 from fleetrecover.report.console import ConsoleEvents
+from fleetrecover.report.progress import StageProgress, find_stage_position
 from fleetrecover.report.terminal import SafeConsole
 from fleetrecover.report.waits import Waits
-from fleetrecover.steps import AwaitQuorum, build_stage
+from fleetrecover.steps import AwaitQuorum, RemoveMember, build_stage
 
 HOSTS = ("n1", "n2", "n3")
 
@@ -78,3 +80,18 @@ def test_a_stage_that_fails_always_has_its_own_line():
     failure = "✗ n3: wait for a leader: no space left"
     assert stage_lines("adopt") == [failure, "[1/1] Title of adopt 2/3", "[1/1] Title of start 3/3"]
     assert stage_lines("finish")[1:] == [failure, "Title of finish 2/3"]
+
+
+def test_the_stages_of_an_undos_recovery_have_the_number_of_the_raise():
+    undo = ("stop", "data", RAISE, "neighbours")
+    assert [find_stage_position(name, undo) for name in ("data", "fence", "seed")] == [(2, 4), (3, 4), (3, 4)]
+    assert find_stage_position("fence", ("stop", "data")) is None
+
+
+def test_the_line_of_a_removal_leaves_its_reason_to_the_plan():
+    why = "its database is damaged: /var/lib/etcd/member/snap/db at offset 0: not a meta page of bbolt"
+    removal = RemoveMember(
+        "n1", RunPaths("/backup", "r1"), "/data", leader="n1", member_id=3, member_name="n3", why=why
+    )
+    progress = StageProgress(build_stage("remove-n3", f"Remove n3: {why}", [[removal]]), ("remove-n3",))
+    assert re.match(r"\[1/1\] Remove n3 +1/1", progress.format_line())

@@ -348,6 +348,16 @@ def test_an_unreachable_members_peer_url_is_not_reassigned_until_it_is_declared_
     assert told(away, RecoverOptions(dead=frozenset({"n4"})))[-1] == "UpdateMember n1"
 
 
+@pytest.mark.parametrize(("version", "is_noted"), [("3.4.23", False), ("3.5.16", True), ("3.5.26", False)])
+def test_a_new_peer_url_has_a_note_where_etcd_may_keep_the_old_one(version, is_noted) -> None:
+    seen = healthy_survey()
+    for number, other in ((2, 3), (3, 2)):
+        seen = listed(seen, number, peer_urls=(f"https://{address(other)}:2380",))
+    for each in seen.nodes:
+        seen = with_node(seen, each.name, status=replace(each.status, version=version))
+    assert any("old peer URL" in note for note in plan_for_survey(seen, run=NEXT).notes) is is_noted
+
+
 UP, STOPPED = own_container("running"), own_container(id="o", name="old")
 
 
