@@ -74,8 +74,8 @@ def test_with_dead_hosts_the_hint_repeats_the_task_and_the_block_runs_with_its_o
     lab.power_off(*dead)
     options = f"--dead {','.join(dead)}"
     code, said = type_in(lab, tool, tmp_path, BLOCK)
-    assert code == 12 and f"    fab fence {options}" in said, said
-    assert f"    fab diagnose {options}" in type_in(lab, tool, tmp_path, "fab diagnose")[1]
+    assert code == 12 and said.endswith(f": fab fence {options}"), said
+    assert f": fab diagnose {options}" in type_in(lab, tool, tmp_path, "fab diagnose")[1]
     code, said = type_in(lab, tool, tmp_path, block_for(dead))
     assert code == 10 and f"Recovered: {3 - len(dead)} of 3 members healthy" in said, said
     assert "To let Rancher or RKE rebuild" in said
