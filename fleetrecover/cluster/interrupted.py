@@ -49,10 +49,10 @@ def mark_stale_runs_finished(survey: Survey, options: RecoverOptions) -> Survey:
 def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Survey:
     """Return the survey with the undo marked as done whose data this recovery raises. To any other command it stays open.
 
-    That undo cannot finish without a host that is gone for good, so `recover --dead` may finish its recovery instead.
+    An undo removes no voter, so `recover` may finish its recovery instead if that takes a removal.
     """
     waiting = {options.undoes}
-    if options.dead:
+    if options.dead or _is_replacement_held_up(survey):
         waiting.update(run.undoes for run in list_runs(survey) if run.active_run is not None)
     if not any(waiting):
         return survey
@@ -63,6 +63,13 @@ def _mark_handed_over_undos_done(survey: Survey, options: RecoverOptions) -> Sur
         )
         nodes.append(replace(node, keeps=run_dirs))
     return replace(survey, nodes=tuple(nodes))
+
+
+def _is_replacement_held_up(survey: Survey) -> bool:
+    """Return whether a member of an available cluster has lost its WAL, and etcd would refuse to add it while another is down."""
+    down = [node for node in survey.nodes if not node.is_healthy and node.run_dirs]
+    has_lost_wal = any(node.has_no_wal or not node.has_member_data for node in down)
+    return bool(survey.healthy_nodes) and len(down) > 1 and has_lost_wal
 
 
 def mark_idle_restores_undone(survey: Survey) -> Survey:

@@ -630,6 +630,34 @@ def test_a_raise_that_fails_after_clients_have_written_is_not_rolled_back() -> N
     assert [latest in host.disk.writes for host in oracle.serving(world)] == [True] * 3
 
 
+def stuck_undo(*broken: str, lost: Sequence[str] = ()) -> tuple[World, str]:
+    """Five members whose undo has failed after its raise. Afterwards, the hosts `lost` lose their data."""
+    world = busy_cluster(5, "n1")
+    with_restore(world)
+    run = world.last_run
+    for name in broken:
+        world.host(name).is_broken = True
+    assert type_in(world, UNDO).code == 21
+    wiped(world, *lost)
+    world.settle()
+    return world, run
+
+
+def test_recover_replaces_a_member_that_an_open_undo_cannot_replace() -> None:
+    """etcd adds no member while the voter n5 is down, and an undo removes no voter."""
+    world, run = stuck_undo("n5", lost=["n4"])
+    acknowledged = max(world.acknowledged)
+    assert type_in(world, RECOVER).code == 10
+    assert [acknowledged in host.disk.writes for host in oracle.serving(world)] == [True] * 4
+    assert type_in(world, assert_every_screen_names_the_undo(world, run)).code == 0
+    assert not open_undos(world) and len(oracle.serving(world)) == 4
+
+
+@pytest.mark.parametrize(("broken", "lost"), [(["n4", "n5"], []), (["n5"], ["n5"]), (["n5"], ["n3", "n4"])])
+def test_an_open_undo_keeps_every_other_state_of_its_raise(broken: list[str], lost: list[str]) -> None:
+    assert_every_screen_names_the_undo(*stuck_undo(*broken, lost=lost))
+
+
 def test_a_raise_that_has_no_quorum_starts_no_api_server() -> None:
     world, _, _ = restored_cluster()
     world.host("n2").is_broken = world.host("n3").is_broken = True
