@@ -69,8 +69,9 @@ def test_an_api_server_that_does_not_come_back_shows_its_log(fleet, monkeypatch)
     lab, tool = control_plane(fleet, "static-pod")
     monkeypatch.setenv("FLEETRECOVER_SUDO_PASSWORD", PASSWORD)
     inventory = load_fleet(tool.inventory)
-    stop = "chmod 750 /var/log/pods; systemctl stop kubelet; kill -KILL $(pgrep -x kube-apiserver)"
-    with changed(lab, stop, "systemctl start kubelet"), closing(open_transport(inventory)) as transport:
+    freeze = "chmod 750 /var/log/pods; systemctl stop kubelet; kill -STOP $(pgrep -x kube-apiserver)"
+    thaw = "kill -CONT $(pgrep -x kube-apiserver); systemctl start kubelet"
+    with changed(lab, freeze, thaw), closing(open_transport(inventory)) as transport:
         reader = NodeReader(inventory.hosts[0], transport)
         now = [0]
         driver = SimpleNamespace(
