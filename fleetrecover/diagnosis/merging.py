@@ -50,7 +50,9 @@ def merge_advice(findings: Sequence[Finding]) -> list[Finding]:
     """Return one finding for each advice. Its `node` lists the hosts that the advice is for."""
     alike: dict[str, list[Finding]] = {}
     for finding in findings:
-        alike.setdefault(_advice_for_any_host(finding), []).append(finding)
+        # Advice that several hosts have word for word is about the cluster, even if it names one of them.
+        is_shared = any(each.advice == finding.advice and each.node != finding.node for each in findings)
+        alike.setdefault(finding.advice if is_shared else _advice_for_any_host(finding), []).append(finding)
     return [_widen_to_hosts(same) for same in alike.values()]
 
 
@@ -64,4 +66,7 @@ def _advice_for_any_host(finding: Finding) -> str:
 
 def _widen_to_hosts(same: Sequence[Finding]) -> Finding:
     first, hosts = same[0], list(dict.fromkeys(each.node for each in same if each.node))
-    return replace(first, node=", ".join(hosts) or None, advice=widen_advice_to_hosts(first.advice, first.node, hosts))
+    advice = first.advice
+    if any(each.advice != advice for each in same):
+        advice = widen_advice_to_hosts(advice, first.node, hosts)
+    return replace(first, node=", ".join(hosts) or None, advice=advice)
