@@ -77,7 +77,7 @@ def test_a_half_upgraded_cluster_refuses_incompatible_joins_and_can_be_reseeded(
     was = {host.name: picture(lab, host.name) for host in lab.hosts}
     refused = tool.run("recover", "--yes", lab.name)
     assert refused.code == 20, refused.err
-    assert "etcd2: its etcd is" in refused.err
+    assert "etcd2, etcd3: its etcd is" in refused.err
     assert "older etcd cannot join" in refused.err
     assert {host.name: picture(lab, host.name) for host in lab.hosts} == was
     reseeded = tool.recover(lab.name, "--method", "reseed").document
