@@ -8,6 +8,7 @@ F3: a run that has left the host out ends with 10, takes writes, and names the h
 from __future__ import annotations
 
 import random
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
@@ -115,7 +116,7 @@ def _no_second_cluster(before: World, world: World, command: Command) -> Iterato
 
 def _is_said(world: World, answer: Answer, left_out: set[str]) -> Iterator[Failure]:
     ending = " ".join(text for text, _, _ in answer.hints).partition("Left out:")[2]
-    if answer.code != 10 or not all(f"{name}:" in ending for name in left_out):
+    if answer.code != 10 or not all(re.search(rf"\b{name}(, \w+)*:", ending) for name in left_out):
         yield Failure("F3", f"exit code {answer.code}, or the host is not named", ending)
     is_struck_later = any(host.trouble and host.name not in answer.report.left_out for host in world.hosts)
     if not oracle.serving(world) and not is_struck_later:
