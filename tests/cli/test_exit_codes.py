@@ -11,9 +11,11 @@ import pytest
 
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
+from fleetrecover.diagnosis.kubernetes import KubernetesHealth
 from fleetrecover.errors import RemoteError, Unreachable
 from fleetrecover.facts import Problem, RunDir
 from fleetrecover.flows.session import generate_run_id
+from fleetrecover.flows.undo.flow import UndoReport
 from fleetrecover.records.documents import wal_document
 from fleetrecover.util import parsing
 from tests.fakes.logs import log
@@ -212,3 +214,23 @@ def test_recover_from_uses_an_inventory_that_lists_the_host_and_refuses_another(
 
 def test_a_key_without_from_is_a_usage_error(run: Any) -> None:
     assert run(*NOBODY, "recover", "-i", "key")[0] == 2
+
+
+@pytest.mark.parametrize(
+    ("result", "code", "step"),
+    [
+        ({}, 0, ""),
+        ({"lowered_revision": True}, 0, "restart every kube-apiserver"),
+        ({"lowered_revision": True, "is_available": False}, 0, "fleetrecover diagnose"),
+        ({"outcome": "nothing", "is_available": None}, 0, ""),
+        ({"kubernetes": KubernetesHealth(failed_kubelets=("etcd1",))}, 10, ""),
+    ],
+)
+def test_an_undo_ends_with_what_the_cluster_needs_next(
+    run: Any, monkeypatch: pytest.MonkeyPatch, result: dict[str, Any], code: int, step: str
+) -> None:
+    done = UndoReport(**{"run": "r1", "outcome": "undone", "nodes": ("etcd1",), "is_available": True, **result})
+    monkeypatch.setattr("fleetrecover.flows.undo.flow.undo_run", lambda *_: done)
+    ended, out, _ = run(*NOBODY, "undo", "--last")
+    assert (ended, "Next:" in out) == (code, bool(step))
+    assert "r1" in out and step in out.partition("Next:")[2]

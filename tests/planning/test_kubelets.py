@@ -101,6 +101,12 @@ def test_a_kubelet_that_starts_etcd_at_once_is_left_alone(step):
     assert sent == [("n1", "offer-manifest", False), ("n1", "start", False)]
 
 
+def test_a_member_that_starts_alone_gets_the_same_help(monkeypatch):
+    monkeypatch.setattr("fleetrecover.apply.start.wait_healthy", mock.Mock())
+    alone = replace(STARTS[1], waits_for="health", ends_api_servers_on=("n1",))
+    assert ("n1", "end-api-server", True) in run_step(alone, {"n1": {"offer-manifest": "waiting"}})
+
+
 OWN, OTHER = ("n1", "end-api-server", True), ("n2", "end-api-server", False)
 
 
@@ -174,6 +180,13 @@ def test_members_with_the_initial_corruption_check_start_one_at_a_time(servers, 
     assert any(each.name == "end-api-server" for each in transport.asked) == bool(servers)
 
 
+def test_a_container_with_the_initial_corruption_check_is_just_started():
+    transport = FakeTransport({"n1": {"*": b""}})
+    survey = checking_peers(stopped_survey(3, wiped=0), "experimental-initial-corrupt-check", "true")
+    Driver(survey, transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO).call_step_handler(STARTS[1])
+    assert [each.name for each in transport.asked] == ["start"]
+
+
 def test_a_turn_that_never_ends_stops_no_other_member(monkeypatch):
     monkeypatch.setattr(limits, "START_TURN", 0)
     transport = FakeTransport({"n1": {"*": b""}})
@@ -187,3 +200,15 @@ def test_a_turn_that_never_ends_stops_no_other_member(monkeypatch):
 def test_an_api_server_that_nothing_will_start_is_not_waited_for():
     with pytest.raises(CommandFailed, match="the kubelet does not run"):
         run_step(s.AwaitApiServer("n1", PATHS, "/d"), {"n1": {"api-server": "running=no\nnext-start=\n"}})
+
+
+@pytest.mark.parametrize(
+    "first", ["", "running=no\nnext-start=new-kubelet\n", "running=no\ndelayed-by-kubelet=kube-apiserver\n"]
+)
+def test_an_api_server_that_is_ready_or_will_be_started_is_awaited(first):
+    answers = [*filter(None, [first]), "curl=0\nstatus=200\n"]
+    transport = FakeTransport({"n1": {"api-server": answers}})
+    survey = on_kubeadm(stopped_survey(3, wiped=0))
+    driver = Driver(survey, transport, "token", mock.Mock(), mock.Mock(), sleep=mock.Mock(), handlers=UNDO)
+    assert driver.call_step_handler(s.AwaitApiServer("n1", PATHS, "/d")) == "API server ready"
+    assert len(transport.asked) == len(answers)
