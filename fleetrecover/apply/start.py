@@ -28,7 +28,7 @@ from fleetrecover.cluster.members import quorum
 from fleetrecover.commands import activity, units
 from fleetrecover.commands.base import TIMED_OUT, WAITING
 from fleetrecover.commands.evidence import probe_tcp_ports
-from fleetrecover.commands.kubernetes import ApiServer, end_api_server, has_api_server_process, query_api_server
+from fleetrecover.commands.kubernetes import ApiServer, end_api_server, query_api_server
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.commands.snapshots import glance_at_snapshot_dir
 from fleetrecover.errors import CommandFailed, FleetRecoverError, RemoteError
@@ -94,10 +94,7 @@ def _start_pod_despite_api_servers(driver: Driver, step: s.StartOriginal | s.Put
         return offer is not None and WAITING in driver.run_action_with_retries(step, offer).text.split()
 
     patience = limits.NEXT_KUBELET if driver.has_seen_kubelet_wait else limits.PROMPT_KUBELET
-    if not is_kubelet_waiting(patience):
-        return
-    # Without an API server the kubelet is only slow, and it may not survive a restart.
-    if not any(driver.try_run_probe(host, has_api_server_process()) for host in step.ends_api_servers_on):
+    if not is_kubelet_waiting(patience) or not step.ends_api_servers_on:
         return
     driver.has_seen_kubelet_wait = True
     # A host without an API server needs the restart too, because one that is starting keeps an old kubelet waiting.

@@ -108,12 +108,6 @@ def start_delayed_components(names: Sequence[str]) -> Action:
     )
 
 
-def has_api_server_process() -> Probe[bool]:
-    """Read whether an API server runs on the host."""
-    command = Command("api-server-process", f"{FIND_PROCESS}host_process {API_SERVER}\n", timeout=limits.PEEK)
-    return Probe(command, lambda result: bool(result.text.strip()))
-
-
 def end_api_server(*, restarts_kubelet: bool) -> Action:
     """Kill the host's API server, which has no etcd. It leaves nothing to undo, because the kubelet starts it again."""
     lines = [

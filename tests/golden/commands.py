@@ -275,7 +275,6 @@ def _probes() -> Iterator[Made]:
     yield "api_server", kubernetes.query_api_server()
     yield "delayed_components", kubernetes.read_delayed_components(kubernetes.COMPONENTS)
     yield "start_delayed", kubernetes.start_delayed_components(kubernetes.COMPONENTS)
-    yield "api_server_process", kubernetes.has_api_server_process()
     yield "end_api_server", kubernetes.end_api_server(restarts_kubelet=True)
     yield "controller_manager", kubernetes.read_controller_manager_state()
     yield "pause_controllers", kubernetes.pause_controllers("fleetrecover undelete --namespace shop")

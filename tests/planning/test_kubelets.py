@@ -82,11 +82,8 @@ def test_expired_certificates_and_the_inventory_forbid_it():
     assert not ended_by_host(with_api_servers_to_end(forbidden, start))
 
 
-RUNNING = {"*": b"", "api-server-process": "/proc/7"}
-
-
 def run_step(step, answers):
-    transport = FakeTransport({host: {**RUNNING, **answers.get(host, {})} for host in HOSTS})
+    transport = FakeTransport({host: {"*": b"", **answers.get(host, {})} for host in HOSTS})
     survey = on_kubeadm(stopped_survey(3, wiped=0))
     Driver(survey, transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO).call_step_handler(step)
     return [(each.host, each.name, "restart kubelet" in each.command.display_text) for each in transport.asked]
@@ -125,22 +122,11 @@ def test_a_waiting_kubelet_loses_its_own_api_server_first_and_another_hosts_faul
 ):
     answers = {"n1": {"offer-manifest": offers}, "n2": {"end-api-server": failed(1, "no such process")}}
     sent = run_step(replace(step, ends_api_servers_on=servers), answers)
-    assert [each for each in sent if each[1] in ("end-api-server", "start")] == [*ended, ("n1", "start", False)]
-
-
-@pytest.mark.parametrize(
-    ("own", "other", "is_restarted"),
-    [("", "", False), ("", failed(), False), ("", "/proc/7", True), ("/proc/7", "", True)],
-)
-def test_a_slow_kubelet_is_restarted_early_only_if_an_api_server_runs(own, other, is_restarted):
-    """It may not survive a restart, and would have started etcd a moment later."""
-    answers = {"n1": {"offer-manifest": "waiting", "api-server-process": own}, "n2": {"api-server-process": other}}
-    sent = run_step(replace(STARTS[1], ends_api_servers_on=("n1", "n2")), answers)
-    assert (OWN in sent) == is_restarted and sent[-1] == ("n1", "start", False)
+    assert [each for each in sent if each[1] != "offer-manifest"] == [*ended, ("n1", "start", False)]
 
 
 def test_once_a_kubelet_has_waited_the_next_one_gets_less_time():
-    transport = FakeTransport({host: {**RUNNING, "offer-manifest": ["waiting", ""]} for host in HOSTS})
+    transport = FakeTransport({host: {"*": b"", "offer-manifest": ["waiting", ""]} for host in HOSTS})
     driver = Driver(on_kubeadm(stopped_survey(3, wiped=0)), transport, "token", mock.Mock(), mock.Mock(), handlers=UNDO)
     for host in ("n1", "n2"):
         driver.call_step_handler(replace(put_back(host), ends_api_servers_on=HOSTS))
@@ -171,7 +157,7 @@ def test_members_with_the_initial_corruption_check_start_one_at_a_time(servers, 
         others_must_wait.append(driver.start_turn.locked())
         return "waiting"
 
-    transport = FakeTransport({host: {**RUNNING, "offer-manifest": offer} for host in HOSTS})
+    transport = FakeTransport({host: {"*": b"", "offer-manifest": offer} for host in HOSTS})
     survey = checking_peers(on_kubeadm(stopped_survey(3, wiped=0)), flag, value)
     driver = Driver(survey, transport, "token", mock.Mock(), mock.Mock(), sleep=mock.Mock(), handlers=UNDO)
     driver.call_step_handler(replace(STARTS[1], ends_api_servers_on=servers))

@@ -233,15 +233,6 @@ FR_NEW_KUBELET=60
 start_delayed kube-apiserver kube-controller-manager kube-scheduler
 undo: -
 
-=== api_server_process
-api-server-process: at most 20.0 s, 8388608 bytes, exit codes 0
-host_process() {
-  for comm in $(grep -lsx "$1" /proc/[0-9]*/comm); do
-    if [ "${comm%/comm}/net/dev" -ef /proc/1/net/dev ]; then echo "${comm%/comm}"; return; fi
-  done
-}
-host_process kube-apiserver
-
 === end_api_server
 end-api-server: at most 90.0 s, 8388608 bytes, exit codes 0
 shown: kill -KILL $(pgrep -x kube-apiserver); systemctl restart kubelet
