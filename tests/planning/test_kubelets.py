@@ -73,6 +73,34 @@ def test_a_serving_cluster_loses_its_api_servers_only_once_every_member_is_stopp
     assert ended_by_host(with_api_servers_to_end(on_kubeadm(healthy_survey()), [fence, None, start])) == ended
 
 
+def start_of(host, waits_for):
+    return s.StartOriginal(host, PATHS, "/d", "1f", "etcd", "always", waits_for=waits_for)
+
+
+@pytest.mark.parametrize(
+    ("first", "has_quorum"),
+    [
+        (start_of("n1", "nothing"), False),
+        (start_of("n1", "health"), True),
+        (s.AwaitQuorum("n1", PATHS, "/d", HOSTS), True),
+    ],
+)
+def test_once_the_plan_has_brought_the_quorum_back_no_later_start_ends_an_api_server(first, has_quorum):
+    stages = [stage_of(first, put_back("n2")), stage_of(put_back("n2")), stage_of(put_back("n3"))]
+    marked = with_api_servers_to_end(on_kubeadm(stopped_survey(3, wiped=0), ("n1",)), stages)
+    assert ended_by_host(marked[1:]) == ({} if has_quorum else {"n2": ("n1",), "n3": ("n1",)})
+
+
+def test_a_manifest_that_stays_away_from_the_kubelet_ends_no_api_server():
+    stage = stage_of(replace(put_back("n1"), restart_policy="no"))
+    assert not ended_by_host(with_api_servers_to_end(on_kubeadm(stopped_survey(3, wiped=0)), [stage]))
+
+
+def test_only_static_pods_wait_for_an_api_server():
+    survey = with_node(stopped_survey(3, wiped=0), "n1", api_server=True)
+    assert not ended_by_host(with_api_servers_to_end(survey, [stage_of(put_back("n1"))]))
+
+
 def test_expired_certificates_and_the_inventory_forbid_it():
     survey, start = on_kubeadm(stopped_survey(3, wiped=0)), [stage_of(put_back("n1"), put_back("n2"))]
     expired = (Certificate("/etc/kubernetes/kubelet.conf", "", "", "", True, (), True, True),)
@@ -89,7 +117,7 @@ def run_step(step, answers):
     return [(each.host, each.name, "restart kubelet" in each.command.display_text) for each in transport.asked]
 
 
-STARTS = [put_back("n1"), s.StartOriginal("n1", PATHS, "/d", "1f", "etcd", "always", waits_for="nothing")]
+STARTS = [put_back("n1"), start_of("n1", "nothing")]
 
 
 @pytest.mark.parametrize("step", STARTS)

@@ -90,6 +90,8 @@ def test_members_agree_only_if_there_are_some_and_none_is_behind_the_snapshot(re
     seats = [SimpleNamespace(host=each.name) for each in serving]
     inputs = SimpleNamespace(seats=seats, chosen=replace(SNAPSHOT, revision=7))
     assert members.do_all_members_agree(seen, inputs) is agree
+    seats.append(SimpleNamespace(host="stopped"))
+    assert not members.do_all_members_agree(seen, inputs)
 
 
 def test_a_record_on_any_host_counts_and_an_older_idle_restore_is_found_next():
