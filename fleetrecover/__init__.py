@@ -6,7 +6,7 @@ import codecs
 import io
 import sys
 
-__version__ = "0.10.0"
+__version__ = "0.11.0"
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
