@@ -146,6 +146,7 @@ ELSEWHERE = {
     "snapshot save new-addresses --fetch .",  # test_rke_restore.py
     *("plan -o plan.json", "recover --plan plan.json"),  # test_bump.py
     "recover --work-dir /mnt/spare",  # test_data_directories.py
+    "recover --image IMAGE",  # test_certificates.py
     "diagnose --trial",  # test_trial.py
     "undelete --from NODE:BACKUP",  # test_lost_writes.py
     "undelete --prefix /app/ --at 8812",  # test_history.py
