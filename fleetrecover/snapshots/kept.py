@@ -119,15 +119,19 @@ def _link_name(name: str, mtime: float) -> str:
 
 def _link(survey: Survey, transport: Transport, file: SnapshotCopy) -> _Outcome:
     link = posixpath.join(kept_directory(survey.fleet.etcd.snapshots), _link_name(file.name, file.mtime))
-    action = link_snapshot(file.path, link)
+    actions = [link_snapshot(file.path, link)]
     if not has_time_of_day(file.name):
         # etcd may share that file system, and needs room for two WAL segments and for a defragmentation.
-        action = copy_snapshot(file.path, link, needs=file.size + file.db_size + JOIN_MARGIN)
-    try:
-        run_action_or_raise(transport, survey.fleet.host(file.location), action)
-    except CommandFailed as error:
-        return _Outcome(file, link, error.reason)
-    return _Outcome(file, link)
+        actions.insert(0, copy_snapshot(file.path, link, needs=file.size + file.db_size + JOIN_MARGIN))
+    # Where no copy fits, a link still outlives a deletion. It does not outlive an overwrite, so the problem is reported.
+    problem = ""
+    for action in actions:
+        try:
+            run_action_or_raise(transport, survey.fleet.host(file.location), action)
+            break
+        except CommandFailed as error:
+            problem = problem or error.reason
+    return _Outcome(file, link, problem)
 
 
 def _describe_outcomes(survey: Survey, node: str, outcomes: Sequence[_Outcome]) -> list[str]:

@@ -90,14 +90,18 @@ def test_a_name_with_a_time_is_linked_and_takes_no_space(cluster):
         'cp() { : > "$3"; echo "No space left on device" >&2; return 1; }',
     ],
 )
-def test_a_copy_that_would_fill_the_disk_is_not_made_and_not_promised(cluster, monkeypatch, fault):
+def test_a_file_whose_copy_would_fill_the_disk_is_linked_and_not_promised(cluster, monkeypatch, fault):
     run_script = cluster.run_script
     monkeypatch.setattr(cluster, "run_script", lambda host, text, sent=b"": run_script(host, f"{fault}\n{text}", sent))
     _, *restored = take(cluster)
-    take(cluster, "nightly.db")
+    _, revision, _ = take(cluster, "nightly.db")
     ending = cluster.restore(*restored)
     assert "may delete it on its next run" in ending and "stays in" not in ending
-    assert not cluster.kept_files()
+    assert kept_path(cluster).samefile(cluster.path_of("etcd1", "nightly.db"))
+    assert run_script("etcd1", shlex.split(ending.split("`")[1])[-1]).returncode == 0
+    cluster.store("etcd1", "nightly.db", b"overwritten")
+    kept = cluster.directory / "etcd1/rke/fleetrecover/kept"
+    assert snapshot_at(revision) in [path.read_bytes() for path in kept.iterdir()]
 
 
 def restore_and_undo(cluster, run, restored, old_revision, events=None):
