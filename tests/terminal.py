@@ -19,7 +19,7 @@ ESCAPES = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]|\r")
 PATIENCE = 300
 _LONG = r"(?:fleetrecover|fab|ssh|for host in|docker|systemctl)(?: [^ `\n]+){3,}"
 _VERBS = "check|clean|diagnose|drill|history|hosts|lab|plan|recover|run-config|runs|snapshot|survey|undo|verify"
-_PROGRAMS = "fab|rke|ssh|ssh-keygen|ssh-keyscan|kubectl|unzip|nc|faillock|systemctl|printf"
+_PROGRAMS = "fab|rke|ssh|ssh-keygen|ssh-keyscan|kubectl|unzip|nc|faillock|systemctl|printf|ansible-inventory"
 _INDENTED = rf"(?:(?<=  )fleetrecover (?:{_VERBS})|(?<=    )(?:{_PROGRAMS}))(?: [^ `\n]+)*"
 COMMAND = re.compile(
     rf"`([^`]+)`|^ *(?:→ |Delete backups: +|(?!Usage|用法)\w+[:：] +)?({_LONG}|{_INDENTED})$", re.MULTILINE
