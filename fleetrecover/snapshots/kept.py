@@ -1,7 +1,7 @@
 """Keep the snapshots with data that a run has given up where the retention of RKE, Rancher or a cron job does not reach.
 
 Only our own retention reads the marks. Each marked snapshot of another maker therefore gets a hard link beside the
-snapshot directory, which stays until the operator deletes it. A file without a time in its name is copied instead, because
+snapshot directory, which stays until the operator deletes it. A file without a time in its name is copied if it fits, because
 its maker may overwrite it in place.
 """
 
