@@ -231,9 +231,14 @@ def test_a_disk_that_should_come_at_boot_blocks_a_start_until_it_is_given_up(fle
 def test_members_that_serve_old_files_below_a_mount_get_their_disks_back_by_the_printed_commands(fleet):
     lab, tool = fleet(3)
     written = lab.client().fill("/early/", 50)
+    # The copies must be of one moment. Otherwise the two older ones can elect a leader that lacks committed entries
+    # of the third, which then never serves.
+    stop_all(lab)
+    for host in lab.hosts:
+        lab.shell(host.name, f"cp -a {DATA}/member /opt/old; docker start etcd")
+    lab.wait_healthy()
     with ExitStack() as stack:
         for host in lab.hosts:
-            lab.shell(host.name, f"docker stop etcd; cp -a {DATA}/member /opt/old; docker start etcd")
             stack.enter_context(on_a_disk_of_fstab(lab, host.name))
         written |= lab.client().fill("/late/", 50)
         stop_all(lab)
