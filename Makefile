@@ -4,7 +4,6 @@ BIN := $(VENV)/bin
 READY := $(VENV)/.ready
 # two workers recover clusters, and two run the other tests while those wait (tests/conftest.py)
 JOBS ?= 4
-COMMA := ,
 # whether this machine allows a lab: asked before any package is installed
 PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 
@@ -69,8 +68,8 @@ e2e: lab-tools  ## only the tests on the lab
 
 test-all: export FLEETRECOVER_SEED ?= 1
 test-all: export PYTEST_ADDOPTS += --hypothesis-seed=$(FLEETRECOVER_SEED)
-test-all: slow-tools types-macos $(if $(SLICE),,test)  ## every test, on fixed seeds; SLICE=1..12 runs only that part of the slow tier
-	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) $(addprefix --row=,$(subst $(COMMA), ,$(ROWS))) \
+test-all: slow-tools types-macos $(if $(SLICE),,test)  ## every test, on fixed seeds; SLICE=1..24 runs only that part of the slow tier
+	@$(BIN)/pytest -m slow $(SLICE:%=--slice=%) \
 	  -n $(JOBS) --dist worksteal --no-loadscope-reorder --durations=15 --junitxml=out/durations/$(or $(SLICE),all).xml
 
 durations: $(READY)  ## store the times of the last runs of test-all; ARGS=--balance also evens out the slices

@@ -1,4 +1,4 @@
-"""The twelve slices of the slow tier: `pytest -m slow --slice=N` runs one.
+"""The 24 slices of the slow tier: `pytest -m slow --slice=N` runs one.
 
 A slice is a set of whole files, because the tests of a file share their labs, and one row of the combinations.
 slices.json stores the slice of each file, and the measured durations. A file that is not listed there gets its slice from
@@ -28,7 +28,7 @@ import pytest
 
 from tests.combinations.rows import ROWS, Row
 
-COUNT = 12
+COUNT = 24
 NUMBERS = range(1, COUNT + 1)
 STORE = Path(__file__).with_suffix(".json")
 TOLERANCE = 0.05
@@ -56,8 +56,6 @@ class Store:
         STORE.write_text(json.dumps(asdict(self), indent=1, sort_keys=True) + "\n")
 
     def slice_of(self, item):
-        if row := row_of(item):
-            return (row - 1) % COUNT + 1
         return self.slices.get(file_of(item)) or zlib.crc32(file_of(item).encode()) % COUNT + 1
 
 
@@ -78,10 +76,11 @@ def row_of(item):
     return next((ROWS.index(value) + 1 for value in parameters_of(item) if isinstance(value, Row)), None)
 
 
-def select(items, store, number, rows=()):
-    """Return the slow tests of that slice, and those of the additional rows."""
+def select(items, store, number):
+    """Return the slow tests of that slice. There are fewer rows of the combinations than slices, so the rows repeat."""
     slow = [item for item in items if item.get_closest_marker("slow")]
-    return [item for item in slow if store.slice_of(item) == number or row_of(item) in rows]
+    row = (number - 1) % len(ROWS) + 1
+    return [item for item in slow if (row_of(item) == row if row_of(item) else store.slice_of(item) == number)]
 
 
 # --- the pytest plugin ---
@@ -89,21 +88,13 @@ def select(items, store, number, rows=()):
 
 def pytest_addoption(parser):
     parser.addoption("--slice", type=int, choices=NUMBERS, help="run only this slice of the slow tier")
-    parser.addoption(
-        "--row",
-        type=int,
-        choices=range(1, len(ROWS) + 1),
-        action="append",
-        default=[],
-        help="add this row of the combinations to the slice",
-    )
 
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(config, items):
     config.stash[SLOW_TESTS] = [item for item in items if item.get_closest_marker("slow")]
     if config.option.slice:
-        chosen = select(items, Store.load(), config.option.slice, config.option.row)
+        chosen = select(items, Store.load(), config.option.slice)
         config.hook.pytest_deselected(items=list(set(items) - set(chosen)))
         items[:] = chosen
 

@@ -26,11 +26,12 @@ class SlowTest:
         return name == "slow"
 
 
-def test_each_slow_test_is_in_exactly_one_slice(pytestconfig):
+def test_each_slow_test_is_in_a_slice(pytestconfig):
     """`make check` collects all slow tests. The two added here are in no list, like a test that was just written."""
     new = [SlowTest("tests/e2e/test_new.py::test_a"), SlowTest("tests/e2e/test_recover.py::test_new")]
     items, store = [*pytestconfig.stash[slices.SLOW_TESTS], *new], Store.load()
-    assert Counter(item for number in NUMBERS for item in slices.select(items, store, number)) == Counter(items)
+    runs = Counter(item for number in NUMBERS for item in slices.select(items, store, number))
+    assert runs == {item: len(NUMBERS) // len(ROWS) if slices.row_of(item) else 1 for item in items}
 
 
 def test_each_slice_has_a_row_of_the_combinations():
@@ -44,12 +45,12 @@ def test_the_tests_of_a_new_file_stay_together():
 
 
 @pytest.mark.long
-def test_pytest_selects_the_slice_and_the_additional_rows():
-    words = ["--collect-only", "-m", "slow", "--slice=2", "--row=6", "tests/combinations/test_life.py"]
+def test_pytest_selects_the_slice():
+    words = ["--collect-only", "-m", "slow", "--slice=14", "tests/combinations/test_life.py"]
     done = subprocess.run(
         [sys.executable, "-m", "pytest", *words], cwd=ROOT, capture_output=True, text=True, check=True
     )
-    assert [row for row in ROWS if f"[{row}]" in done.stdout] == [ROWS[1], ROWS[5]]
+    assert [row for row in ROWS if f"[{row}]" in done.stdout] == [ROWS[1]]
 
 
 def test_recording_stores_the_mean_of_passed_cases_and_moves_no_file(tmp_path):
@@ -76,7 +77,7 @@ def test_an_unmeasured_test_is_estimated_from_its_file_or_else_its_kind():
 
 
 def test_balancing_evens_out_the_slices_and_then_moves_few_files():
-    seconds = {f"test_{number}.py": number**2 % 500 for number in range(150)}
+    seconds = {f"test_{number}.py": number**2 % 500 for number in range(300)}
     first = slices.balance(dict.fromkeys(seconds, 1), seconds)
     totals = [sum(seconds[file] for file in first if first[file] == number) for number in NUMBERS]
     assert max(totals) < 1.1 * min(totals)
@@ -88,43 +89,37 @@ def test_balancing_evens_out_the_slices_and_then_moves_few_files():
 @pytest.fixture
 def checkout(tmp_path):
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
-    (tmp_path / ".ci/slice").write_text("12\n")
+    subprocess.run(["git", "init"], cwd=tmp_path, capture_output=True, check=True)
     return tmp_path
+
+
+def commit(checkout):
+    identity = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
+    words = ["git", *identity, "commit", "--allow-empty", "--message=work"]
+    subprocess.run(words, cwd=checkout, capture_output=True, check=True)
 
 
 def dry_run(checkout, *words):
     return subprocess.run([checkout / ".ci/run", "--dry-run", *words], capture_output=True, text=True, check=False)
 
 
-def test_ci_runs_the_committed_slice_and_prints_a_command_that_repeats_it(checkout):
+def test_ci_prints_a_command_that_repeats_its_slice(checkout):
+    commit(checkout)
     printed = dry_run(checkout).stdout
-    assert "SLICE=12 ROWS=4,8" in printed
-    (checkout / ".ci/slice").write_text("1\n")
+    commit(checkout)
     assert dry_run(checkout, *printed.partition("To repeat this run: .ci/run")[2].split()).stdout == printed
 
 
-@pytest.mark.parametrize("number", ["0", "13", "x"])
+@pytest.mark.parametrize("number", ["0", "25", "x"])
 def test_ci_refuses_a_slice_that_does_not_exist(checkout, number):
     refused = dry_run(checkout, number)
     assert (refused.returncode, refused.stdout) == (2, "")
 
 
-def test_the_committed_number_is_a_slice():
-    assert int((ROOT / ".ci/slice").read_text()) in NUMBERS
-
-
 @pytest.mark.long
-def test_a_forgotten_number_advances_after_50_commits(checkout):
-    def git(*words):
-        identity = ["-c", "user.name=test", "-c", "user.email=test@example.org"]
-        subprocess.run(["git", *identity, *words], cwd=checkout, capture_output=True, check=True)
-
-    git("init")
-    git("add", ".ci")
-    for _ in range(50):
-        git("commit", "--allow-empty", "--message=work")
-    assert "SLICE=12 " in dry_run(checkout).stdout
-    git("commit", "--allow-empty", "--message=work")
-    assert "SLICE=1 " in dry_run(checkout).stdout
-    (checkout / ".ci/slice").write_text("5\n")
-    assert "SLICE=5 " in dry_run(checkout).stdout, "an edited number counts as it will once it is committed"
+def test_consecutive_commits_run_every_slice(checkout):
+    chosen = []
+    for _ in NUMBERS:
+        commit(checkout)
+        chosen.append(int(dry_run(checkout).stdout.split("SLICE=")[1].split()[0]))
+    assert sorted(chosen) == list(NUMBERS)
