@@ -10,7 +10,7 @@ PROBE := $(BIN)/python -m fleetrecover.lab.install --probe
 # hundreds of processes are started by the tests: none compiles the sources anew, whatever the machine's default is
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help drill test combinations test-all durations check lint types types-macos unit lab-tools test-tools slow-tools browser shellcheck e2e nightly generated fault-matrix soak mutants wheel pyz deb docs clean
+.PHONY: help drill test combinations test-all durations check lint types types-macos unit lab-tools test-tools slow-tools browser shellcheck e2e generated fault-matrix soak mutants wheel pyz deb docs clean
 
 help:  ## this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*## /\t/' | expand -t 18
@@ -84,8 +84,6 @@ generated: $(READY)  ## 100,000 outages, 100,000 Raft histories, and larger samp
 	@FLEETRECOVER_SEED=$(FLEETRECOVER_SEED) FLEETRECOVER_HISTORIES=12 FLEETRECOVER_FILES=1000 FLEETRECOVER_SSH_CONFIGS=2000 \
 	  FLEETRECOVER_INVENTORIES=1000 $(BIN)/pytest -m "long or slow" tests/etcd/test_real_seed.py tests/cli/test_malformed_files.py \
 	  tests/remote/test_ssh_worlds.py tests/inventory/test_ansible_conformance.py
-
-nightly: test-all  ## another name for test-all
 
 fault-matrix: lab-tools  ## break everything at every moment, run again; writes benchmarks/results/fault-matrix.md
 	@$(BIN)/python -m tests.harness.fault_matrix $(ARGS)

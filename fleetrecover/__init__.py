@@ -42,6 +42,3 @@ def escape_unencodable() -> None:
     codecs.register_error("fleetrecover.escape", escape)
     if isinstance(sys.stdout, io.TextIOWrapper) and codecs.lookup(sys.stdout.encoding).name != "utf-8":
         sys.stdout.reconfigure(errors="fleetrecover.escape")
-
-
-from fleetrecover import _compat  # noqa: E402, F401 - last, because it adds the old names of this module too

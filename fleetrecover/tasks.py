@@ -13,7 +13,7 @@ import os
 import shlex
 import sys
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from fleetrecover import language_of_locale
 from fleetrecover.cli import root
@@ -222,11 +222,3 @@ def order_task_listing() -> None:
 
 
 order_task_listing()
-
-
-if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-    again = format_repeated_options
-    list_in_order = order_task_listing
-    named = dead_and_survivor_arguments
-    program: Callable[..., None]
-    step = run_step_command

@@ -16,7 +16,7 @@ from tests.test_layers import all_nodes
 
 TESTS = Path(__file__).parent
 SOURCE = TESTS.parent / "fleetrecover"
-NOT_ADVICE = ("lab", "steps", "_legacy")
+NOT_ADVICE = ("lab", "steps")
 """The lab's own errors, the descriptions of what a plan runs, and adapters for old names."""
 
 RUNTIMES = (ContainerManualCommands, ServiceManualCommands, PodManualCommands)

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import functools
 import gc
 import importlib
 import os
@@ -51,7 +50,6 @@ def _no_known_passwords() -> Iterator[None]:
 def _no_go_build(request: pytest.FixtureRequest) -> Iterator[None]:
     """Fail a test that would compile etcd, unless it is marked `slow`."""
 
-    @functools.wraps(gobuild.build_etcd)  # tests/compat reads its signature
     def refuse(version: str, *_: object) -> None:
         pytest.fail(f"etcd {version} takes minutes to compile: mark this test slow")
 

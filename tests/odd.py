@@ -46,7 +46,7 @@ from fleetrecover.commands import (
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.schedule import SchedulePaths
-from fleetrecover.etcd.bbolt import MetaPage
+from fleetrecover.etcd.pages import MetaPage
 from fleetrecover.model import Result
 from fleetrecover.runtime.containers import Containers
 

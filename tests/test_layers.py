@@ -12,7 +12,6 @@ from pathlib import Path, PurePath
 import pytest
 
 from fleetrecover import steps
-from fleetrecover._legacy.moved import MOVED
 
 pytestmark = pytest.mark.long
 
@@ -20,7 +19,7 @@ ROOT = Path(__file__).parents[1]
 PACKAGE = ROOT / "fleetrecover"
 
 LAYERS = (
-    *("__main__", "tasks", "_legacy", "cli", "report", "lab", "flows", "snapshots", "apply", "survey", "records"),
+    *("__main__", "tasks", "cli", "report", "lab", "flows", "snapshots", "apply", "survey", "records"),
     *(
         "inventory",
         "remote",
@@ -35,7 +34,6 @@ LAYERS = (
         "commands",
     ),
     *("facts", "systemd", "docker", "etcd", "model", "util", "limits", "bounds", "errors", "language", "__init__"),
-    "_compat",
 )
 """From top to bottom. A layer imports only from itself and from those after it."""
 
@@ -49,12 +47,9 @@ def name_of(path):
 
 MODULES = {name_of(path): path for path in sorted(PACKAGE.rglob("*.py"))}
 
-TABLES = {"fleetrecover._legacy", "fleetrecover._legacy.moved", "fleetrecover._legacy.renamed"}
-"""The tables of old names. They import nothing, and belong to the layer that reads them."""
-
 
 def layer_of(module):
-    return "_compat" if module in TABLES else [*module.split("."), "__init__"][1]
+    return [*module.split("."), "__init__"][1]
 
 
 def modules_of(*layers):
@@ -92,13 +87,13 @@ def imports_of(module):
 def test_every_package_has_a_layer_and_few_modules_are_loose():
     assert {layer_of(module) for module in MODULES} == set(LAYERS)
     assert {path.stem for path in PACKAGE.glob("*.py")} == {
-        *("__init__", "__main__", "_compat", "bounds", "errors", "facts", "limits", "model", "tasks")
+        *("__init__", "__main__", "bounds", "errors", "facts", "limits", "model", "tasks")
     }
 
 
 def test_no_module_hides_behind_an_underscore_and_the_main_folders_stay_small():
     """A shared function goes into the module of its concept."""
-    assert [path.name for path in PACKAGE.rglob("_[a-z]*.py")] == ["_compat.py"]
+    assert [path.name for path in PACKAGE.rglob("_[a-z]*.py")] == []
     folders = Counter(
         path.parent for name in ("flows", "planning", "cluster") for path in (PACKAGE / name).rglob("*.py")
     )
@@ -138,9 +133,7 @@ def private_names_used(tree):
 
 
 def test_a_name_with_an_underscore_stays_in_its_file():
-    """`_legacy` rebuilds the planners of an earlier release from the inside of today's."""
-    modules = set(MODULES) - set(modules_of("_legacy"))
-    assert {f"{module}: {name}" for module in modules for name in private_names_used(tree_of(MODULES[module]))} == set()
+    assert {f"{module}: {name}" for module in MODULES for name in private_names_used(tree_of(MODULES[module]))} == set()
 
 
 @pytest.mark.parametrize(
@@ -175,50 +168,6 @@ def test_the_test_extra_has_every_library_that_a_test_file_imports():
     }
     needed = {re.sub(r"[-_.]+", "-", each).lower() for name in imported for each in providers.get(name, ())[:1]}
     assert needed - installed - {"fleetrecover"} == set()
-
-
-def test_no_present_module_has_a_line_for_old_names():
-    users = {
-        module for module in MODULES if any(name.endswith(("._compat", "._legacy")) for name in imports_of(module))
-    }
-    assert users - set(modules_of("_legacy", "_compat")) == {"fleetrecover"}
-    assert not any(
-        imports_of(module) & set(modules_of("_legacy")) for module in set(MODULES) - set(modules_of("_legacy"))
-    )
-
-
-def test_no_module_uses_an_old_name_of_its_own_for_something_else():
-    """An old program would get that other thing."""
-    for key, homes in MOVED.items():
-        module = f"fleetrecover.{key}".rstrip(".")
-        body = tree_of(MODULES[module]).body if module in MODULES else []
-        present = {node.name for node in body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
-        present |= {
-            each.asname or each.name for node in body if isinstance(node, ast.ImportFrom) for each in node.names
-        }
-        renamed = {entry.partition("=")[0] for entries in homes.values() for entry in entries.split() if "=" in entry}
-        assert present & renamed == set(), module
-
-
-def test_our_own_code_uses_no_old_import_path():
-    old = {
-        (f"fleetrecover.{module}".rstrip("."), entry.partition("=")[0])
-        for module, homes in MOVED.items()
-        for entries in homes.values()
-        for entry in entries.split()
-    }
-    removed = {f"fleetrecover.{module}".rstrip(".") for module in MOVED} - MODULES.keys()
-    used = [
-        f"{path.relative_to(ROOT)}:{node.lineno}"
-        for folder in ("fleetrecover", "benchmarks", "scripts", "tests")
-        for path in (ROOT / folder).rglob("*.py")
-        if "compat" not in path.parts
-        for node in ast.walk(tree_of(path))
-        if isinstance(node, ast.ImportFrom)
-        for alias in node.names
-        if (node.module, alias.name) in old or {node.module, f"{node.module}.{alias.name}"} & removed
-    ]
-    assert used == []
 
 
 # --- a pure core ---
@@ -273,12 +222,12 @@ def impurities(tree):
 
 
 def core_with_helpers():
-    """Return the core's modules and every one of ours that they import, except those that load texts and old names."""
+    """Return the core's modules and every one of ours that they import, except those that load texts."""
     found, pending = set(), set(modules_of(*PURE)) - READS_FILES
     while pending:
         found |= pending
         pending = {other for module in pending for other in imports_of(module) & MODULES.keys()} - found
-        pending -= set(modules_of("language", "_compat", "__init__"))
+        pending -= set(modules_of("language", "__init__"))
     return found
 
 
@@ -372,8 +321,8 @@ def test_each_spelling_of_a_remote_command_is_found(code):
 
 def test_a_class_name_has_one_meaning():
     homes = defaultdict(list)
-    for module in set(MODULES) - set(modules_of("_legacy")):
-        for node in tree_of(MODULES[module]).body:
+    for module, path in MODULES.items():
+        for node in tree_of(path).body:
             if isinstance(node, ast.ClassDef) and not node.name.startswith("_"):
                 homes[node.name].append(module)
     assert {name: modules for name, modules in homes.items() if len(modules) > 1} == {}
@@ -382,7 +331,7 @@ def test_a_class_name_has_one_meaning():
 def test_only_a_finding_type_makes_a_finding():
     callers = {
         module
-        for module in set(MODULES) - set(modules_of("_legacy"))
+        for module in MODULES
         for call in nodes_of(module, ast.Call)
         if getattr(call.func, "id", getattr(call.func, "attr", "")) == "Finding"
     }
@@ -429,7 +378,7 @@ def test_layers_above_the_runtime_interface_import_no_implementation():
         *("fleetrecover.docker", "fleetrecover.systemd", "fleetrecover.runtime."),
         *(f"fleetrecover.commands.{name}" for name in ("containers", "supervisors", "pods", "services", "programs")),
     )
-    for module in set(MODULES) - set(modules_of(*RUNTIME_LAYERS, "facts", "lab", "_legacy")):
+    for module in set(MODULES) - set(modules_of(*RUNTIME_LAYERS, "facts", "lab")):
         names = imports_of(module) - INTERFACE
         assert not {name for name in names if name.startswith(hidden)}, module
 
@@ -444,7 +393,6 @@ MAY_NAME_DOCKER = {
     "cli.subcommands": "help texts, which are written before an inventory is read",
     "cli.params": "the same",
     "tasks": "the same",
-    "_legacy": "old module names",
 }
 
 

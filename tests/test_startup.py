@@ -101,10 +101,6 @@ def test_a_startup_message_is_printed_before_the_slow_imports() -> None:
         os.close(theirs)
     assert {name for name in modules if name.startswith("fleetrecover")} <= {
         "fleetrecover",
-        "fleetrecover._compat",
-        "fleetrecover._legacy",
-        "fleetrecover._legacy.moved",
-        "fleetrecover._legacy.renamed",
         "fleetrecover.cli",
         "fleetrecover.cli.entry",
     }

@@ -32,6 +32,7 @@ from fleetrecover.etcd import bbolt
 from fleetrecover.etcd.bump import plan_revision_bump
 from fleetrecover.etcd.etcdctl import EndpointStatus
 from fleetrecover.etcd.log import Position
+from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.facts import Proof
 from fleetrecover.language import _
 from fleetrecover.survey.reader import NodeReader, first_database_probe, make_remote_page_reader, read_remote_db
@@ -40,7 +41,6 @@ from fleetrecover.util.text import parse_version_numbers
 RECOVER_WITHOUT_BUMP_HINT = _(
     "only a copy was changed; if it fails again, `fleetrecover recover --keep-revision` recovers without a bump"
 )
-WITH_VALUES = commands.WITH_VALUES
 
 
 def bump_booted_data(driver: Driver, step: s.BumpBooted) -> str:
@@ -151,7 +151,7 @@ def hash_keys_and_bump(driver: Driver, step: s.Quarantine, boot: Callable[[], ob
         return _list_keys_and_bump(driver, step, status)
     compact = space.compact(ctl, revision, physical=False)
     reader = driver.run_actions(step, [compact], [ctl.count_keys(), ctl.hashkv(0)], retry_transient=False)
-    keys, proof = reader.read(ctl.count_keys()), query_revision_and_hash(driver, reader, ctl, status, revision)
+    keys, proof = reader.read(ctl.count_keys()), query_revision_and_hash(reader, ctl, status, revision)
     if not keys or not proof.hash or proof.compact_revision != revision:
         return None
     database, before = _stop_and_read_database(driver, step)
@@ -217,7 +217,7 @@ def _patch_database_revision(
     driver: Driver, step: s.Step, part: str, database: probes.WalFile, before: bbolt.DbFacts, bump: int
 ) -> None:
     target = before.revision + bump
-    patches = bbolt.run_read_plan(
+    patches = run_read_plan(
         plan_revision_bump(database.path, target), make_remote_page_reader(driver.reader(step.node), database.path)
     )
     patched = replace(database, size=max(database.size, *(patch.offset + len(patch.data) for patch in patches)))
@@ -251,7 +251,7 @@ def read_key_digest(driver: Driver, step: s.Step, container: str) -> commands.Ke
         size = step.size
     from_index = parse_version_numbers(etcd_version_of(driver.survey, node), 2) >= (3, 7)
     listing = commands.hash_unleased_keys(
-        ctl, values=size <= WITH_VALUES, pages=size // commands.PAGE_BYTES + 1, from_index=from_index
+        ctl, values=size <= commands.WITH_VALUES, pages=size // commands.PAGE_BYTES + 1, from_index=from_index
     )
     return driver.run_probe(step.node, listing)
 

@@ -60,7 +60,7 @@ T = TypeVar("T")
 Handlers = Mapping[type[s.Step], Callable[["Driver", Any], str | None]]
 """The function that runs each class of step. It returns a short result for the progress line."""
 
-REFUSALS = {**actions.REFUSALS, **units.REFUSALS}
+REFUSALS = {**codes.REFUSALS, **units.REFUSALS}
 """The meaning of each exit code of the action scripts."""
 
 

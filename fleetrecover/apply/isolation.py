@@ -52,9 +52,7 @@ def build_isolated_health_poll(
     return poll_health
 
 
-def query_revision_and_hash(
-    driver: Driver, reader: NodeReader, ctl: Etcdctl, status: EndpointStatus, revision: int
-) -> Proof:
+def query_revision_and_hash(reader: NodeReader, ctl: Etcdctl, status: EndpointStatus, revision: int) -> Proof:
     """Return the proof of an isolated etcd, with its hash at `revision`. Raises FormatError, RemoteError.
 
     `revision` is usually the current one, but a lease may have expired since. If it was compacted and is no longer
@@ -83,7 +81,7 @@ def await_revision_and_hash(driver: Driver, step: s.Quarantine | s.ProveSeed, co
         if copy is None
         else max(step.min_revision, copy.read_revision_before_expiries(reader, status), 1)
     )
-    return query_revision_and_hash(driver, reader, ctl, status, revision)
+    return query_revision_and_hash(reader, ctl, status, revision)
 
 
 def await_isolated_survivor(

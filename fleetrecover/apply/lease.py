@@ -25,6 +25,7 @@ from types import TracebackType
 from fleetrecover import limits
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import Action, parse_blocking_action
+from fleetrecover.commands.codes import REFUSALS
 from fleetrecover.commands.paths import DEFAULT_DATA, RunPaths, runs_root_for_absent_disk
 from fleetrecover.errors import (
     FleetRecoverError,
@@ -116,13 +117,13 @@ def build_lock_failure_error(node: NodeFacts, backup_root: str, result: Result) 
                 node=node.name,
             ),
         )
-    if result.exit_code in actions.REFUSALS:
+    if result.exit_code in REFUSALS:
         return Refused(
             _(
                 "{node}: {keep_root}: {refusals}; nothing was changed",
                 node=node.name,
                 keep_root=backup_root,
-                refusals=actions.REFUSALS[result.exit_code],
+                refusals=REFUSALS[result.exit_code],
             ),
             hint=_(
                 "check the owner and mode of {keep_root} on {node}: backups need a directory that only the login user "

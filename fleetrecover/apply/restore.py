@@ -101,4 +101,4 @@ def await_trial_revision_and_hash(driver: Driver, step: s.TrialBoot) -> Proof:
         sleep=driver.sleep,
     )
     status = driver.run_probe(step.node, ctl.query_status())
-    return query_revision_and_hash(driver, driver.reader(step.node), ctl, status, status.header.revision)
+    return query_revision_and_hash(driver.reader(step.node), ctl, status, status.header.revision)

@@ -22,9 +22,9 @@ from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.objects import CLAIMS, CONFIG_MAPS, NODE_PORTS, SECRETS, SERVICES, VOLUMES
 from fleetrecover.kubernetes.removals import is_heartbeat_key
 from fleetrecover.language import _
-from fleetrecover.planning.undelete.conflicts import find_conflict
+from fleetrecover.planning.undelete.conflicts import Conflict, find_conflict, fingerprint_object
 from fleetrecover.planning.undelete.order import split_into_transactions
-from fleetrecover.planning.undelete.planner import Conflict, UndeletePlan, fingerprint_object, format_key_name
+from fleetrecover.planning.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.survey.live import RunningMember
 
 _ATTEMPTS = 10

@@ -193,12 +193,6 @@ class StartWatch:
         )
 
 
-def build_start_failure_poll(driver: Driver, node: str, container: str) -> Callable[[], bool]:
-    """Return a poll function that says whether a newly started etcd has exited for good, is crash-looping or is lost."""
-    watch = StartWatch(driver, node, container)
-    return lambda: watch.poll_for_failure() is not None
-
-
 def build_start_failure_check(driver: Driver, node: str, container: str) -> Callable[[], None]:
     """Return a check for each round of a wait. It raises WaitTimeout once that etcd has failed (`build_start_failure_poll`)."""
     watch = StartWatch(driver, node, container)

@@ -12,8 +12,6 @@ from fleetrecover.diagnosis.rules.instances import SUPERVISORS_UNKNOWN
 from fleetrecover.diagnosis.rules.supervisors import MANAGED_BY
 from fleetrecover.language import _
 
-BY = frozenset(managed.code for managed in MANAGED_BY.values())
-
 CODES = finding_codes_of_check("managers")
 
 

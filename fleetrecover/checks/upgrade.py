@@ -21,8 +21,6 @@ FLAGS_REMOVED = FindingType(
 
 CODES = finding_codes_of_check("upgrade")
 
-FLAGS = FLAGS_REMOVED.code
-
 
 def upgrade_readiness_findings(observed: Observed) -> Iterator[Finding]:
     """Yield the diagnosis's findings about the data, and a note on flags that the next version rejects."""

@@ -35,14 +35,12 @@ def find_returned_members(survey: Survey, members: frozenset[int], dead: frozens
         if not node.has_member_data:
             continue
         found.append(
-            ReturnedMember(
-                node.name, log.node_id, log.configuration_at_end.voters, runs_or_autostarts_etcd(survey, node)
-            )
+            ReturnedMember(node.name, log.node_id, log.configuration_at_end.voters, runs_or_autostarts_etcd(node))
         )
     return tuple(found)
 
 
-def runs_or_autostarts_etcd(survey: Survey, node: NodeFacts) -> bool:
+def runs_or_autostarts_etcd(node: NodeFacts) -> bool:
     """Return whether an etcd with network access runs on the node, or would after a reboot."""
     return any(not c.is_isolated and c.runs_or_autostarts for c in node.own_containers)
 

@@ -16,16 +16,12 @@ from fleetrecover.commands import busy, ownership, wal_dir
 from fleetrecover.commands.base import Action
 from fleetrecover.commands.codes import (
     DIFFERS,
-    ELSEWHERE,
     MISWRITTEN,
-    NAME_TAKEN,
     NO_REFLINK,
     NO_SPACE,
     NOT_BLANK,
     NOT_OURS,
     OCCUPIED,
-    REFUSALS,
-    STILL_RUNNING,
 )
 from fleetrecover.commands.paths import LAST_CLEANED_RUN, RunPaths
 from fleetrecover.commands.shell import (
@@ -42,19 +38,6 @@ from fleetrecover.etcd.log import Append
 from fleetrecover.language import _
 
 # Re-exported from `codes`.
-__all__ = [
-    "DIFFERS",
-    "ELSEWHERE",
-    "MISWRITTEN",
-    "NAME_TAKEN",
-    "NOT_BLANK",
-    "NOT_OURS",
-    "NO_REFLINK",
-    "NO_SPACE",
-    "OCCUPIED",
-    "REFUSALS",
-    "STILL_RUNNING",
-]
 
 
 Quiet = Callable[[str, str], list[str]]

@@ -171,8 +171,7 @@ class Etcdctl:
     @property
     def logs_in(self) -> bool:
         """Whether etcdctl gets the operator's user and password. A login needs quorum."""
-        # An executor that was written for an earlier release has no `has_login`.
-        return not self.anonymous and getattr(self.via, "has_login", False)
+        return not self.anonymous and self.via.has_login
 
     @property
     def _extra_timeout(self) -> float:

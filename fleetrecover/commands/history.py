@@ -15,8 +15,8 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.shell import join, load_node_script, quote
-from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE
 from fleetrecover.etcd.leases import LeasedKeys
+from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result
 from fleetrecover.util.documents import parse_json

@@ -76,13 +76,6 @@ SUDO_WITH_PASSWORD = LoginShell(
 """Prints SUDO_PID, then SUDO_PROMPT to standard error for each password that it reads, and SUDO_READY once the shell runs."""
 
 
-def probe_sudo_needs_password() -> Probe[bool]:
-    """Check whether sudo only lacks a password. Kept for released programs: PAM may count it as a failed login."""
-    command = Command("sudo-asks", "sudo -n sh -c :\n", timeout=limits.PEEK, ok_codes=(0, 1))
-    # The second wording is that of sudo-rs.
-    return Probe(command, lambda result: bool(re.search("(password|authentication) is required", result.error_text)))
-
-
 @dataclass(frozen=True)
 class RootAccess:
     """What a host offers for becoming root through its container runtime. `problem` says what is missing, if anything."""

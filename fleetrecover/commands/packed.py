@@ -14,7 +14,7 @@ from fleetrecover import bounds, limits
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.shell import join, load_node_script, printf, quote
 from fleetrecover.commands.snapshots import SHA, Digest
-from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE, Ranges
+from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, Ranges
 from fleetrecover.model import Command, Result
 
 _GZIP_HEADER = b"\x1f\x8b\x08\0\0\0\0\0\0\x03"

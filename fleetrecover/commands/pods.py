@@ -28,14 +28,14 @@ from fleetrecover.commands.data_users import refuse_processes_on_data
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.pod_scripts import (
     CRICTL,
-    CRIO as CRIO,
+    CRIO,
     DETECT,
     DIRECTORIES,
-    DOCKER as DOCKER,
-    DOCKER_PREFIX as DOCKER_PREFIX,
+    DOCKER,
+    DOCKER_PREFIX,
     ENGINE,
     KUBELET_UNIT,
-    MANIFESTS as MANIFESTS,
+    MANIFESTS,
     MEMBER,
     QUERIES,
     THEIRS,

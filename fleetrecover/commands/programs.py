@@ -11,8 +11,6 @@ from fleetrecover.commands.shell import quote
 from fleetrecover.language import _
 from fleetrecover.model import Command
 
-NAMES = PROGRAMS
-
 
 def _split_path_and_version(reference: str) -> tuple[str, str]:
     program, found, version = reference.rpartition(":v")
@@ -34,9 +32,11 @@ def probe_etcd_binary(reference: str) -> Probe[str | None]:
 def export_etcd_binaries(reference: str) -> Command:
     """Write a tar of etcd and its installed tools to standard output."""
     home = quote(posixpath.dirname(_split_path_and_version(reference)[0]))
-    listed = f"for f in {' '.join(NAMES)}; do if [ -f $f ]; then echo $f; fi; done"
+    listed = f"for f in {' '.join(PROGRAMS)}; do if [ -f $f ]; then echo $f; fi; done"
     script = f"cd {home} && {listed} | tar -chf - -T -\n"
-    return Command("program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(NAMES)}")
+    return Command(
+        "program-save", script, timeout=limits.IMAGE, most=bounds.IMAGE, shown=f"tar -c {' '.join(PROGRAMS)}"
+    )
 
 
 def import_etcd_binaries(reference: str) -> Action:

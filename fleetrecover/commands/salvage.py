@@ -13,10 +13,9 @@ from fleetrecover.commands import seed
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
-from fleetrecover.commands.probes import read_file_part as read_file_part
 from fleetrecover.commands.shell import copy_preferring_reflink, flush_path, join, load_node_script, printf, quote
 from fleetrecover.commands.snapshots import SHA
-from fleetrecover.etcd.bbolt import MAX_DEPTH, MAX_NODE, MetaPage
+from fleetrecover.etcd.pages import MAX_DEPTH, MAX_NODE, MetaPage
 from fleetrecover.etcd.pair import DataPair
 from fleetrecover.language import _
 from fleetrecover.model import Command, Result

@@ -12,6 +12,7 @@ from fleetrecover import limits
 from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe, action_with_default_umask
 from fleetrecover.commands.etcdctl import LOGIN, Etcdctl
+from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.commands.restore import ON_HOST
 from fleetrecover.commands.shell import define_shell_function, flush_file, join, load_node_script, quote, write_file
 from fleetrecover.commands.space import FREE_KIB
@@ -79,7 +80,7 @@ class SchedulePaths:
         return posixpath.join(self.home, "loop.pid")
 
 
-def detect_scheduler(cli: str) -> Probe[str]:
+def detect_scheduler() -> Probe[str]:
     """Detect the node's scheduler: `systemd`, `cron`, or else `loop`."""
     script = (
         "if [ -d /run/systemd/system ] && command -v systemctl >/dev/null 2>&1; then\n"
@@ -224,7 +225,7 @@ def build_schedule_script(
         client_command, image = join(["env", *filled, "etcdctl"]), "true"
     elif cli == pods.CLI:
         client_command = join(pods.build_pod_exec_argv(pods.OWN, [], [*filled, "etcdctl"]))
-        manifest = quote(f"{pods.MANIFESTS}/{pods.manifest_file_name(container)}")
+        manifest = quote(f"{MANIFESTS}/{pods.manifest_file_name(container)}")
         image = f"sed -n 's|^[ -]*image: *[^[:alnum:]]*\\([[:alnum:]./:@_-]*\\).*|\\1|p' {manifest}"
     else:
         image = '"$cli" inspect --type container -f "{{.Config.Image}}" "$container"'

@@ -98,7 +98,6 @@ INNER = """for distribution in k3s rke2; do
   if [ -d "/var/lib/rancher/$distribution/server/db/etcd" ]; then echo "$distribution"; fi
 done"""
 """Prints the distributions that have etcd data at their default path."""
-HAVE = "command -v etcdctl >/dev/null 2>&1 || { echo 'etcdctl: not found on this host' >&2; exit 127; }"
 
 
 def list_etcd_services(name: str) -> Probe[tuple[str, ...]]:
@@ -239,7 +238,7 @@ def _shorten_stop_grace(grace: int) -> list[str]:
     return [f"kill_after={grace}"] if grace < limits.STOP_GRACE else []
 
 
-def fence_service(instance_id: str, name: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
+def fence_service(instance_id: str, backup_name: str, *, grace: int = limits.STOP_GRACE) -> Action:
     """Block every start of an instance, and stop it."""
     unit = instance_id.partition("+")[0]
     kill = f"; after {grace} s: systemctl kill --signal=KILL {unit}" if grace < limits.STOP_GRACE else ""

@@ -199,7 +199,7 @@ def format_copy_data_out_line(survey: Survey, node: NodeFacts, container: Contai
     )
 
 
-def restore_own_database_advice(survey: Survey, node: NodeFacts, *options: str, where: str = "") -> str:
+def restore_own_database_advice(node: NodeFacts, *options: str, where: str = "") -> str:
     """Return the advice that restores a member's own database as a snapshot, with these options of `snapshot restore`.
 
     `where` is the directory that contains `member`, if that is not the data directory.

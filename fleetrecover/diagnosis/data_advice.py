@@ -61,7 +61,7 @@ def restore_latest_backup_advice(survey: Survey, wanted: Collection[str] | None 
         for node, run_dir in there:
             part = next(iter([*sorted(run_dir.withdrawn, reverse=True), *(["work"] if run_dir.work else [])]), None)
             if part is not None:
-                restored = restore_own_database_advice(survey, node, where=posixpath.join(run_dir.path, part))
+                restored = restore_own_database_advice(node, where=posixpath.join(run_dir.path, part))
                 return render_advice(
                     "data that run {run} had installed is stored in {part} on {node}: {restore}",
                     run=run,
@@ -79,7 +79,7 @@ def restore_newer_backup_advice(survey: Survey, run: str, lead: BackupLead) -> s
         return _("`fleetrecover undo {run}` restores it", run=run)
     return _(
         "{restore_command} replaces the cluster's data with it",
-        restore_command=restore_own_database_advice(survey, node, "--replace-living", where=data.part),
+        restore_command=restore_own_database_advice(node, "--replace-living", where=data.part),
     )
 
 
@@ -152,12 +152,12 @@ def _install_staged_data_advice(survey: Survey, node: NodeFacts, run: str) -> st
     return f"`{format_ssh_line(survey.fleet, node.host, manual.install_staged(work, data.real))}`"
 
 
-def restore_database_advice(survey: Survey, node: NodeFacts) -> str:
+def restore_database_advice(node: NodeFacts) -> str:
     """Return the advice that restores a node's database as a snapshot, since the node cannot be the survivor."""
     return render_advice(
         "{node}'s data can only be restored from its database: {restore}",
         node=node.name,
-        restore=restore_own_database_advice(survey, node),
+        restore=restore_own_database_advice(node),
     )
 
 
@@ -224,7 +224,7 @@ def _recover_from_side_advice(survey: Survey, side: History, others: Sequence[Hi
     all_empty = all(other.is_empty for other in others) and any(
         node.active_containers for other in others for node in other.nodes
     )
-    if not all_empty and (restore := restore_side_database_advice(survey, side)):
+    if not all_empty and (restore := restore_side_database_advice(side)):
         return restore
     if (run := find_run_for_other_side(side, others)) is not None:
         return _("`fleetrecover undo {run}` (that run recovers from the other side), and check again", run=run)
@@ -245,13 +245,13 @@ def _recover_from_side_advice(survey: Survey, side: History, others: Sequence[Hi
     )
 
 
-def restore_side_database_advice(survey: Survey, side: History) -> str | None:
+def restore_side_database_advice(side: History) -> str | None:
     """Return the advice that restores a side without a voter's WAL, which cannot be reset. None if it has one."""
     if choose_survivor_of_side(side) is not None or (
         side.highest_revision_node.db is None and any(node.log for node in side.nodes)
     ):
         return None
-    return restore_own_database_advice(survey, side.highest_revision_node, "--replace-living")
+    return restore_own_database_advice(side.highest_revision_node, "--replace-living")
 
 
 def find_run_for_other_side(kept: History, others: Sequence[History]) -> str | None:

@@ -40,7 +40,6 @@ from fleetrecover.diagnosis.result import Diagnosis, Verdict, build_blocked_diag
 from fleetrecover.diagnosis.rules.certificates import certificate_validity_findings, expired_quorum_finding
 from fleetrecover.diagnosis.rules.damage import explain_no_survivor_by_damage
 from fleetrecover.diagnosis.rules.elections import (
-    EXITS as EXITS,
     describe_why_no_leader,
     failed_start_finding,
     peers_cannot_connect_finding,
@@ -490,9 +489,7 @@ def _manual_salvage_advice(survey: Survey, options: RecoverOptions, choice: NoCh
     left = node_with_newest_database(survey, options)
     if whole or left is None:
         return whole or restore_latest_backup_advice(survey)
-    return render_advice(
-        "{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(survey, left)
-    )
+    return render_advice("{restore}; writes that are only in its WAL are lost", restore=restore_database_advice(left))
 
 
 def _no_survivor_finding(

@@ -114,7 +114,7 @@ def run_verification_checks(survey: Survey, hashes: Hashes | None, expected: Exp
         _check_no_force_new_cluster(survey),
         _check_restart_policies(survey, expected),
         _check_no_second_container(survey, expected),
-        _check_no_returned_member(survey, expected),
+        _check_no_returned_member(survey),
         *_check_backups_readable(survey),
     ]
     members = tuple(member.label for member in voting_members(live_members(survey, survey.healthy_nodes)))
@@ -483,7 +483,7 @@ def _check_hash_matches_survivor(survey: Survey, proof: Proof, then: tuple[int, 
     )
 
 
-def _check_no_returned_member(survey: Survey, expected: Expectation) -> CheckResult:
+def _check_no_returned_member(survey: Survey) -> CheckResult:
     """Check that there is no split brain, and that no removed member could start on its old data."""
     name = _("no returned member")
     sides = find_split_brain_sides(survey)
@@ -496,7 +496,7 @@ def _check_no_returned_member(survey: Survey, expected: Expectation) -> CheckRes
     back = [
         node.name
         for node in survey.nodes
-        if node.name not in member_hosts and node.has_member_data and runs_or_autostarts_etcd(survey, node)
+        if node.name not in member_hosts and node.has_member_data and runs_or_autostarts_etcd(node)
     ]
     if member_hosts and back:
         return CheckResult(

@@ -290,20 +290,6 @@ def env_passed_by_name(spec: ContainerSpec) -> dict[str, str | None]:
     return found
 
 
-def options_needing_newer_api(spec: ContainerSpec) -> tuple[tuple[str, str], ...]:
-    """The options in this spec's command that not every client since 1.13 knows: (option, API version), sorted."""
-    found = {flag: _NEWER[flag] for flag, _ in _build_run_options(spec, True, True) if flag in _NEWER}
-    if spec.endpoint.needs_long_form:
-        found["network name=…"] = "1.40"
-    if spec.more_networks:
-        found["network, several"] = "1.44"
-    if "systempaths=unconfined" in spec.security_opts:
-        found["security-opt systempaths"] = "1.40"
-    if any(request.driver == "cdi" for request in spec.device_requests):
-        found["device, CDI name"] = "1.44"
-    return tuple(sorted(found.items()))
-
-
 _TOO_SHORT = 4
 """Shorter values cannot be distinguished from ordinary words in a text."""
 

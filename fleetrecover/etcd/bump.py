@@ -14,15 +14,19 @@ from dataclasses import dataclass
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd.bbolt import MetaPage, Plan
 from fleetrecover.etcd.pages import (
     BUCKET_HEADER,
+    LEAF,
     LEAF_ELEMENT,
+    MAX_DEPTH,
     META_FIELDS,
     PAGE_HEADER,
+    MetaPage,
     Page,
     PageTree,
+    Plan,
     encode_leaf_page,
+    fnv64a,
     plan_current_meta_read,
 )
 from fleetrecover.language import _
@@ -45,11 +49,11 @@ def plan_revision_bump(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
     pointer, value = yield from _find_meta_bucket(tree)
     bucket = tree.parse_bucket(value)
     (leaf,) = [bucket.inline] if bucket.inline is not None else (yield from tree.load_pages([bucket.root]))
-    stored = {key: each for __, key, each in tree.iter_leaf_elements(leaf)} if leaf.flags == bbolt.LEAF else {}
+    stored = {key: each for __, key, each in tree.iter_leaf_elements(leaf)} if leaf.flags == LEAF else {}
     stored |= dict.fromkeys(COMPACTION_KEYS, revision.to_bytes(8, "big") + b"_" + bytes(8))
     page_id = bucket.root or meta.high_water
     page = encode_leaf_page(page_id, stored)
-    if leaf.flags != bbolt.LEAF or max(len(leaf.data), len(page)) > meta.page_size:
+    if leaf.flags != LEAF or max(len(leaf.data), len(page)) > meta.page_size:
         raise FormatError(_("the bucket `meta` is larger than one page"), source=source)
     written = Patch(page_id * meta.page_size, page.ljust(meta.page_size, b"\0"))
     if bucket.inline is None:
@@ -62,13 +66,13 @@ def plan_revision_bump(source: str, revision: int) -> Plan[tuple[Patch, ...]]:
 def _find_meta_bucket(tree: PageTree) -> Plan[tuple[int, bytes]]:
     """Return the file offset and the value of the root bucket's entry for `meta`."""
     page_id = tree.meta.root
-    for __ in range(bbolt.MAX_DEPTH):
+    for __ in range(MAX_DEPTH):
         (page,) = yield from tree.load_pages([page_id])
-        if page.flags == bbolt.LEAF:
+        if page.flags == LEAF:
             return _find_meta_element(tree, page)
         children = list(tree.iter_child_key_ranges(page))
         page_id = next((child for child, first, __ in reversed(children) if first <= b"meta"), children[0][0])
-    raise tree.format_error(_("the tree is more than {max_depth} levels deep", max_depth=bbolt.MAX_DEPTH), 0)
+    raise tree.format_error(_("the tree is more than {max_depth} levels deep", max_depth=MAX_DEPTH), 0)
 
 
 def _find_meta_element(tree: PageTree, page: Page) -> tuple[int, bytes]:
@@ -86,7 +90,7 @@ def _patch_high_water_mark(meta: MetaPage, source: str) -> Plan[Patch]:
     stored = yield [(offset, META_FIELDS.size) for offset in offsets]
     for offset, data in zip(offsets, stored, strict=True):
         *fields, high_water, txid, checksum = META_FIELDS.unpack(data)
-        if txid == meta.txid and checksum == bbolt.fnv64a(data[:-8]):
+        if txid == meta.txid and checksum == fnv64a(data[:-8]):
             body = META_FIELDS.pack(*fields, high_water + 1, txid, 0)[:-8]
-            return Patch(offset, body + bbolt.fnv64a(body).to_bytes(8, "little"))
+            return Patch(offset, body + fnv64a(body).to_bytes(8, "little"))
     raise FormatError(_("the database changed while it was read"), source=source)

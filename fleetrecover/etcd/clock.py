@@ -69,12 +69,6 @@ def parse_lease_renewal(key: bytes, value: bytes, revision: int = 0) -> Renewal 
     return Renewal(moment, sys.intern(writer[:253].decode("utf-8", "replace")), revision)
 
 
-def parse_lease_renew_time(key: bytes, value: bytes) -> float | None:
-    """Return the `renewTime` of a Lease in Unix seconds; None for any other key, and for a value that is encrypted."""
-    found = parse_lease_renewal(key, value)
-    return found.time if found else None
-
-
 def drop_fast_clock_renewals(renewals: Sequence[Renewal]) -> Iterator[Renewal]:
     """Yield the renewals in their order, except those after which most nodes still wrote an earlier time."""
     is_fast: dict[str, bool] = {}

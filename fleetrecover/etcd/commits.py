@@ -14,10 +14,21 @@ from typing import NamedTuple
 
 from fleetrecover.errors import FormatError, OddAnswer
 from fleetrecover.etcd import bbolt, integrity
-from fleetrecover.etcd.bbolt import DbFacts, Plan, Ranges, ReadPages
-from fleetrecover.etcd.integrity import KeyVersion
-from fleetrecover.etcd.pages import Bucket, Page, PageTree, read_valid_meta_pages
-from fleetrecover.etcd.stored_keys import parse_key_version
+from fleetrecover.etcd.bbolt import DbFacts
+from fleetrecover.etcd.pages import (
+    LEAF,
+    MAX_DEPTH,
+    MAX_NODE,
+    Bucket,
+    Page,
+    PageTree,
+    Plan,
+    Ranges,
+    ReadPages,
+    read_valid_meta_pages,
+    run_read_plan,
+)
+from fleetrecover.etcd.stored_keys import KeyVersion, parse_key_version
 
 _MOST_PAGES = 2048
 """How many pages of one level are compared, the last ones. A compaction rewrites about 500 in one transaction."""
@@ -84,7 +95,7 @@ def diff_last_transaction(read: ReadPages, db: DbFacts) -> LastCommit | None:
     now = _Side(PageTree(metas[0], "db"))
     before = _Side(PageTree(metas[1], "db"))
     try:
-        commit, complete_until = bbolt.run_read_plan(_diff_page_trees(now, before, db), read)
+        commit, complete_until = run_read_plan(_diff_page_trees(now, before, db), read)
     except OddAnswer:  # the host failed, which says nothing about the file
         raise
     except FormatError:
@@ -222,28 +233,28 @@ class _Side:
             return
         self.level = [_Link(bucket.root)]
         page_id = bucket.root
-        while self.height < bbolt.MAX_DEPTH:  # overwritten pages can form a cycle
+        while self.height < MAX_DEPTH:  # overwritten pages can form a cycle
             self.height += 1
             [page] = yield from self.tree.load_pages([page_id])
-            if page.flags == bbolt.LEAF:
+            if page.flags == LEAF:
                 self.last = max((key for _flags, key, _value in self.tree.iter_leaf_elements(page)), default=b"")
                 return
             page_id = self.tree.child_page_ids(page)[-1]
 
     def descend_one_level(self) -> Plan[None]:
         links, self.level = self.level, []
-        pages = yield from self.tree.load_pages([link.page for link in links], bbolt.MAX_NODE)
+        pages = yield from self.tree.load_pages([link.page for link in links], MAX_NODE)
         _require_valid_page(len(pages) == len(links))
         self.height -= 1
         for page, link in zip(pages, links, strict=True):
             # All leaves of a B+ tree are at one depth.
-            _require_valid_page((page.flags == bbolt.LEAF) == (self.height == 0))
+            _require_valid_page((page.flags == LEAF) == (self.height == 0))
             self.collect_page(page, link)
 
     def collect_page(self, page: Page, link: _Link) -> None:
         """Collect a leaf's rows, or a branch's children."""
         keys = []
-        if page.flags == bbolt.LEAF:
+        if page.flags == LEAF:
             for __, key, value in self.tree.iter_leaf_elements(page):
                 self.rows[key] = value
                 keys.append(key)

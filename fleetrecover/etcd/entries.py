@@ -75,12 +75,6 @@ def entry_kind_name(kind: int) -> str:
     return _NAMES.get(kind, "other")
 
 
-def parse_entry_renew_time(payload: bytes) -> float | None:
-    """Return the time of `parse_entry_lease_renewal`."""
-    found = parse_entry_lease_renewal(payload)
-    return found.time if found else None
-
-
 def parse_entry_lease_renewal(payload: bytes) -> Renewal | None:
     """Return the Kubernetes Lease that an ordinary entry puts, alone or in a transaction; else None."""
     try:

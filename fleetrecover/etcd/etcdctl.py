@@ -14,33 +14,12 @@ from typing import Any
 from fleetrecover import bounds
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd.bbolt import ALARMS, Alarm
-from fleetrecover.etcd.membership import Member, hex_id, member_from_json, parse_bounded_json
+from fleetrecover.etcd.membership import Member, member_from_json, parse_bounded_json
 from fleetrecover.language import _
-
-__all__ = [
-    "Added",
-    "EndpointHealth",
-    "EndpointStatus",
-    "HashKV",
-    "Header",
-    "KeyValues",
-    "MemberList",
-    "SnapshotStatus",
-    "hex_id",
-    "parse_alarm_list",
-    "parse_endpoint_hashkv",
-    "parse_endpoint_health",
-    "parse_endpoint_status",
-    "parse_get",
-    "parse_member_add",
-    "parse_member_list",
-    "parse_snapshot_status",
-]
 
 OF_KEYS = -2
 """The `compact_revision` of a hash that was computed from the keys, not by etcd: no hash of etcd's has it."""
 
-_MAX_OUTPUT = bounds.JSON
 _HEALTHY = re.compile(r"^(?P<endpoint>\S+) is healthy: .*?(?:took = (?P<took>\S+))?$")
 _UNHEALTHY = re.compile(r"^(?P<endpoint>\S+) is unhealthy: (?P<error>.*)$")
 _DURATION = re.compile(r"([0-9.]+)(h|ms|m|s|µs|μs|us|ns)")
@@ -88,16 +67,6 @@ def status_reports_alarms(version: str) -> bool:
 
 
 @dataclass(frozen=True)
-class EndpointHealth:
-    """`endpoint health`: whether a linearizable read succeeded. `took` in seconds, None if it is not reported."""
-
-    endpoint: str
-    healthy: bool
-    took: float | None
-    error: str
-
-
-@dataclass(frozen=True)
 class HashKV:
     """`endpoint hashkv`. Equal data gives an equal hash, when `compact_revision` is equal too (-1: never compacted)."""
 
@@ -136,17 +105,6 @@ class KeyValues:
     versions: tuple[int, ...] = field(default=(), kw_only=True)
 
 
-@dataclass(frozen=True)
-class SnapshotStatus:
-    """`snapshot status`; sizes in bytes. `version` from 3.6 on."""
-
-    hash: int
-    revision: int
-    total_key: int
-    total_size: int
-    version: str
-
-
 def parse_endpoint_status(text: str) -> tuple[EndpointStatus, ...]:
     """Parse `endpoint status -w json`.
 
@@ -172,35 +130,6 @@ def _parse_status_row(row: dict[str, Any]) -> EndpointStatus:
         is_learner=_boolean_field(body, "isLearner"),
         errors=_string_list_field(body, "errors"),
     )
-
-
-def parse_endpoint_health(text: str) -> tuple[EndpointHealth, ...]:
-    """Parse `endpoint health` as JSON, or as text, which early 3.3 releases print instead.
-
-    `[{"endpoint":"127.0.0.1:2379","health":true,"took":"1.5ms"}]`, with `error` when it is false; or
-    `127.0.0.1:2379 is healthy: successfully committed proposal: took = 1.5ms` and
-    `127.0.0.1:2379 is unhealthy: failed to commit proposal: context deadline exceeded`, on either stream.
-    """
-    if text.lstrip().startswith("["):
-        return tuple(
-            EndpointHealth(
-                _string_field(row, "endpoint"),
-                _boolean_field(row, "health"),
-                _parse_go_duration(_string_field(row, "took")),
-                _string_field(row, "error"),
-            )
-            for row in _parse_json_rows(text, "endpoint health")
-        )
-    found: list[EndpointHealth] = []
-    for line in text.splitlines():
-        healthy, unhealthy = _HEALTHY.match(line.strip()), _UNHEALTHY.match(line.strip())
-        if healthy:
-            found.append(EndpointHealth(healthy["endpoint"], True, _parse_go_duration(healthy["took"] or ""), ""))
-        elif unhealthy:
-            found.append(EndpointHealth(unhealthy["endpoint"], False, None, unhealthy["error"]))
-    if not found:
-        raise FormatError(_("the output lists no endpoint"), source="endpoint health")
-    return tuple(found)
 
 
 def parse_endpoint_hashkv(text: str) -> tuple[HashKV, ...]:
@@ -258,18 +187,6 @@ def _parse_alarm_kind(row: dict[str, Any]) -> str:
     return ALARMS.get(kind, str(kind))
 
 
-def parse_snapshot_status(text: str) -> SnapshotStatus:
-    """Parse `snapshot status -w json`: `{"hash":1264735363,"revision":24,"totalKey":24,"totalSize":24576}`."""
-    top = _parse_response_object(text, "snapshot status")
-    return SnapshotStatus(
-        _integer_field(top, "hash"),
-        _integer_field(top, "revision"),
-        _integer_field(top, "totalKey"),
-        _integer_field(top, "totalSize"),
-        _string_field(top, "version"),
-    )
-
-
 def parse_get(text: str) -> KeyValues:
     """Parse `get -w json`: `{"header":{…},"kvs":[{"key":"a2V5","mod_revision":17,"value":"dg==",…}],"count":1}`."""
     top = _parse_response_object(text, "get")
@@ -289,7 +206,7 @@ def parse_get(text: str) -> KeyValues:
 
 def _parse_json_output(text: str, source: str) -> Any:
     return parse_bounded_json(
-        text.strip().encode("utf-8", "surrogatepass"), source=f"etcdctl {source}", limit=_MAX_OUTPUT
+        text.strip().encode("utf-8", "surrogatepass"), source=f"etcdctl {source}", limit=bounds.JSON
     )
 
 
@@ -374,14 +291,6 @@ def _parse_member_row(row: dict[str, Any]) -> Member:
     if not 0 < number < 1 << 64:  # it goes into commands, in hex
         raise FormatError(_("{number} is not a member id", number=number), source="etcdctl")
     return member_from_json(row, number, source="etcdctl")
-
-
-def _parse_go_duration(text: str) -> float | None:
-    """Seconds of a Go duration, "1m2.5s" or "735.3µs"; None for anything else."""
-    parts = _DURATION.findall(text)
-    if not parts or "".join(number + unit for number, unit in parts) != text:
-        return None
-    return _sum_duration_parts(parts)
 
 
 def _sum_duration_parts(parts: Iterable[tuple[str, str]]) -> float | None:

@@ -14,7 +14,8 @@ from itertools import islice, zip_longest
 from typing import IO, NamedTuple
 
 from fleetrecover.etcd import bbolt, protobuf
-from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.bbolt import DbFacts
+from fleetrecover.etcd.pages import ReadPages
 from fleetrecover.etcd.protobuf import MASK64, encode_bytes_field, encode_number_field
 
 _SCHEMA = """

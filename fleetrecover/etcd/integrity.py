@@ -20,9 +20,27 @@ from itertools import pairwise
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
-from fleetrecover.etcd.bbolt import BRANCH, BUCKET_LEAF, LEAF, DbFacts, MetaPage, Ranges, ReadPages
-from fleetrecover.etcd.pages import Bucket, PageTree, encode_leaf_page, read_valid_meta_pages
-from fleetrecover.etcd.stored_keys import Element, KeyVersion as KeyVersion, parse_key_version
+from fleetrecover.etcd.bbolt import BUCKET_LEAF, DbFacts
+from fleetrecover.etcd.pages import (
+    BRANCH,
+    LEAF,
+    MAGIC,
+    MAX_DEPTH,
+    MAX_NODE,
+    META,
+    PAGE_SIZES,
+    VERSION,
+    Bucket,
+    MetaPage,
+    PageTree,
+    Ranges,
+    ReadPages,
+    encode_leaf_page,
+    fnv64a,
+    read_meta,
+    read_valid_meta_pages,
+)
+from fleetrecover.etcd.stored_keys import Element, KeyVersion, parse_key_version
 from fleetrecover.language import _
 
 _HEADER = struct.Struct("<QHHI")
@@ -97,7 +115,7 @@ def verify_page_tree(
 
     With `prune`, destroyed pages of the bucket `key` are cut out of their branches instead.
     """
-    meta = bbolt.read_meta(read)
+    meta = read_meta(read)
     rows = _Rows(compaction_floor(db), wanted_keys)
     walker = _Walker(read, meta, rows.record_gap_start)
     buckets: list[Element] = []
@@ -185,7 +203,7 @@ class _Walker:
             raise FormatError(_("{name} holds other keys than its branch says", name=name), source="db")
         if any(one >= other for one, other in pairwise(keys)):
             raise FormatError(_("the keys of {name} are out of order", name=name), source="db")
-        if depth > bbolt.MAX_DEPTH or (self.leaf_depth and is_leaf != (depth == self.leaf_depth)):
+        if depth > MAX_DEPTH or (self.leaf_depth and is_leaf != (depth == self.leaf_depth)):
             raise FormatError(_("{name} is at the wrong depth of its tree", name=name), source="db")
         self.mark_pages_seen(page_id, len(page) // self.meta.page_size)
         if not is_leaf:
@@ -227,7 +245,7 @@ class _Walker:
             raise FormatError(_("{name} identifies itself as page {stored_id}", name=name, stored_id=own), source="db")
         if flags & 0x1F not in (BRANCH, LEAF):
             raise FormatError(_("{name} is neither a branch nor a leaf", name=name), source="db")
-        if page_id + overflow >= self.meta.high_water or overflow * size > bbolt.MAX_NODE:
+        if page_id + overflow >= self.meta.high_water or overflow * size > MAX_NODE:
             raise FormatError(_("{name} claims {overflow} overflow pages", name=name, overflow=overflow), source="db")
         if overflow:
             page += self.read([((page_id + 1) * size, overflow * size)])[0]
@@ -353,7 +371,7 @@ def bucket_replacement_patches(
     read: ReadPages, buckets: Mapping[bytes, Mapping[bytes, bytes]]
 ) -> tuple[PagePatch, ...]:
     """Return the patches that give these small buckets a new content, each on a new page. Raises FormatError."""
-    meta = bbolt.read_meta(read)
+    meta = read_meta(read)
     tree, patches, end = PageTree(meta, "db"), [], meta.high_water
     for leaf in tree.iter_leaf_pages(read, Bucket(meta.root)):
         for position, (_flags, name, _value) in enumerate(tree.iter_leaf_elements(leaf)):
@@ -381,7 +399,7 @@ def _detect_page_size(read: ReadPages) -> int:
         return sum(int.from_bytes(head, "little") == page_id for page_id, head in enumerate(heads, start=2))
 
     return next((meta.page_size for meta in read_valid_meta_pages(read)), None) or max(
-        bbolt.PAGE_SIZES, key=count_matching_page_ids
+        PAGE_SIZES, key=count_matching_page_ids
     )
 
 
@@ -390,7 +408,7 @@ def _build_meta_page_patches(meta: MetaPage) -> tuple[PagePatch, ...]:
     patches = []
     for page_id in (0, 1):
         numbers = (meta.page_size, 0, meta.root, 0, _NO_FREELIST, meta.high_water, meta.txid // 2 * 2 + page_id)
-        body = struct.pack("<IIIIQQQQQ", bbolt.MAGIC, bbolt.VERSION, *numbers)
-        page = _HEADER.pack(page_id, bbolt.META, 0, 0) + body + bbolt.fnv64a(body).to_bytes(8, "little")
+        body = struct.pack("<IIIIQQQQQ", MAGIC, VERSION, *numbers)
+        page = _HEADER.pack(page_id, META, 0, 0) + body + fnv64a(body).to_bytes(8, "little")
         patches.append(PagePatch(page_id * meta.page_size, page.hex()))
     return tuple(patches)

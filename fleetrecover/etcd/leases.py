@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from fleetrecover.etcd import bbolt, protobuf
+from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.etcd.requests import Request
 
 _REGISTRY = b"/registry/"
@@ -29,10 +30,10 @@ class LeasedKeys:
     problem: str = ""
 
 
-def read_leased_keys(read: bbolt.ReadPages, source: str) -> LeasedKeys:
+def read_leased_keys(read: ReadPages, source: str) -> LeasedKeys:
     """Read a database's leased keys. Raises FormatError."""
     ttls = {}
-    for row in bbolt.run_read_plan(bbolt.plan_buckets_read(b"lease"), read)[b"lease"].values():
+    for row in run_read_plan(bbolt.plan_buckets_read(b"lease"), read)[b"lease"].values():
         lease = _parse_row_fields(row, source)
         ttls[protobuf.number_in_field(lease, 1)] = protobuf.number_in_field(lease, 2)
     if not ttls:

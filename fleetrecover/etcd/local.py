@@ -16,6 +16,7 @@ from fleetrecover.etcd import bbolt, salvage, snap as snap_format, snapshot, sto
 from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.frames import CRC
 from fleetrecover.etcd.log import Broken, Log
+from fleetrecover.etcd.pages import read_meta
 from fleetrecover.etcd.snap import Snap
 from fleetrecover.etcd.snapshot import SnapshotFacts
 from fleetrecover.language import _, format_text
@@ -115,7 +116,7 @@ def _find_page_damage(path: Path, db: DbFacts, log: Log | None = None, wal_direc
     with path.open("rb", buffering=0) as file:
         reason = salvage.find_database_damage(snapshot.file_range_reader(file), path.stat().st_size, log, files)
         # a running etcd reuses pages while they are read
-        changed = bbolt.read_meta(snapshot.file_range_reader(file)).txid != db.txid
+        changed = read_meta(snapshot.file_range_reader(file)).txid != db.txid
     return _("database is damaged: {reason}", reason=reason) if reason and not changed else ""
 
 

@@ -9,7 +9,6 @@ from array import array
 from bisect import bisect_right
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from fleetrecover.etcd.membership import ConfChange, Configuration, ConfState, VoterChange, hex_id
 from fleetrecover.language import _
@@ -258,15 +257,6 @@ class Log:
     def digest_at(self, index: int) -> int | None:
         """The digest of an entry, to compare two logs by; None when it was not read."""
         return self.entries.digest_at(index)
-
-    if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-        changes_between = voter_changes_between
-        changes_known_from = first_index_of_voter_history
-        expelled = force_removed_voters
-        first_known = first_known_position
-        from_the_beginning = has_full_history
-        restored_at = restore_index
-        stops = v2_data_blocks_start
 
 
 @dataclass(frozen=True)

@@ -21,14 +21,16 @@ from itertools import takewhile
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, protobuf
-from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.entries import ENTRY_CONF_CHANGE, ENTRY_NORMAL, parse_entry
 from fleetrecover.etcd.frames import ENTRY, FRAME, parse_record_head, record_span
-from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
+from fleetrecover.etcd.integrity import Gap, Tree
 from fleetrecover.etcd.log import Log
 from fleetrecover.etcd.membership import Member, parse_conf_change
+from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.etcd.protobuf import BYTES, VARINT
+from fleetrecover.etcd.stored_keys import KeyVersion
 from fleetrecover.language import _
 
 _MAX_NESTING = 16
@@ -119,14 +121,6 @@ class Request:
     id: int = field(default=0, kw_only=True)
     changes_auth: bool = field(default=False, kw_only=True)  # it writes a user or a role, or switches authentication
 
-    def is_proposed_after(self, moment: float) -> bool:
-        """Return whether the etcd that proposed it was started after a Unix time, by its own clock.
-
-        An id has that start in 40 bits of milliseconds, above a counter of 8 bits (etcd's pkg/idutil).
-        """
-        since = ((self.id >> 8) - int(moment * 1000)) % _ID_MILLISECONDS
-        return bool(self.id) and since < _ID_MILLISECONDS // 2
-
     @property
     def operations(self) -> tuple[_Operation, ...]:
         """The writes of both branches."""
@@ -201,7 +195,7 @@ class Grants:
 
 def read_leases_and_permissions(read: ReadPages) -> Grants:
     """Read a database's leases, users and roles. Raises FormatError."""
-    found = bbolt.run_read_plan(bbolt.plan_buckets_read(b"lease", b"auth", b"authUsers", b"authRoles"), read)
+    found = run_read_plan(bbolt.plan_buckets_read(b"lease", b"auth", b"authUsers", b"authRoles"), read)
 
     def repeated_field(message: bytes, number: int) -> list[bytes]:
         return [part.data for part in protobuf.iter_fields(message, source="db") if part.number == number]

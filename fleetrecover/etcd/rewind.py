@@ -12,6 +12,7 @@ from typing import IO
 
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.history import KeyHistory, encode_revision_key
+from fleetrecover.etcd.pages import BRANCH, LEAF, MAGIC, META, VERSION, fnv64a
 from fleetrecover.etcd.protobuf import MASK64, encode_number_field
 
 _PAGE = 4096
@@ -77,14 +78,14 @@ class _Writer:
         for key, value in rows:
             heads.append(struct.pack("<IIII", flags, position, len(key), len(value)))
             position += len(key) + len(value) - 16
-        return self.write_page(bbolt.LEAF, heads, chain.from_iterable(rows))
+        return self.write_page(LEAF, heads, chain.from_iterable(rows))
 
     def write_branch(self, children: Sequence[tuple[bytes, bytes]]) -> int:
         heads, position = [], 16 * len(children)
         for key, page in children:
             heads.append(struct.pack("<II", position, len(key)) + page)
             position += len(key) - 16
-        return self.write_page(bbolt.BRANCH, heads, (key for key, __ in children))
+        return self.write_page(BRANCH, heads, (key for key, __ in children))
 
     def write_page(self, flags: int, heads: Sequence[bytes], data: Iterable[bytes]) -> int:
         body, own = b"".join((*heads, *data)), self.pages
@@ -97,10 +98,8 @@ class _Writer:
     def write_meta_pages(self, root: int) -> None:
         self.file.seek(0)
         for txid in (0, 1):
-            meta = struct.pack(
-                "<IIIIQQQQQ", bbolt.MAGIC, bbolt.VERSION, _PAGE, 0, root, 0, _NO_FREELIST, self.pages, txid
-            )
-            page = struct.pack("<QHHI", txid, bbolt.META, 0, 0) + meta + struct.pack("<Q", bbolt.fnv64a(meta))
+            meta = struct.pack("<IIIIQQQQQ", MAGIC, VERSION, _PAGE, 0, root, 0, _NO_FREELIST, self.pages, txid)
+            page = struct.pack("<QHHI", txid, META, 0, 0) + meta + struct.pack("<Q", fnv64a(meta))
             self.file.write(page.ljust(_PAGE, b"\0"))
 
 

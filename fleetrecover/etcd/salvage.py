@@ -17,14 +17,15 @@ from typing import cast
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, commits, integrity, snap as snap_format, wal
-from fleetrecover.etcd.bbolt import DbFacts, ReadPages
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.bump import COMPACTION_KEYS
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import FRAME, SNAPSHOT, STATE, encode_wal_frame, parse_record_head, record_span
-from fleetrecover.etcd.integrity import Gap, KeyVersion, Tree
+from fleetrecover.etcd.integrity import Gap, Tree
 from fleetrecover.etcd.log import Log, compare_logs
 from fleetrecover.etcd.membership import ConfState, hex_id
 from fleetrecover.etcd.outline import Outline, cut_outline, find_offset_after_entry
+from fleetrecover.etcd.pages import ReadPages, run_read_plan
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.protobuf import encode_varint
 from fleetrecover.etcd.requests import (
@@ -42,6 +43,7 @@ from fleetrecover.etcd.requests import (
     requests_since_last_row,
 )
 from fleetrecover.etcd.seed import MARGIN, encode_hard_state
+from fleetrecover.etcd.stored_keys import KeyVersion
 from fleetrecover.etcd.stores import WITHOUT_SNAP
 from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.util.text import parse_version_numbers
@@ -523,7 +525,7 @@ def _patch_snapshot_as_restored(unbroken: UnbrokenLog, snapshot: Database) -> tu
             raise FormatError(_("it cannot be shown to be of this WAL's history"))
         base = replace(base, doubt=_("nothing proves that the cluster was restored from this snapshot"))
     members = parse_initial_members(log.segments[0], files.part(log.segments[0], 0, 1 << 16), log.restore_index)
-    meta = bbolt.run_read_plan(bbolt.plan_buckets_read(b"meta"), snapshot.read)[b"meta"]
+    meta = run_read_plan(bbolt.plan_buckets_read(b"meta"), snapshot.read)[b"meta"]
     state = json.dumps({"voters": [member.id for member in members]}).encode()
     renewed = {
         b"consistent_index": log.restore_index.to_bytes(8, "big"),
@@ -562,7 +564,7 @@ def _list_lost_keys(
 ) -> tuple[LostKey, ...]:
     files, log = unbroken.files, unbroken.log
 
-    def read_newest_rows(keys: Set[bytes]) -> Mapping[bytes, integrity.KeyVersion]:
+    def read_newest_rows(keys: Set[bytes]) -> Mapping[bytes, KeyVersion]:
         read = integrity.patched_page_reader(database.read, database.base.patches)
         return integrity.verify_page_tree(read, db, keys).keys if database.base.kind is not BaseKind.EMPTY else {}
 

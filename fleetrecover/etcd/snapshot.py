@@ -14,8 +14,9 @@ from typing import IO
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt
-from fleetrecover.etcd.bbolt import DbFacts, Ranges
+from fleetrecover.etcd.bbolt import DbFacts
 from fleetrecover.etcd.crc import crc32c
+from fleetrecover.etcd.pages import Ranges, read_meta
 from fleetrecover.language import _
 
 TRAILER = 32
@@ -111,7 +112,7 @@ def append_snapshot_checksum(file: IO[bytes]) -> None:
 def compute_snapshot_status(file: IO[bytes], *, source: str = "snapshot") -> Status:
     """Walk the whole file and compute what `etcdctl snapshot status` prints. Raises FormatError."""
     read = file_range_reader(file)
-    meta = bbolt.read_meta(read, source)
+    meta = read_meta(read, source)
     checksum = revision = total = 0
     for bucket, pairs in bbolt.walk_buckets(read, source):
         checksum = crc32c(bucket, checksum)

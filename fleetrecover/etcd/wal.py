@@ -25,7 +25,6 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, field
 from itertools import islice, pairwise
-from typing import TYPE_CHECKING
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import protobuf, snap as snap_format
@@ -211,9 +210,6 @@ class Bookmark:
         long = len(reader.names) > 1 or reader.tail.offset > _LONG
         self._reader = deepcopy(reader) if long and reader.last_record else None
         return reader.build_log(list(snaps), False)
-
-    if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-        unread = unread_files
 
 
 Fetch = Callable[[Needed], tuple[Iterable[tuple[str, bytes]], Iterable[tuple[str, bytes]]]]
@@ -795,11 +791,3 @@ def build_commit_advance_record(log: Log, term: int = 0) -> Append | None:
     )
     data = encode_wal_frame(STATE, body, crc32c(body, log.tail.crc))
     return Append(log.tail.segment, log.tail.offset, data, log.torn is not None, raised)
-
-
-if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-    first_index = oldest_segment_index
-    needed_files = choose_files_to_read
-    parse_name = parse_segment_name
-    raise_commit = build_commit_advance_record
-    __all__ += ["first_index", "needed_files", "parse_name", "raise_commit"]

@@ -26,7 +26,6 @@ from fleetrecover.diagnosis.advice import refuse_missing_permissions
 from fleetrecover.diagnosis.terminating import list_terminating_objects
 from fleetrecover.errors import FormatError, InputError, Refused
 from fleetrecover.etcd import snapshot
-from fleetrecover.etcd.bbolt import Ranges
 from fleetrecover.etcd.clock import (
     LEASES,
     Renewal,
@@ -36,6 +35,7 @@ from fleetrecover.etcd.clock import (
     parse_lease_renewal,
 )
 from fleetrecover.etcd.history import KeyHistory
+from fleetrecover.etcd.pages import Ranges
 from fleetrecover.etcd.replay import Bump, replay_wal, require_wal_covers_index
 from fleetrecover.etcd.rewind import write_database, write_snapshot_at_revision
 from fleetrecover.facts import NodeFacts, Survey

@@ -14,7 +14,7 @@ from pathlib import Path
 from fleetrecover import bounds
 from fleetrecover.commands.base import Probe
 from fleetrecover.commands.history import list_leased_keys
-from fleetrecover.commands.salvage import read_file_part
+from fleetrecover.commands.probes import read_file_part
 from fleetrecover.errors import FleetRecoverError
 from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.leases import LeasedKeys, add_leased_keys_from_wal, read_leased_keys

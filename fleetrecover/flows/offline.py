@@ -52,8 +52,6 @@ SCHEMA = 13
 Version 3 has the result of the check for damage, which earlier files lack. Versions 4 to 13 added facts that earlier readers
 reject.
 """
-MOST = bounds.SAVED_FILE
-"""The maximum file size in bytes. A member's log takes about six bytes per entry."""
 AGAIN = _("save one: fleetrecover survey --save FILE")
 EARLIER_RELEASE = _(
     "An earlier release saved this survey, so this is that release's plan. For today's plan, save a new survey."
@@ -129,7 +127,7 @@ def checksum_of_body(body: Any) -> str:
 def read_saved_survey(path: Path) -> SavedSurvey:
     """Read a saved survey. Raises InputError with the location of the problem."""
     try:
-        data = read_bytes(path, MOST)
+        data = read_bytes(path, bounds.SAVED_FILE)
     except OSError as error:
         raise InputError(format_text("{}: {}", path, error.strerror), hint=AGAIN) from error
     return parse_saved_survey(data, str(path))

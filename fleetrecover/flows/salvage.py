@@ -28,13 +28,14 @@ from fleetrecover.cluster.replica import DbFault, Replica, uninstalled_snapshot_
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import find_open_run
 from fleetrecover.commands import probes, salvage as commands, seed, snapshots
+from fleetrecover.commands.probes import read_file_part
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import apply_hash_comparison, can_compare_contents
 from fleetrecover.errors import CommandFailed, FleetRecoverError, FormatError, InputError, Refused, RemoteError
 from fleetrecover.etcd import bbolt, commits, integrity, snapshot
 from fleetrecover.etcd.outline import Outline
 from fleetrecover.etcd.output import STACK_LINES, find_fatal_error
-from fleetrecover.etcd.pages import read_valid_meta_pages
+from fleetrecover.etcd.pages import read_meta, read_valid_meta_pages
 from fleetrecover.etcd.pair import Base, BaseKind
 from fleetrecover.etcd.requests import LostKey
 from fleetrecover.etcd.salvage import (
@@ -292,7 +293,7 @@ class _MemberFiles:
             with (self.directory / name).open("rb") as file:
                 return snapshot.file_range_reader(file)([(offset, size)])[0]
         with _treat_as_remote_error(self.node.host):
-            return self.reader.read(commands.read_file_part(self.listed[name].path, offset, size))
+            return self.reader.read(read_file_part(self.listed[name].path, offset, size))
 
     def is_database_intact_on_host(self) -> bool:
         """Return whether the host itself finds the database intact, which sends a few rows instead of the file."""
@@ -310,7 +311,7 @@ class _MemberFiles:
             return integrity.build_intact_tree(rows, wanted)
 
         try:
-            meta = bbolt.read_meta(read := commits.caching_page_reader(make_remote_page_reader(self.reader, file.path)))
+            meta = read_meta(read := commits.caching_page_reader(make_remote_page_reader(self.reader, file.path)))
             if db is None or db.txid != meta.txid:  # an etcd that is crash-looping commits at each start
                 db = read_remote_db(self.reader, file)
             return (

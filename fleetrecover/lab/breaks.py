@@ -106,9 +106,6 @@ def rebootstrap(lab: Lab, name: str) -> None:
         lab.reconnect(name)
 
 
-newborn = rebootstrap  # the released name
-
-
 def delete_shop_and_compact(lab: Lab, name: str) -> None:
     """Delete the namespace `shop`, or without Kubernetes the keys under /shop/. Then compact, so that etcd forgets them."""
     from fleetrecover.lab import control_plane, workload  # noqa: PLC0415 - `lab --help` needs no cryptography

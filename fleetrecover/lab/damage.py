@@ -5,9 +5,10 @@ from __future__ import annotations
 from pathlib import Path
 
 from fleetrecover.errors import InputError
-from fleetrecover.etcd import bbolt, local, snapshot
+from fleetrecover.etcd import local, snapshot
 from fleetrecover.etcd.frames import ENTRY, encode_wal_frame
 from fleetrecover.etcd.log import Log
+from fleetrecover.etcd.pages import read_meta
 from fleetrecover.language import _
 
 
@@ -16,7 +17,7 @@ def tear_database(member: Path) -> None:
     if not (member / "snap/db").is_file():
         raise InputError(_("{member} has no database to tear", member=member))
     with (member / "snap/db").open("r+b") as file:
-        meta = bbolt.read_meta(snapshot.file_range_reader(file))
+        meta = read_meta(snapshot.file_range_reader(file))
         file.seek(meta.root * meta.page_size)
         file.write(bytes(meta.page_size))
 

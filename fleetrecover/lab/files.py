@@ -146,7 +146,7 @@ def render_sshd_config(extra: Sequence[str] = ()) -> str:
     return "\n".join(lines) + "\n"
 
 
-def render_etc_hosts(state: LabState, spec: HostSpec) -> str:
+def render_etc_hosts(state: LabState) -> str:
     """/etc/hosts: every host knows every other by name."""
     lines = ["127.0.0.1 localhost", *(f"{peer.address} {peer.hostname} {peer.name}" for peer in state.hosts)]
     return "\n".join(lines) + "\n"

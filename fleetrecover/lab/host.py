@@ -158,7 +158,7 @@ def _write_etc(state: LabState, spec: HostSpec, identity: HostIdentity, etc: Pat
     (etc / "group").write_text(accounts.group)
     write_private_file(etc / "shadow", accounts.shadow.encode())
     (etc / "hostname").write_text(f"{spec.hostname}\n")
-    (etc / "hosts").write_text(files.render_etc_hosts(state, spec))
+    (etc / "hosts").write_text(files.render_etc_hosts(state))
     (etc / "motd").write_text("")
     (etc / files.SECCOMP.removeprefix("/etc/")).write_text(files.ALLOW_ALL)
     (etc / "ssh/sshd_config").write_text(files.render_sshd_config(probe_sshd_penalty_options(root)))

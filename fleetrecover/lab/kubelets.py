@@ -12,7 +12,7 @@ from pathlib import Path
 
 import yaml
 
-from fleetrecover.commands.pods import MANIFESTS
+from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.layout import BINDS
 from fleetrecover.lab.packages import fetch_kubernetes_programs

@@ -17,6 +17,7 @@ from pathlib import Path
 import yaml
 
 from fleetrecover.commands import pods
+from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab import image, kubeadm, kubelets, systemd
 from fleetrecover.lab.access import HostAccess
 from fleetrecover.lab.kubelets import ALONE, GROUPS_SEEN
@@ -27,7 +28,7 @@ from fleetrecover.lab.system import LabError, wait_until
 from fleetrecover.language import _
 
 PKI = "/etc/kubernetes/pki/etcd"
-MANIFEST = f"{pods.MANIFESTS}/etcd.yaml"
+MANIFEST = f"{MANIFESTS}/etcd.yaml"
 LAB_FLAGS = ("initial-cluster", "initial-cluster-state", "election-timeout", "heartbeat-interval")
 """The flags in which the lab's etcd differs from that of `kubeadm init`."""
 
@@ -348,7 +349,7 @@ class StaticPod:
         """Remove all manifests and containers, with their logs and the kubelet's records of them."""
         lab.shell(
             spec.name,
-            f"systemctl stop kubelet 2>/dev/null; rm -rf {ALONE} {pods.MANIFESTS}*; {self.emptied}"
+            f"systemctl stop kubelet 2>/dev/null; rm -rf {ALONE} {MANIFESTS}*; {self.emptied}"
             f" rm -rf /var/log/pods/* /var/lib/kubelet/pods/*/containers; systemctl try-restart {self.engine}",
         )
 
@@ -371,6 +372,6 @@ def build_certificate_script(spec: HostSpec) -> str:
     """Lines of sh that give the lab's certificates kubeadm's names."""
     own = f"{SSL}/{spec.certificate}"
     return (
-        f"mkdir -p {PKI} {pods.MANIFESTS}; cp {SSL}/kube-ca.pem {PKI}/ca.crt; for name in server peer healthcheck-client; do"
+        f"mkdir -p {PKI} {MANIFESTS}; cp {SSL}/kube-ca.pem {PKI}/ca.crt; for name in server peer healthcheck-client; do"
         f" cp {own}.pem {PKI}/$name.crt; cp {own}-key.pem {PKI}/$name.key; done"
     )

@@ -128,11 +128,6 @@ def install_systemd_files(lab: HostAccess, name: str) -> None:
     lab.write(name, "/usr/local/bin/systemctl", _WRAPPER.encode(), "755")
 
 
-def remove_systemd_files(lab: HostAccess, name: str) -> None:
-    """Remove its files from a host that has been rebooted since it ran."""
-    lab.shell(name, f"rm -rf {SETTINGS}/{TARGET}* {SETTINGS}/*.target.wants /usr/local/bin/systemctl")
-
-
 def boot_systemd(lab: HostAccess, name: str) -> None:
     """Start systemd beside a host's dockerd, and wait until it has started the enabled units.
 

@@ -12,7 +12,6 @@ from rich.cells import cell_len
 
 from fleetrecover.language.message import Message, Placeholder, Translated, field_names, parse_template
 
-HAN = re.compile(r"[\u3400-\u9fff]")
 WIDE = re.compile(r"[\u2e80-\u9fff\uff00-\uffef]")
 """Chinese characters and punctuation."""
 _TOUCHING = re.compile(r"[\u3400-\u9fff][A-Za-z0-9_`+$/-]|[A-Za-z0-9_`][\u3400-\u9fff]")

@@ -39,8 +39,6 @@ from fleetrecover.planning.left_out import responding_hosts_advice, return_hosts
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
 
-CONTENT = _("same content")
-
 
 @dataclass(frozen=True)
 class Conclusion:

@@ -23,7 +23,6 @@ from fleetrecover.remote.reach import Reach, record_connection_stage
 from fleetrecover.remote.script import OPENING, Cutter, Flood, Script, build_batch_script, round_up_timeout
 from fleetrecover.runtime import manual
 
-OVERTIME = bounds.OVERTIME
 _AT_ONCE = 4 * bounds.MIB
 _CHUNK = 256 * 1024
 _SENDING = re.compile(rb"^sending (\d{1,15})\n", re.MULTILINE)
@@ -121,7 +120,7 @@ class Conversation:
             now = self.clock()
             if now > since + self._current_timeout() and now > heard + limits.SILENCE * self.stretch:
                 raise self._no_response_error(now - since)
-            if now > since + self._current_timeout() + OVERTIME * self.stretch:
+            if now > since + self._current_timeout() + bounds.OVERTIME * self.stretch:
                 raise self._endless_output_error(now - since)
             if now > max(heard, self.wire.heard) + limits.NO_SIGN * self.stretch:
                 raise self._no_keepalive_error(now - max(heard, self.wire.heard))

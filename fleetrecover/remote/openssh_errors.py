@@ -64,11 +64,6 @@ def parse_server_banner(log: str) -> str:
     return "\n".join(line for line in strip_debug_lines(during_login).split("\n") if not line.endswith("\r"))
 
 
-def is_host_key_failure(stderr: str) -> bool:
-    """Whether ssh did not take the host key."""
-    return _classify_ssh_failure(stderr) == "host key"
-
-
 def offers_password(stderr: str) -> bool:
     """Whether the server has refused the login, and lists a method that may take a password."""
     return re.search(r"Permission denied \([\w,-]*(password|keyboard-interactive)", stderr) is not None

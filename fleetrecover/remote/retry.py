@@ -35,12 +35,6 @@ class Policy:
     sleep: Sleep = time.sleep
     clock: Callable[[], float] = time.monotonic
 
-    # The first release had these in place of `tries`.
-    attempts = property(lambda self: self.tries.attempts)
-    total = property(lambda self: self.tries.total)
-    first_wait = property(lambda self: self.tries.first)
-    longest_wait = property(lambda self: self.tries.longest)
-
     def run(self, work: Callable[[], T], *, before_retry: Callable[[BaseException, float], None] | None = None) -> T:
         """Call `work` until it succeeds or the policy ends; `before_retry` receives the exception and the wait."""
 

@@ -47,12 +47,11 @@ def print_diagnosis(
     diagnosis: Diagnosis,
     *,
     verbose: bool = False,
-    again: str = "fleetrecover diagnose",
     next_step: str | None = None,
 ) -> None:
     """Print the verdict, the hosts, the survivor, the data loss, the findings and the next command.
 
-    `verbose` prints every detail. `next_step` replaces the next steps. `again` is not used any more.
+    `verbose` prints every detail. `next_step` replaces the next steps.
     """
     ending = end_with_diagnosis(survey, diagnosis, verbose=verbose)
     if next_step is not None:

@@ -23,9 +23,10 @@ from fleetrecover.kubernetes.removals import find_erased_volume_key
 from fleetrecover.language import _, format_text, join_text, pluralize
 from fleetrecover.language.message import map_fields
 from fleetrecover.planning.undelete.cautions import MAYBE_TOKEN, erased_volume_warning
+from fleetrecover.planning.undelete.conflicts import Conflict
 from fleetrecover.planning.undelete.history_listing import Listing, build_deletion_listing
 from fleetrecover.planning.undelete.lost_writes import KeyNames
-from fleetrecover.planning.undelete.planner import Conflict, UndeletePlan, format_key_name
+from fleetrecover.planning.undelete.planner import UndeletePlan, format_key_name
 from fleetrecover.records.documents import SCHEMA, losses_document
 from fleetrecover.report.deletion_rows import format_short_object_name, list_deletion_row_texts
 from fleetrecover.report.losses import lost_object_rows

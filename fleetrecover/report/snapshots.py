@@ -29,7 +29,7 @@ from fleetrecover.snapshots.prune import PERIOD, group_by_point_in_time
 
 if TYPE_CHECKING:
     from fleetrecover.facts import Survey
-    from fleetrecover.flows.restore.flow import RestoreReport
+    from fleetrecover.flows.restore.run import RestoreReport
     from fleetrecover.planning.restore.inputs import RestorePlan
     from fleetrecover.snapshots.prune import Pruning
     from fleetrecover.snapshots.save import SavedSnapshot

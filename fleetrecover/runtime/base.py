@@ -299,10 +299,6 @@ class Dependents(Protocol):
 class Restoring(Protocol):
     """Restores, tests, saves and schedules snapshots."""
 
-    def restored_by_hand(self, definition: Definition | None, database: str) -> str:
-        """Return instructions to restore the database at this node path manually; empty if fleetrecover can do it."""
-        ...
-
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Return a probe for the image's restore tool and its capabilities."""
         ...

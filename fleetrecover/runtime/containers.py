@@ -206,17 +206,13 @@ class Containers(ContainerDefinitions):
         """Probe the state of the named dependent containers."""
         return inspect_dependents(self.cli, names)
 
-    def restored_by_hand(self, _definition: Definition | None, _database: str) -> str:
-        """Return "", because fleetrecover restores into containers itself."""
-        return ""
-
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the image's restore tool."""
         return detect_restore_tool(self.cli, image)
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return detect_scheduler(self.cli)
+        return detect_scheduler()
 
     # --- etcdctl ---
 

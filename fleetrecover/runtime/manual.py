@@ -13,7 +13,8 @@ import posixpath
 from collections.abc import Iterable, Mapping, Sequence
 
 from fleetrecover.commands.paths import DEFAULT_DATA
-from fleetrecover.commands.pods import MANIFESTS, manifest_file_name
+from fleetrecover.commands.pod_scripts import MANIFESTS
+from fleetrecover.commands.pods import manifest_file_name
 from fleetrecover.commands.shell import join, quote
 from fleetrecover.commands.supervisors import MARK
 from fleetrecover.commands.units import blocking_drop_in_path

@@ -11,7 +11,6 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 from typing import Any
 
 from fleetrecover.docker.parts import Bind
@@ -192,8 +191,3 @@ def _set_host_path_volumes(pod_spec: dict[str, Any], binds: Sequence[str]) -> No
         {"name": f"v{n}", "mountPath": bind.destination, **({"readOnly": True} if "ro" in bind.modes else {})}
         for n, bind in enumerate(parsed)
     ]
-
-
-def without_run_labels(spec: ContainerSpec) -> ContainerSpec:
-    """Return the definition without a run's labels, so that it counts as the node's own."""
-    return replace(spec, labels=())

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from fleetrecover.commands import pods
+from fleetrecover.commands.pod_scripts import DOCKER
 from fleetrecover.docker.passwords import find_container_passwords
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.facts import Container, Definition, NodeFacts
@@ -96,7 +96,7 @@ def manual_commands_of(fleet: Fleet, node: NodeFacts) -> ManualCommands:
     """Return the commands to suggest for a surveyed host. A static pod's depend on the engine that the survey found."""
     rt = runtime_of(fleet, node.host)
     if isinstance(rt, StaticPods):
-        return PodManualCommands(on_docker=(node.cli_version or "").startswith(pods.DOCKER))
+        return PodManualCommands(on_docker=(node.cli_version or "").startswith(DOCKER))
     return rt.hand
 
 

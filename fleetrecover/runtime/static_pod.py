@@ -17,6 +17,7 @@ from fleetrecover.commands import pods
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.etcdctl import Etcdctl
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.pod_scripts import CRIO, DOCKER, DOCKER_PREFIX, MANIFESTS
 from fleetrecover.commands.restore import (
     TRIAL_MOUNT,
     Dependent,
@@ -44,8 +45,8 @@ from fleetrecover.runtime.container_facts import with_facts_from_spec
 from fleetrecover.runtime.one_cluster import drop_other_clusters_instances
 
 _OURS = (Role.QUARANTINE.value, Role.JOINING.value)
-_IN = f"{pods.MANIFESTS}/"
-_ASIDE = f"{pods.MANIFESTS}.fleetrecover/"
+_IN = f"{MANIFESTS}/"
+_ASIDE = f"{MANIFESTS}.fleetrecover/"
 _ON_DOCKER = "--filter name=k8s_etcd_etcd- --filter label=io.kubernetes.pod.namespace=kube-system"
 """Selects the kubelet's etcd, which it names k8s_CONTAINER_POD_NAMESPACE_UID_ATTEMPT."""
 
@@ -141,7 +142,7 @@ class PodManualCommands:
         files = zip(("--cacert", "--cert", "--key"), instance.tls, strict=False)
         given = [f"--endpoints={quote(instance.endpoint)}", *(f"{option}={quote(path)}" for option, path in files)]
         enter = "crictl exec $(crictl ps -q --name etcd)"
-        if instance.spec is not None and _engine_of(require_container_spec(instance.spec)) == pods.DOCKER:
+        if instance.spec is not None and _engine_of(require_container_spec(instance.spec)) == DOCKER:
             # The etcdctl of 3.3 defaults to the v2 API.
             enter = f"docker exec -e ETCDCTL_API=3 $(docker ps -q {_ON_DOCKER})"
         return " ".join((enter, "etcdctl", *given, words))
@@ -405,9 +406,9 @@ class StaticPods(ContainerDefinitions):
         """Return a temporary instance's run command, or else the manifest's path and command, with secrets masked."""
         spec = mask_spec_secrets(require_container_spec(definition))
         if spec.restart in ("no", ""):
-            if _engine_of(spec) == pods.DOCKER:
+            if _engine_of(spec) == DOCKER:
                 return join(["docker", "run", *_docker_run_arguments(spec, spec.name)])
-            if _engine_of(spec) == pods.CRIO:
+            if _engine_of(spec) == CRIO:
                 return join(["podman", "run", *_podman_run_arguments(spec)])
             return join(["ctr", "-n", "k8s.io", "run", "-d", *_ctr_run_arguments(spec, spec.name)])
         return f"{_IN}{pods.manifest_file_name(spec.name)}: {join([*spec.env, *spec.argv])}"
@@ -439,10 +440,6 @@ class StaticPods(ContainerDefinitions):
     def start_neighbours(self, names: Sequence[str]) -> Action:
         """Restart the static pods and the kubelet."""
         return pods.restart_dependents(names)
-
-    def restored_by_hand(self, _definition: Definition | None, database: str) -> str:
-        """Return "", because fleetrecover restores into static pods itself."""
-        return ""
 
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the image's restore tool."""
@@ -484,7 +481,7 @@ class StaticPods(ContainerDefinitions):
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return detect_scheduler(self.cli)
+        return detect_scheduler()
 
     def schedule_script(
         self, ctl: Etcdctl, name: str, inside: str, on_host: str, paths: SchedulePaths, wanted: Schedule
@@ -598,5 +595,5 @@ def _podman_run_arguments(spec: ContainerSpec) -> tuple[str, ...]:
 
 def _docker_run_arguments(spec: ContainerSpec, name: str) -> tuple[str, ...]:
     """Return the arguments of `docker run`."""
-    plain = replace(spec, name=pods.DOCKER_PREFIX + name, annotations=())
+    plain = replace(spec, name=DOCKER_PREFIX + name, annotations=())
     return build_docker_run_argv(plain, cli="docker", env_file="/dev/stdin" if spec.env else None)[2:]

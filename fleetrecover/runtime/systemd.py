@@ -237,17 +237,13 @@ class Systemd(ServiceDefinitions):
         """Probe the state of the named dependents that are services on the host."""
         return services.read_dependent_services(names)
 
-    def restored_by_hand(self, definition: Definition | None, database: str) -> str:
-        """Return nothing: `snapshot restore` takes a member's database."""
-        return ""
-
     def restore_tool(self, image: str) -> Probe[RestoreTool]:
         """Probe the host's restore tool."""
         return detect_restore_tool(ON_HOST, image)
 
     def scheduler(self) -> Probe[str]:
         """Probe the scheduler that is available on the node."""
-        return detect_scheduler(ON_HOST)
+        return detect_scheduler()
 
     # --- etcdctl ---
 
@@ -287,7 +283,7 @@ class Systemd(ServiceDefinitions):
 
     def fence(self, identity: str, name: str, backup_name: str, *, paused: bool = False) -> Action:
         """Block the unit with a drop-in, and stop it."""
-        return services.fence_service(identity, name, backup_name, grace=self.grace)
+        return services.fence_service(identity, backup_name, grace=self.grace)
 
     def launch(self, definition: Definition, name: str) -> Action:
         """Start the definition through a drop-in on the unit of that name, or in a unit of its own if it is isolated."""

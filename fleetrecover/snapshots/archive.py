@@ -32,7 +32,7 @@ from typing import IO
 from fleetrecover import bounds
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.errors import FormatError, InputError
-from fleetrecover.etcd import bbolt
+from fleetrecover.etcd.pages import MAGIC
 from fleetrecover.etcd.snapshot import has_checksum_trailer
 from fleetrecover.language import _
 
@@ -123,7 +123,7 @@ def identify_archive_kind(head: bytes, size: int, name: str, *, source: str = ""
 
 def has_bbolt_magic(head: bytes) -> bool:
     """Return whether these bytes start a bbolt file, which has its magic number after the page header."""
-    return len(head) >= 20 and _META_MAGIC.unpack_from(head, 16)[0] == bbolt.MAGIC
+    return len(head) >= 20 and _META_MAGIC.unpack_from(head, 16)[0] == MAGIC
 
 
 def strip_archive_suffix(name: str) -> str:

@@ -89,10 +89,6 @@ class BucketStore:
         version = f"{self.settings.url} {file.path} {file.mtime} {self._etags.get(file.path)}"
         return fetch_and_inspect(self, file, contents=self.contents, version=version)
 
-    def inspect_latest_of_cluster(self, survey: Survey, newest: int) -> list[SnapshotCopy]:
-        """Return the objects of `search_for_cluster`, for a caller that knows no names."""
-        return self.search_for_cluster(survey, newest, ())[0]
-
     def search_for_cluster(self, survey: Survey, newest: int, names: Sequence[str]) -> tuple[list[SnapshotCopy], str]:
         """Inspect objects until the cluster's `newest` latest intact ones are known. Other clusters may share the folder.
 

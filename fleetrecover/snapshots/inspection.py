@@ -13,6 +13,7 @@ from fleetrecover.commands.packed import PackedDatabase, peek_into_database, sum
 from fleetrecover.commands.probes import read_byte_ranges
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd.pages import ReadPages, read_meta
 from fleetrecover.snapshots import archive
 from fleetrecover.snapshots.node_file import open_node_file
 from fleetrecover.snapshots.transfer import Content, Progress, build_content, download_from_node, extract_and_inspect_db
@@ -89,7 +90,7 @@ def _read_on_node(reader: NodeReader, file: commands.SnapshotFile) -> Content | 
         # BusyBox's gzip ignores garbage after the stream, which then stands where the size should.
         if summary is None or (summary.size - declared.size) % archive.GZIP_SIZES:
             return None
-        if bbolt.read_meta(summary.pages.read).root != summary.pages.root:  # the node verifies no meta page
+        if read_meta(summary.pages.read).root != summary.pages.root:  # the node verifies no meta page
             return None
         content = _read_content(summary.pages.read, file.name, replace(declared, size=summary.size), summary.digest)
     except FormatError:
@@ -97,7 +98,7 @@ def _read_on_node(reader: NodeReader, file: commands.SnapshotFile) -> Content | 
     return replace(content, keys=summary.keys)
 
 
-def _read_content(read: bbolt.ReadPages, name: str, unpacked: archive.Unpacked, digest: commands.Digest) -> Content:
+def _read_content(read: ReadPages, name: str, unpacked: archive.Unpacked, digest: commands.Digest) -> Content:
     checksum = snapshot.Checksum(
         present=snapshot.has_checksum_trailer(unpacked.size), sound=digest.has_valid_checksum, sha256=digest.body
     )

@@ -57,15 +57,6 @@ from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.signals import scratch_directory
 from fleetrecover.util.text import parse_version_numbers
 
-__all__ = [
-    "SavedSnapshot",
-    "choose_source_member",
-    "default_snapshot_name",
-    "save_snapshot",
-    "take_and_download_snapshot",
-    "upload_to_nodes",
-]
-
 
 @dataclass(frozen=True)
 class SavedSnapshot:

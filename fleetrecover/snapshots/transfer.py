@@ -27,26 +27,10 @@ from fleetrecover.snapshots.catalogue import SnapshotCopy, SnapshotState
 from fleetrecover.survey.download import download_file
 from fleetrecover.survey.reader import NodeReader
 from fleetrecover.util.background import start_in_background
-from fleetrecover.util.signals import scratch_directory
 
 Progress = Callable[[str, int, int], None]
 """Receives a description of the transfer, the bytes done and the total bytes."""
 
-__all__ = [
-    "Content",
-    "Obtained",
-    "Progress",
-    "build_content",
-    "download_from_node",
-    "extract_and_hash_db",
-    "extract_and_inspect_db",
-    "ignore_progress",
-    "require_restorable",
-    "scratch_directory",
-    "sha256_of",
-    "upload_to_node",
-    "with_content",
-]
 
 _SPARE = 256 << 20
 

@@ -53,22 +53,17 @@ from fleetrecover.survey.prerequisites import (
     prerequisite_probes,
     probe_instance_prerequisites,
 )
-from fleetrecover.survey.reader import NodeReader, read_remote_db
+from fleetrecover.survey.reader import NodeReader
 from fleetrecover.survey.second_opinion import probe_unseen_members, start_reprobing_silent, with_peer_sightings
 from fleetrecover.survey.status import (
     collect_etcd_status,
     find_running_etcd,
-    probes_after_restart,
     status_probe,
 )
 from fleetrecover.survey.symptoms import collect_symptoms, notable_log_lines_probe
-from fleetrecover.survey.wal import read_remote_log
 from fleetrecover.util.background import start_in_background
 from fleetrecover.util.clock import utc_now_iso
 from fleetrecover.util.timestamps import parse_iso_timestamp
-
-__all__ = ["NodeReader", "ReadCache", "probes_after_restart", "read_remote_db", "read_remote_log", "take_survey"]
-
 
 REREADS = 4
 """The maximum number of rounds in which logs that were read too early are read again."""

@@ -11,6 +11,7 @@ from fleetrecover.commands import probes
 from fleetrecover.commands.history import read_meta_and_root_pages
 from fleetrecover.errors import CommandFailed, FormatError
 from fleetrecover.etcd import bbolt
+from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.facts import EtcdStatus
 from fleetrecover.survey.reader import METAS, NodeReader, read_remote_db
 
@@ -55,6 +56,6 @@ def _read_db_facts_without_keys(reader: NodeReader, path: str) -> bbolt.DbFacts:
                 return data[offset - start : offset - start + size]
         return reader.read(probes.read_byte_ranges(path, [(offset, size)]))[0]
 
-    return bbolt.run_read_plan(
+    return run_read_plan(
         bbolt.plan_db_facts_read(path, last_key=False), lambda wanted: [read_range(*each) for each in wanted]
     )

@@ -12,6 +12,7 @@ from fleetrecover.commands.base import NO_PROGRAM, NOT_RUN, SIGNALLED, TIMED_OUT
 from fleetrecover.commands.node_programs import filter_required_programs
 from fleetrecover.errors import FormatError, MissingProgram, OddAnswer
 from fleetrecover.etcd import bbolt
+from fleetrecover.etcd.pages import PAGE_SIZES, ReadPages, run_read_plan
 from fleetrecover.facts import UNREAD, Problem
 from fleetrecover.language import _, ngettext
 from fleetrecover.model import WAIT_LONGER, Command, Host, Result, Transport
@@ -43,7 +44,7 @@ DATA = (
 """Probes that print cluster data, including secrets. Their output is never quoted in a message."""
 HEAD = bounds.MIB
 """A database of at most so many bytes is fetched whole, in one request."""
-METAS = (0, bbolt.PAGE_SIZES[-1] + 4096)
+METAS = (0, PAGE_SIZES[-1] + 4096)
 
 
 @dataclass(frozen=True)
@@ -182,7 +183,7 @@ def first_database_probe(file: probes.WalFile) -> Probe[Any]:
     return probes.read_database_pages(file.path, next(bbolt.plan_db_facts_read()))
 
 
-def make_remote_page_reader(reader: NodeReader, path: str) -> bbolt.ReadPages:
+def make_remote_page_reader(reader: NodeReader, path: str) -> ReadPages:
     """Return a function that reads pages of a node's database, with at most one request per batch.
 
     The meta pages are never cached, and the pages that the node sends with them are used until the next such read.
@@ -249,7 +250,7 @@ def has_no_commit(reader: NodeReader, file: probes.WalFile) -> bool:
         return False
 
 
-def _make_small_db_page_reader(reader: NodeReader, path: str) -> bbolt.ReadPages:
+def _make_small_db_page_reader(reader: NodeReader, path: str) -> ReadPages:
     """Like `make_remote_page_reader`, for a small database: the first attempt of `bbolt.read_db_facts` takes one request."""
     head, again = reader.read(database_head_probe(path))
     meta_reads, beyond = 0, False
@@ -287,7 +288,7 @@ def read_last_writes(
     """Return the digests of a database's latest writes by revision, optionally within `spans`. Raises OddAnswer."""
     plan = bbolt.merge_read_plans([bbolt.plan_write_digests_read(path, *span) for span in spans])
     try:
-        found = bbolt.run_read_plan(plan, make_remote_page_reader(reader, path))
+        found = run_read_plan(plan, make_remote_page_reader(reader, path))
     except FormatError as error:
         raise OddAnswer.from_format_error(reader.host.name, error, path) from error
     return {revision: digest for writes in found for revision, digest in writes.items()}

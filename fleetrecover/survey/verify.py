@@ -16,7 +16,6 @@ from fleetrecover.diagnosis.verification import (
     Expectation,
     Verification,
     expect_all_hosts_as_members,
-    expect_hosts_as_members,
     run_verification_checks,
     split_hosts_by_quorum_hash,
 )
@@ -42,14 +41,6 @@ COMPACTED = "has been compacted"
 """Part of etcd's error for a compacted revision (mvcc.ErrCompacted). If that is the current one, `hashkv 0` still works."""
 _HASHED_TOGETHER = 256 << 20
 """Larger databases are hashed one at a time, because a member applies no write while it hashes."""
-
-__all__ = [
-    "collect_member_hashes",
-    "expect_all_hosts_as_members",
-    "expect_hosts_as_members",
-    "prepare_verification_batch",
-    "verify_cluster",
-]
 
 
 class _NoHash(Enum):

@@ -18,9 +18,8 @@ Logs cannot reveal a smaller rollback, a wiped disk that a later leader has refi
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING
 
 from fleetrecover.cluster.logs import has_no_writes, is_bootstrap_only
 from fleetrecover.cluster.members import quorum
@@ -80,12 +79,6 @@ class Candidate:
         entries.
         """
         return has_no_writes(self.log) or (self.log.writes == 0 and self.revision == 1)
-
-    if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-        blank = has_no_client_writes
-        end = last_term_and_index
-        evidence = counts_as_evidence
-        rank = rank_key
 
 
 @dataclass(frozen=True)
@@ -375,10 +368,3 @@ def _would_break_every_quorum(group: Sequence[Candidate], electorates: Electorat
     ids = {candidate.log.node_id for candidate in group}
     asked = [voters for voters in electorates if voters]
     return bool(asked) and all(len(ids & voters) > len(voters) - quorum(len(voters)) for voters in asked)
-
-
-if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-    disqualify: Callable[..., list[Disqualified]]
-    rank = rank_candidates
-    removed_with_writes: Callable[..., tuple[str, ...]]
-    voters_with_data_loss: Callable[..., list[Disqualified]]

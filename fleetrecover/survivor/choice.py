@@ -30,7 +30,6 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from functools import cached_property
 from itertools import combinations
-from typing import TYPE_CHECKING
 
 from fleetrecover.cluster.logs import has_extra_uncommitted_writes, is_bootstrap_only, lacks_entry
 from fleetrecover.cluster.members import logs_needed_for_all_writes, quorum
@@ -534,10 +533,3 @@ def _describe_override_loss(chosen: Candidate, best: Candidate, complete: bool) 
             "{sure} of them is known to be acknowledged", "{sure} of them are known to be acknowledged", sure, sure=sure
         )
     )
-
-
-if TYPE_CHECKING:  # the names of 0.7.0, which `_compat.py` adds at run time
-    certainly_unacknowledged = count_unacknowledged_entries
-    electorates = possible_voter_sets
-    rank = rank_candidates
-    __all__ += ["certainly_unacknowledged", "electorates", "rank"]

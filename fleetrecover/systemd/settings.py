@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from fleetrecover.etcd.wrappers import SHELLS, unwrap_etcd_command
 
@@ -59,11 +59,6 @@ def _unescape_double_quoted(groups: tuple[str | None, ...]) -> tuple[str | None,
 def parse_environment_property(text: str) -> dict[str, str]:
     """Parse the `Environment` property, such as `A=1 "B=b c"`."""
     return dict(word.partition("=")[::2] for word in shlex.split(text) if "=" in word)
-
-
-def parse_environment_file_paths(texts: Iterable[str]) -> tuple[str, ...]:
-    """Return the paths in the `EnvironmentFiles` property, such as `/etc/etcd.env (ignore_errors=no)`."""
-    return tuple(path for text in texts for path in re.findall(r"(/.*?) \(ignore_errors=\w+\)", text))
 
 
 _WORD = re.compile(r"\$(\w+)$|\$\{(\w+)\}|\$\$")

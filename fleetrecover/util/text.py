@@ -14,11 +14,7 @@ import unicodedata
 from collections.abc import Mapping
 from typing import Any
 
-from fleetrecover.language import (
-    format_text,
-    join_text,
-    pluralize as pluralize,
-)
+from fleetrecover.language import format_text, join_text
 
 _UNSAFE = r"\x7f-\x9f\u061c\u200b-\u200f\u2028-\u202e\u2060-\u2069\ufeff\ud800-\udfff"
 _CONTROL = re.compile(rf"[\x00-\x08\x0b-\x1f{_UNSAFE}]")

@@ -14,6 +14,7 @@ from fleetrecover import limits
 from fleetrecover.apply import lease as h
 from fleetrecover.commands import actions, probes
 from fleetrecover.commands.base import BUSY, NOT_RUN
+from fleetrecover.commands.codes import NOT_OURS
 from fleetrecover.commands.node_programs import find_missing_programs
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.errors import Held, Refused, StoppedPartWay, Unreachable
@@ -215,7 +216,7 @@ def test_a_failure_to_lock_names_its_cause() -> None:
         held({"take-hold": full})
     assert "the filesystem of /var/lib on etcd1" in (told.value.hint or "")
     with pytest.raises(Refused, match="symbolic link"):
-        held({"take-hold": actions.NOT_OURS})
+        held({"take-hold": NOT_OURS})
     with pytest.raises(StoppedPartWay, match="cannot lock the node: Read-only"):
         held({"take-hold": failed(2, "Read-only file system")})
 

@@ -16,7 +16,7 @@ import pytest
 from fleetrecover import __version__
 from fleetrecover.cli import root
 from fleetrecover.cli.context import settings
-from fleetrecover.cli.subcommands.init import build_unreachable_node_error
+from fleetrecover.cli.discovery import build_unreachable_node_error
 from fleetrecover.cluster.lineage import BackupLead
 from fleetrecover.errors import HostKeyProblem, LoginFailed, OutcomeUnknown, RemoteError, Unreachable
 from fleetrecover.facts import NodeFacts, Problem

@@ -153,10 +153,10 @@ def test_a_node_of_another_cluster_that_reports_a_leader_blocks_despite_survivor
 def test_a_container_without_a_network_cannot_return() -> None:
     for network, starts in (("none", False), ("host", True)):
         one = surveys.node(1, containers=(surveys.container("exited", network=network),))
-        assert runs_or_autostarts_etcd(survey(one), one) is starts
+        assert runs_or_autostarts_etcd(one) is starts
         idle = surveys.container("exited", id="i", name="idle", restart_policy="no")
         two = replace(one, containers=(*one.containers, idle))
-        assert runs_or_autostarts_etcd(survey(two), two) is starts
+        assert runs_or_autostarts_etcd(two) is starts
 
 
 def test_stopped_returned_members_without_a_restart_policy_are_only_a_warning() -> None:

@@ -62,7 +62,7 @@ SCRIPTS = dict(scripts())
 @pytest.mark.parametrize("name", SCRIPTS)
 def test_every_script_quotes_the_container_cli_path(name: str) -> None:
     script = SCRIPTS[name].script
-    assert "my tools" in script or name == "schedule.detect_scheduler", "it is not used at all"
+    assert "my tools" in script, "it is not used at all"
     assert CLI not in script, "as it is it would be several words, and open a quote"
     assert script.count("'/opt/my tools/doc'\"'\"'ker'") == script.count("my tools")
     subprocess.run(["sh", "-n"], input=script, text=True, check=True, timeout=60)

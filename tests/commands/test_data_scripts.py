@@ -11,6 +11,7 @@ import pytest
 
 from fleetrecover.commands import actions, containers, probes
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.codes import NO_REFLINK, NO_SPACE, NOT_OURS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import DataListing
 from fleetrecover.errors import FormatError
@@ -126,9 +127,9 @@ def test_an_interrupted_copy_to_the_work_dir_does_not_count_as_a_backup(
 def test_a_full_work_dir_changes_nothing(data: Path, paths: RunPaths, tmp_path: Path) -> None:
     """It is looked at on the node, too."""
     before = content(data)
-    assert sh(keep(data, paths, tmp_path / "spare", need=1 << 60)) == actions.NO_SPACE
+    assert sh(keep(data, paths, tmp_path / "spare", need=1 << 60)) == NO_SPACE
     assert content(data) == before
-    assert sh(actions.make_working_copy(paths, str(data), need=1 << 60)) == actions.NO_SPACE
+    assert sh(actions.make_working_copy(paths, str(data), need=1 << 60)) == NO_SPACE
 
 
 def test_clean_does_not_follow_a_foreign_symlink(data: Path, paths: RunPaths, tmp_path: Path) -> None:
@@ -159,7 +160,7 @@ def test_a_missing_or_world_writable_work_dir_is_reported(tmp_path: Path) -> Non
 
 def test_the_reflink_probe_leaves_no_files(paths: RunPaths) -> None:
     """Either way nothing stays."""
-    assert sh(actions.probe_reflink(paths)) in (0, actions.NO_REFLINK)
+    assert sh(actions.probe_reflink(paths)) in (0, NO_REFLINK)
     assert list(Path(paths.root).iterdir()) == []
 
 
@@ -303,14 +304,14 @@ def test_a_backup_directory_created_by_another_user_is_refused(data: Path, tmp_p
     root.symlink_to(victim)
     (victim / "r1").mkdir()
     paths = RunPaths(str(root), "r1")
-    assert sh(actions.acquire_lock(paths, {}, "token")) == actions.NOT_OURS
+    assert sh(actions.acquire_lock(paths, {}, "token")) == NOT_OURS
     assert seen(data).keeps == ()
     assert [entry.name for entry in victim.iterdir()] == ["r1"]
     root.unlink()
     if os.geteuid() == 0:
         (root / "r1").mkdir(parents=True)
         os.chown(root, 1717, 1717)
-        assert sh(actions.acquire_lock(paths, {}, "token")) == actions.NOT_OURS
+        assert sh(actions.acquire_lock(paths, {}, "token")) == NOT_OURS
         assert seen(data).keeps == ()
 
 

@@ -20,7 +20,9 @@ import pytest
 
 from fleetrecover import limits
 from fleetrecover.commands import pods
+from fleetrecover.commands.base import WAITING
 from fleetrecover.commands.codes import STILL_RUNNING
+from fleetrecover.commands.pod_scripts import CRIO
 from fleetrecover.model import Command, Result
 from fleetrecover.runtime.static_pod import StaticPods
 from tests.commands.shells import EACH_SHELL, program, run
@@ -180,7 +182,7 @@ def test_the_listing_includes_kubelet_pods_and_pods_run_by_podman(
         (True, False),
         (False, True),
     ]
-    assert {(row["engine"], row["pods"], row["kubelet"]) for row in rows.values()} == {(pods.CRIO, True, False)}
+    assert {(row["engine"], row["pods"], row["kubelet"]) for row in rows.values()} == {(CRIO, True, False)}
 
 
 def test_a_fence_stops_the_pod_and_moves_its_manifest_away(shell: list[str], tmp_path: Path, world: World) -> None:
@@ -310,7 +312,7 @@ def test_a_manifest_is_offered_without_a_word_only_if_its_pod_starts(shell, tmp_
     command = pods.offer_manifest(listed[3], "etcd", 0).command
     assert world.ask(command).stdout == b""
     (tmp_path / "etcd").write_text("none\n")
-    assert world.ask(command).stdout.decode().split() == [pods.WAITING]
+    assert world.ask(command).stdout.decode().split() == [WAITING]
 
 
 @pytest.mark.parametrize("listens", [True, False])

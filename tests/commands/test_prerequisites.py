@@ -5,6 +5,7 @@ import subprocess
 import pytest
 
 from fleetrecover.commands import actions
+from fleetrecover.commands.codes import DIFFERS
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import load_node_script
 from fleetrecover.model import Command
@@ -29,7 +30,7 @@ def test_a_missing_key_is_installed_for_its_owner_alone_and_never_replaced(shell
 
 @pytest.mark.parametrize("shell", shells.EACH_SHELL)
 def test_a_key_that_arrives_in_part_leaves_no_file(shell, tmp_path):
-    assert install(shell, tmp_path / "key.pem", KEY[:25]) == actions.DIFFERS
+    assert install(shell, tmp_path / "key.pem", KEY[:25]) == DIFFERS
     assert list(tmp_path.iterdir()) == []
 
 

@@ -95,7 +95,7 @@ def test_every_script_reads_free_space_without_df(tmp_path: Path) -> None:
         snapshots.receive_snapshot(str(tmp_path / "snap"), 1, "0" * 64),
     ):
         done = run(SH, action.command, tools)
-        assert done.returncode == actions.NO_SPACE, (action.command.name, done.stderr)
+        assert done.returncode == NO_SPACE, (action.command.name, done.stderr)
         assert b"10 KiB free" in done.stderr
 
 

@@ -13,6 +13,7 @@ import pytest
 
 from fleetrecover.commands import actions, containers, probes, wal_dir
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.codes import DIFFERS, ELSEWHERE, NO_SPACE, NOT_OURS, OCCUPIED, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.probes import DataListing
 from fleetrecover.commands.restore import install_restored_data
@@ -309,7 +310,7 @@ def test_a_wal_created_after_an_interruption_is_not_overwritten(place: Place) ->
     place.wal.mkdir()
     (place.wal / "9.wal").write_text("begun anew")
     for action in (move, actions.restore_separated_wal(Containers("true").quiet, place.paths, str(place.data))):
-        assert place.run(action) == actions.OCCUPIED
+        assert place.run(action) == OCCUPIED
     assert (place.wal / "9.wal").read_text() == "begun anew"
     assert (Path(place.paths.wal_backup_path("original")) / "0.wal").read_text() == "the log"
 
@@ -322,7 +323,7 @@ def test_a_running_container_that_mounts_only_the_wal_blocks_the_move(place: Pla
         program(place.root / "engine", "docker", f'case $1 in ps) echo c1 ;; *) printf "%s\\n" "{said}" ;; esac')
         assert (
             place.run(actions.move_data_to_backup(Containers(docker).quiet, place.paths, str(place.data)))
-            == actions.STILL_RUNNING
+            == STILL_RUNNING
         )
         assert place.picture() == place.before
     said = f"is=/etcd x etcd /etcd\ntrue {place.root}/elsewhere"
@@ -334,10 +335,7 @@ def test_a_symlink_as_wal_backup_directory_is_refused(place: Place) -> None:
     """Whoever may write beside the WAL could put one there for us to move it into."""
     (place.root / "trap").mkdir()
     Path(place.paths.wal_backup_root).symlink_to(place.root / "trap")
-    assert (
-        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)))
-        == actions.NOT_OURS
-    )
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == NOT_OURS
     assert place.picture() == place.before and list((place.root / "trap").iterdir()) == []
 
 
@@ -414,7 +412,7 @@ def test_a_full_wal_filesystem_stops_the_installation(place: Place) -> None:
     """It is looked at on its own filesystem, before anything is put there."""
     place.copied()
     program(place.tools, "stat", f'[ "$1" != -f ] || exec echo 0 4096\nexec {shutil.which("stat")} "$@"')
-    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.NO_SPACE
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == NO_SPACE
     assert not place.wal.exists() and (Path(place.paths.path_of("reset")) / "member" / "wal" / "2.wal").exists()
 
 
@@ -453,10 +451,7 @@ def test_the_wal_backup_of_a_finished_run_is_not_restored(place: Place) -> None:
 def test_a_wal_backup_directory_of_another_user_is_refused(place: Place) -> None:
     Path(place.paths.wal_backup_root).mkdir()
     os.chown(place.paths.wal_backup_root, 65534, 65534)
-    assert (
-        place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data)))
-        == actions.NOT_OURS
-    )
+    assert place.run(actions.move_data_to_backup(Containers("true").quiet, place.paths, str(place.data))) == NOT_OURS
     assert place.picture() == place.before
     Path(place.paths.wal_link("original")).symlink_to(place.paths.wal_backup_path("original"))
     (Path(place.paths.wal_backup_path("original"))).mkdir(parents=True)
@@ -471,12 +466,12 @@ def test_a_wal_copy_that_differs_from_its_source_fails(place: Place) -> None:
     spoil = f'{real} "$@"; for last; do :; done; for f in "$last"/*.wal; do [ ! -f "$f" ] || echo spoilt >> "$f"; done'
     copy = actions.make_working_copy(place.paths, str(place.data), need=1)
     program(place.tools, "cp", spoil)
-    assert place.run(copy) == actions.DIFFERS
+    assert place.run(copy) == DIFFERS
     program(place.tools, "cp", f'exec {real} "$@"')
     assert place.run(copy) == 0
     Path(place.paths.path_of("partial")).rename(place.paths.path_of("reset"))
     program(place.tools, "cp", spoil)
-    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.DIFFERS
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == DIFFERS
     assert place.picture() == {}, "nothing was put in place"
 
 
@@ -485,7 +480,7 @@ def test_a_copy_is_not_installed_over_an_existing_wal(place: Place) -> None:
     place.copied()
     place.wal.mkdir()
     (place.wal / "9.wal").write_text("begun anew")
-    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == actions.OCCUPIED
+    assert place.run(actions.install_verified_copy(place.paths, str(place.data))) == OCCUPIED
     assert (place.wal / "9.wal").read_text() == "begun anew" and not (place.data / "member").exists()
 
 
@@ -500,5 +495,5 @@ def test_a_wal_directory_that_changed_during_the_run_is_refused(place: Place) ->
         actions.restore_separated_wal(Containers("true").quiet, other, str(place.data)),
         actions.move_data_to_backup(Containers("true").quiet, other, str(place.data)),
     ):
-        assert place.run(action) == actions.ELSEWHERE
+        assert place.run(action) == ELSEWHERE
     assert place.read() == WHOLE and place.picture() == {}

@@ -9,6 +9,7 @@ import pytest
 
 from fleetrecover.commands import actions, containers
 from fleetrecover.commands.base import Action
+from fleetrecover.commands.codes import DIFFERS, MISWRITTEN, NAME_TAKEN, NOT_BLANK, OCCUPIED, STILL_RUNNING
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.restore import read_restore_progress
 from fleetrecover.etcd.log import Append, HardState
@@ -69,8 +70,7 @@ def test_data_is_not_moved_from_under_a_running_etcd(
     source = "/" if where == "/" else f"{tmp_path}/{where}"
     tools = container(tmp_path, source)
     assert (
-        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools)
-        == actions.STILL_RUNNING
+        code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, str(data)), tools) == STILL_RUNNING
     )
     assert (data / "member").is_dir()
 
@@ -101,7 +101,7 @@ def test_a_running_etcd_is_detected_through_a_symlinked_data_directory(
     tools = container(tmp_path, str(data))
     assert (
         code(shell, actions.move_data_to_backup(Containers("docker").quiet, paths, f"{tmp_path}/link"), tools)
-        == actions.STILL_RUNNING
+        == STILL_RUNNING
     )
 
 
@@ -110,8 +110,8 @@ def test_a_container_that_cannot_be_inspected_blocks_the_move(
 ) -> None:
     """One that has ended meanwhile does not; and an engine that does not answer is no "nothing runs"."""
     move = actions.move_data_to_backup(Containers("docker").quiet, paths, str(data))
-    assert code(shell, move, docker(tmp_path, "[ $1 = ps ] && echo abc")) == actions.STILL_RUNNING
-    assert code(shell, move, docker(tmp_path, "exit 1")) not in (0, actions.STILL_RUNNING)
+    assert code(shell, move, docker(tmp_path, "[ $1 = ps ] && echo abc")) == STILL_RUNNING
+    assert code(shell, move, docker(tmp_path, "exit 1")) not in (0, STILL_RUNNING)
     assert (data / "member").is_dir()
     once = f"[ $1 = ps ] && [ ! -e {tmp_path}/once ] && : > {tmp_path}/once && echo abc; [ $1 = ps ]"
     assert code(shell, move, docker(tmp_path, once)) == 0
@@ -127,12 +127,12 @@ def test_a_copy_that_differs_from_its_source_fails(
         pytest.skip("its sh has a cp of its own")
     assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == 0
     tools = program(tmp_path / "bin", "cp", 'for last; do :; done; /bin/cp "$@" && echo x >> "$last/wal/0.wal"')
-    assert code(shell, actions.make_working_copy(paths, str(data), need=1), tools) == actions.DIFFERS
+    assert code(shell, actions.make_working_copy(paths, str(data), need=1), tools) == DIFFERS
     assert code(shell, actions.make_working_copy(paths, str(data), need=1)) == 0
 
 
 @pytest.mark.parametrize("damaged", ["snap", "wal/0.wal"])
-@pytest.mark.parametrize(("fault", "expected"), [("echo x >> $file", actions.DIFFERS), ("exit 1", 1)])
+@pytest.mark.parametrize(("fault", "expected"), [("echo x >> $file", DIFFERS), ("exit 1", 1)])
 def test_a_copy_fails_with_either_of_its_halves(
     shell: list[str], tmp_path: Path, data: Path, paths: RunPaths, damaged: str, fault: str, expected: int
 ) -> None:
@@ -152,10 +152,10 @@ def test_a_copy_fails_with_either_of_its_halves(
 def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, paths: RunPaths) -> None:
     """An original is kept already, and there is data again: neither is touched."""
     (Path(paths.path_of("original")) / "member").mkdir(parents=True)
-    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == actions.OCCUPIED
+    assert code(shell, actions.move_data_to_backup(Containers("true").quiet, paths, str(data))) == OCCUPIED
     reset = Path(paths.path_of("reset")) / "member"
     reset.mkdir(parents=True)
-    assert code(shell, actions.install_verified_copy(paths, str(data))) == actions.OCCUPIED
+    assert code(shell, actions.install_verified_copy(paths, str(data))) == OCCUPIED
     assert reset.is_dir()
     assert (data / "member" / "wal").is_dir()
     (data / "member").rename(data / "away")
@@ -168,7 +168,7 @@ def test_a_move_never_overwrites_existing_data(shell: list[str], data: Path, pat
 def test_a_run_subdirectory_is_not_renamed_over_another(shell: list[str], paths: RunPaths) -> None:
     for name in ("work", "booted"):
         Path(paths.path_of(name)).mkdir()
-    assert code(shell, actions.rename_run_subdir(paths, "work", "booted")) == actions.OCCUPIED
+    assert code(shell, actions.rename_run_subdir(paths, "work", "booted")) == OCCUPIED
     assert Path(paths.path_of("work")).is_dir()
 
 
@@ -197,7 +197,7 @@ def test_a_wal_record_is_written_into_blank_space_and_read_back(shell: list[str]
 def test_a_record_is_not_written_over_another(shell: list[str], paths: RunPaths) -> None:
     path = wal(paths, b"log" + b"\0\0more" + bytes(14))
     before = path.read_bytes()
-    assert code(shell, actions.append_to_wal(paths, appending())) == actions.NOT_BLANK
+    assert code(shell, actions.append_to_wal(paths, appending())) == NOT_BLANK
     assert path.read_bytes() == before
 
 
@@ -208,7 +208,7 @@ def test_a_wal_append_fails_if_it_does_not_read_back(shell: list[str], tmp_path:
     wal(paths, b"log" + bytes(20))
     tools = program(tmp_path / "bin", "dd", "cat >/dev/null")
     raised = actions.append_to_wal(paths, appending())
-    assert code(shell, raised, tools) == actions.MISWRITTEN
+    assert code(shell, raised, tools) == MISWRITTEN
 
 
 # --- containers -----------------------------------------------------------------------------------------------------------
@@ -238,7 +238,7 @@ def test_a_container_without_the_runs_label_is_not_removed(shell: list[str], tmp
     """It has the name, and not the label of this run."""
     remove = containers.remove_container("docker", "etcd", "fleetrecover.run", "r1")
     other = docker(tmp_path, 'case "$*" in *Labels*) echo abc always r2 ;; esac')
-    assert code(shell, remove, other) == actions.NAME_TAKEN
+    assert code(shell, remove, other) == NAME_TAKEN
     assert not any(line.startswith(("stop", "rm", "update")) for line in told(tmp_path))
     for policy, done in (
         ("always", ["update --restart=no abc", "stop -t 30 abc", "rm abc"]),
@@ -258,7 +258,7 @@ def test_a_container_is_not_restored_if_its_name_is_taken(shell: list[str], tmp_
         containers.start_original_container("docker", "abc", "etcd", "always"),
         containers.restore_container_name("docker", "abc", "etcd-old", "etcd"),
     ):
-        assert code(shell, action, tools) == actions.NAME_TAKEN
+        assert code(shell, action, tools) == NAME_TAKEN
     assert not any(line.startswith(("rename", "update", "start")) for line in told(tmp_path))
 
 
@@ -275,7 +275,7 @@ def test_renaming_a_missing_container_returns_dockers_error(shell: list[str], tm
     """Unless another one has its name by now."""
     back = containers.restore_container_name("docker", "abc", "etcd-old", "etcd")
     assert code(shell, back, docker(tmp_path, "[ $1 != rename ] || exit 7")) == 7
-    assert code(shell, back, docker(tmp_path, "echo other /etcd false false")) == actions.NAME_TAKEN
+    assert code(shell, back, docker(tmp_path, "echo other /etcd false false")) == NAME_TAKEN
 
 
 def test_etcdctl_falls_back_to_docker_exec_if_the_container_has_no_pid(shell: list[str], tmp_path: Path) -> None:
@@ -309,7 +309,7 @@ def test_a_paused_container_is_unpaused_before_it_is_started(shell: list[str], t
 def test_a_running_backup_container_is_not_removed(shell: list[str], tmp_path: Path) -> None:
     kept = containers.remove_backup_container("docker", "abc", "etcd.kept")
     runs = docker(tmp_path, 'case "$*" in *-f*) echo "/etcd.kept true" ;; esac')
-    assert code(shell, kept, runs) == actions.STILL_RUNNING
+    assert code(shell, kept, runs) == STILL_RUNNING
     assert not any(line.startswith("rm") for line in told(tmp_path))
 
 

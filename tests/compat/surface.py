@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
-"""What an installed release of fleetrecover offers to programs, as JSON; and whether a later one still offers it.
+"""What the user docs of an installed release of fleetrecover offer to programs, as JSON; and whether a later one still offers it.
 
     surface.py --venv VENV --source CHECKOUT > RELEASE.json
-    surface.py --venv VENV --source CHECKOUT --check RELEASE.json [--tier documented]
+    surface.py --venv VENV --source CHECKOUT --check RELEASE.json
 
 VENV has the release installed. CHECKOUT is its source, for what is not installed: fabfile.py, Makefile, hosts.example.toml,
 docs/schema. A check prints each break, and their number as the last line; the exit code is 1 if there is any.
@@ -33,10 +33,16 @@ from typing import Any
 
 PACKAGE = "fleetrecover"
 DOCUMENTED = {
-    "fleetrecover.decide.survivor": ("Candidate", "choose_survivor", "Choice", "NoChoice", "Aside", "ProofKind"),
-    "fleetrecover.etcd.wal": ("read_log", "try_read_log", "Log", "Broken"),
+    "fleetrecover.survivor.choice": ("choose_survivor", "Choice", "NoChoice", "ProofKind"),
+    "fleetrecover.survivor.candidates": ("Candidate",),
+    "fleetrecover.etcd.wal": (
+        *("read_log", "try_read_log", "load_log", "Log", "Broken"),
+        *("parse_segment_name", "oldest_segment_index", "choose_files_to_read"),
+    ),
 }
-"""The Python names that the first release documented, and what they take and return."""
+"""The Python names of docs/reference.md, and what they take and return. Its fourth module has the fab tasks."""
+TARGETS = ("drill", "test", "docs", "wheel", "pyz", "deb")
+"""The make targets that the user docs name."""
 WORDS = {"ssh.client": ("paramiko", "openssh"), "etcd.runtime": ("docker", "podman", "systemd", "static-pod")}
 """The inventory's keys that take one of a few words."""
 ANY_TITLE = r"\S[^\n]*"
@@ -208,7 +214,8 @@ def task_breaks(release: Release, old: Dump) -> Iterator[str]:
 
 
 def targets(release: Release) -> list[str]:
-    return sorted(re.findall(r"^([a-z][a-z0-9-]*):(?!=)", (release.source / "Makefile").read_text(), re.M))
+    defined = re.findall(r"^([a-z][a-z0-9-]*):(?!=)", (release.source / "Makefile").read_text(), re.M)
+    return sorted(set(defined) & set(TARGETS))
 
 
 def variables(release: Release) -> list[str]:
@@ -358,40 +365,6 @@ def schema_breaks(release: Release, old: Dump) -> Iterator[str]:
                 yield f"{name}: {path} was {was}, and is {new[name][path]}"
 
 
-def printed(directory: Path | None) -> Dump:
-    """The keys that a release without schemas really printed; the files are called SCHEMA.json or SCHEMA.WHEN.json."""
-    found: dict[str, dict[str, set[str]]] = {}
-
-    def walk(value: Any, path: str, into: dict[str, set[str]]) -> None:
-        into.setdefault(path, set()).add(KINDS[type(value)])
-        if isinstance(value, dict | list):
-            for key, each in value.items() if isinstance(value, dict) else (("[]", each) for each in value):
-                walk(each, f"{path}/{'*' if '/' in key else key}", into)
-
-    for file in sorted(directory.glob("*.json")) if directory else ():
-        walk(json.loads(file.read_text()), "", found.setdefault(file.name.partition(".")[0], {}))
-    return {name: joined(paths) for name, paths in found.items()}
-
-
-def printed_breaks(release: Release, old: Dump) -> Iterator[str]:
-    new = schemas(release)
-    for name, paths in old.items() if new else ():
-        known, places = new.get(name, {}), {"": ""}
-        for path, was in sorted(paths.items(), key=lambda pair: pair[0].count("/")):
-            parent, _, key = path.rpartition("/")
-            if parent not in places:  # below what is gone, or may be anything
-                continue
-            place = next((each for each in (f"{places[parent]}/{key}", f"{places[parent]}/*") if each in known), None)
-            if place is None:
-                yield f"{name}: {path} was printed, and is in no schema"
-                continue
-            kinds = set(known[place].split("|"))
-            if "any" not in kinds:
-                places[path] = place
-                if set(was.split("|")) - kinds - ({"integer"} if "number" in kinds else set()):
-                    yield f"{name}: {path} was {was}, and is {known[place]}"
-
-
 def assigned(tree: ast.AST) -> dict[str, list[ast.expr]]:
     """What each name is given anywhere in a module."""
     found: dict[str, list[ast.expr]] = {}
@@ -416,7 +389,6 @@ def words_of(value: ast.expr, names: dict[str, list[ast.expr]]) -> Iterator[str]
         yield from (word for each in names.get(value.id, ()) for word in words_of(each, {}))
 
 
-@functools.cache
 def codes(release: Release) -> list[str]:
     """The codes of findings, exclusions and the like: each word that is passed as a `code`, or stands in an enum `…Code`."""
     places: dict[str, set[int]] = {}
@@ -494,9 +466,11 @@ def shape(value: Any) -> str:
 def members(kind: Any) -> dict[str, str]:
     if not inspect.isclass(kind) or not ours(kind):
         return {}
-    names = {
-        name for base in kind.__mro__ if ours(base) for name in (*vars(base), *vars(base).get("__annotations__", ()))
-    }
+    # What the source defines. 0.11.0 adds old names at import, and those are not promised.
+    bodies = [ast.parse(inspect.getsource(base)).body[0].body for base in kind.__mro__ if ours(base)]
+    stated = [node for body in bodies for node in body]
+    names = {node.name for node in stated if isinstance(node, ast.FunctionDef)}
+    names |= {node.target.id for node in stated if isinstance(node, ast.AnnAssign)}
     names |= set(getattr(kind, "__members__", ()))
     methods = {name: getattr(kind, name, None) for name in sorted(names) if not name.startswith("_")}
     return {
@@ -515,19 +489,6 @@ def described(module: Any, names: Any) -> dict[str, str]:
 
 def documented(_: Release) -> Dump:
     return {name: described(imported(name), names) for name, names in DOCUMENTED.items()}
-
-
-def public(release: Release) -> Dump:
-    """Every other name without an underscore that a module defines or lists in `__all__`, and the members of its classes."""
-    found = {}
-    for name, tree in release.modules().items():
-        if "._" in name or (module := imported(name)) is None:
-            continue
-        names = {node.name for node in tree.body if isinstance(node, ast.FunctionDef | ast.ClassDef)}
-        stated = [part for node in tree.body if isinstance(node, ast.Assign | ast.AnnAssign) for part in ast.walk(node)]
-        names |= {part.id for part in stated if isinstance(part, ast.Name) and isinstance(part.ctx, ast.Store)}
-        found[name] = described(module, (names | set(getattr(module, "__all__", ()))) - set(DOCUMENTED.get(name, ())))
-    return found
 
 
 def callable_as(was: str, now: str) -> bool:
@@ -561,55 +522,8 @@ def callable_as(was: str, now: str) -> bool:
     )
 
 
-class Entered(BaseException):
-    """Stops a call at the first line of the function, with its parameters."""
-
-
-def as_renamed(owner: Any, path: str, was: str) -> str:
-    """`was` with the names under which a call with the old keywords arrives. No line of the function runs."""
-    value = functools.reduce(getattr, path.split("."), owner)
-    body = inspect.unwrap(value.__init__ if inspect.isclass(value) else getattr(value, "__func__", value))
-    old = ast.parse(f"def f{was.replace('=', '=0')}: ...").body[0].args
-    given = {each.arg: object() for each in (*old.args, *old.kwonlyargs)}
-
-    def stop(frame: Any, event: str, _: Any) -> None:
-        if event == "call" and frame.f_code is getattr(body, "__code__", None):
-            raise Entered(dict(frame.f_locals))
-
-    by_position = [object() for _ in old.posonlyargs] + [given.pop(name) for name in ("self",) if name in given]
-    sys.setprofile(stop)
-    try:
-        made = value(*by_position, **given)
-        made = getattr(made, "gen", made)  # a context manager's generator
-        arrived = inspect.getgeneratorlocals(made) if inspect.isgenerator(made) else {}
-    except Entered as entered:
-        arrived = entered.args[0]
-    except Exception:
-        return was
-    finally:
-        sys.setprofile(None)
-    names = {old: new for old, marker in given.items() for new, each in arrived.items() if each is marker}
-    return re.sub(r"\w+", lambda word: names.get(word[0], word[0]), was)
-
-
-def adapted_shape(module: Any, name: str) -> str:
-    """The second signature that `_compat.old_arguments` gives a name: its adapter's, without the first parameter."""
-    value = functools.reduce(lambda owner, part: getattr(owner, part, None), name.split("."), module)
-    adapter = getattr(value.__init__ if inspect.isclass(value) else value, "adapter", None)
-    if adapter is None:
-        return ""
-    return shape(getattr(imported(f"{PACKAGE}._legacy.signatures"), adapter)).replace("(call,", "(")
-
-
-def takes_old_call(module: Any, name: str, was: str, now: str) -> bool:
-    """Whether a call that fits `was` still arrives: as it is, through an adapter, or under renamed keywords."""
-    if callable_as(was, now) or callable_as(was, adapted_shape(module, name)):
-        return True
-    return bool(now) and callable_as(as_renamed(module, name, was), now)
-
-
 def python_breaks(_: Release, old: Dump) -> Iterator[str]:
-    """Names are asked for where they were: one that is imported there, or given by the module's `__getattr__`, counts."""
+    """Names are asked for where they were: one that is imported there counts."""
     for name, offered in old.items():
         module = imported(name)
         new = described(module, {each.partition(".")[0] for each in offered})
@@ -617,7 +531,7 @@ def python_breaks(_: Release, old: Dump) -> Iterator[str]:
             if each not in new:
                 if "." not in each or each.partition(".")[0] in new:
                     yield f"{name}:{each} is gone{'' if module else ', with its module'}"
-            elif not takes_old_call(module, each, was, new[each]):
+            elif not callable_as(was, new[each]):
                 yield f"{name}:{each} was {was}, and is {new[each] or 'not to be called'}"
 
 
@@ -636,18 +550,16 @@ PARTS = {
     "exit": (exit_codes, exit_code_breaks),
     "inventory": (inventory, inventory_breaks),
     "schema": (schemas, schema_breaks),
-    "printed": (None, printed_breaks),
     "code": (codes, code_breaks),
     "metric": (metrics, gone(metrics)),
-    "python-documented": (documented, python_breaks),
-    "python-other": (public, python_breaks),
+    "python": (documented, python_breaks),
 }
 
 
-def check(release: Release, old: Dump, tier: str) -> int:
+def check(release: Release, old: Dump) -> int:
     counts: Counter[str] = Counter()
     for part, (_, breaks) in PARTS.items():
-        if old.get(part) and (tier == "all" or part != "python-other"):
+        if old.get(part):
             counts[part] = 0
             for told in breaks(release, old[part]):
                 print(f"{part}: {told}", flush=True)
@@ -664,10 +576,6 @@ def main() -> int:
     )
     parser.add_argument("--source", type=Path, default=Path(), help="its checkout; else the current directory")
     parser.add_argument("--check", type=Path, metavar="OLD.json", help="compare with this dump")
-    parser.add_argument("--tier", choices=("documented", "all"), default="all", help="which Python names count")
-    parser.add_argument(
-        "--printed", type=Path, metavar="DIR", help="for a dump: what --json printed, as SCHEMA[.WHEN].json"
-    )
     args = parser.parse_args()
     python = args.venv.absolute() / "bin" / "python" if args.venv else Path(sys.executable)
     if not python.with_name(PACKAGE).exists():
@@ -679,8 +587,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory() as scratch:
         release = Release(args.source.absolute(), Path(scratch))
         if args.check:
-            return check(release, json.loads(args.check.read_text()), args.tier)
-        dump = {part: find(release) if find else printed(args.printed) for part, (find, _) in PARTS.items()}
+            return check(release, json.loads(args.check.read_text()))
+        dump = {part: find(release) for part, (find, _) in PARTS.items()}
     lines = [
         f"{json.dumps(part)}:{json.dumps(found, separators=(',', ':'), sort_keys=True)}" for part, found in dump.items()
     ]

@@ -6,8 +6,7 @@ from dataclasses import replace
 
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.verification import Hashes
-from fleetrecover.facts import Container, NodeFacts, Problem, Supervisor, SupervisorKind, Survey
+from fleetrecover.facts import Container, Hashes, NodeFacts, Problem, Supervisor, SupervisorKind, Survey
 from fleetrecover.lab import layout, rke
 from fleetrecover.runtime.container_facts import parse_container_facts
 from tests.fakes.logs import log

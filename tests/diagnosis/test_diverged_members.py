@@ -8,7 +8,7 @@ import pytest
 
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.verification import Hashes
+from fleetrecover.facts import Hashes
 from fleetrecover.planning.conclusion import conclude_from_diagnosis
 from tests.fakes import surveys
 from tests.fakes.logs import log

@@ -62,7 +62,7 @@ def test_nothing_is_expanded_on_the_bastion(command: str) -> None:
 @pytest.mark.parametrize("runtime", ["docker", "static-pod", "systemd"])
 def test_a_database_is_restored_by_fleetrecover_on_every_runtime(runtime: str) -> None:
     there = replace(node(1), host=replace(HOST, runtime=runtime))
-    told = restore_own_database_advice(survey(there), there)
+    told = restore_own_database_advice(there)
     assert "fleetrecover snapshot restore" in told and "/var/lib/etcd/member/snap/db" in told
 
 

@@ -6,7 +6,8 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.diagnosis.advice import choose_template_node, missing_instance_advice
+from fleetrecover.cluster.instances import choose_template_node
+from fleetrecover.diagnosis.advice import missing_instance_advice
 from tests.fakes.logs import log
 from tests.fakes.nodes import make_container
 from tests.fakes.surveys import node, survey

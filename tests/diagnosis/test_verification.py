@@ -11,13 +11,13 @@ from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.diagnosis.verification import (
     CheckResult,
     Expectation,
-    Hashes,
     expect_all_hosts_as_members,
     run_verification_checks,
 )
 from fleetrecover.facts import (
     ROLE_LABEL,
     RUN_LABEL,
+    Hashes,
     LiveMember,
     NodeFacts,
     Problem,

@@ -17,11 +17,10 @@ from fleetrecover.docker.argv import (
     format_docker_run,
     list_spec_secrets,
     mask_spec_secrets,
-    options_needing_newer_api,
     parse_docker_run_argv,
     seccomp_profile,
 )
-from fleetrecover.docker.parts import Device, DeviceRequest, Endpoint, Healthcheck, Mount, Port, Throttle, Ulimit
+from fleetrecover.docker.parts import Device, DeviceRequest, Endpoint, Healthcheck, Mount, Port, Throttle
 from fleetrecover.docker.spec import ContainerSpec
 from fleetrecover.errors import Unsupported, UsageError
 
@@ -387,30 +386,6 @@ def test_podman_is_given_an_entrypoint_of_several_words_as_it_is() -> None:
 def test_links_of_a_network_are_given_once() -> None:
     spec = ContainerSpec("i", network="lan", endpoint=Endpoint(links=("a:b", "c:d")), links=("a:b",))
     assert [word for word in build_docker_run_argv(spec) if "--link" in word] == ["--link=c:d", "--link=a:b"]
-
-
-def test_options_that_old_clients_lack_are_listed() -> None:
-    assert (
-        options_needing_newer_api(
-            ContainerSpec("i", binds=("/a:/b:z",), network="host", restart="always", ulimits=(Ulimit("a", 1, 1),))
-        )
-        == ()
-    )
-    spec = ContainerSpec(
-        "i",
-        cgroupns="host",
-        mounts=(Mount("bind", "/a", "/b"),),
-        security_opts=("systempaths=unconfined",),
-        more_networks=(("n", Endpoint()),),
-        device_requests=(DeviceRequest("cdi", 0, ("vendor.com/gpu=0",)),),
-    )
-    assert options_needing_newer_api(spec) == (
-        ("cgroupns", "1.41"),
-        ("device, CDI name", "1.44"),
-        ("mount", "1.30"),
-        ("network, several", "1.44"),
-        ("security-opt systempaths", "1.40"),
-    )
 
 
 def test_the_rendered_command_splits_back_into_its_arguments() -> None:

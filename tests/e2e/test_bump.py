@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from fleetrecover.cluster.bumps import BUMP_STEP
+from fleetrecover.commands.schedule import BUMP_STEP
 from fleetrecover.lab import Lab
 from tests.e2e.conftest import Fleet
 from tests.e2e.faults import killed

@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 import yaml
 
-from fleetrecover.commands.login_shell import HELPER_LABEL, probe_root_access
+from fleetrecover.commands.environment import HELPER_LABEL
+from fleetrecover.commands.login_shell import probe_root_access
 from fleetrecover.errors import RemoteError
 from fleetrecover.inventory.loader import load_fleet
 from fleetrecover.lab import Lab

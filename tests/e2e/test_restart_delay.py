@@ -6,7 +6,7 @@ from contextlib import contextmanager
 import pytest
 import yaml
 
-from fleetrecover.commands.pods import MANIFESTS
+from fleetrecover.commands.pod_scripts import MANIFESTS
 from fleetrecover.lab.control_plane import API_SERVER, CONTROLLER_MANAGER, create_api_client
 from fleetrecover.lab.system import wait_until
 from fleetrecover.runtime import manual

@@ -15,6 +15,7 @@ from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.etcd import bbolt, snapshot
 from fleetrecover.etcd.bump import plan_revision_bump
 from fleetrecover.etcd.frames import ENTRY, FRAME, record_span
+from fleetrecover.etcd.pages import LEAF, fnv64a, read_meta, run_read_plan
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.rke import parse_version_tuple
 from tests.etcd import binaries
@@ -103,7 +104,7 @@ def restore(cluster, file):
 def bump(data, by=BUMP):
     database = data / "member/snap/db"
     with database.open("rb") as file:
-        patches = bbolt.run_read_plan(
+        patches = run_read_plan(
             plan_revision_bump("db", facts_of(database).revision + by), snapshot.file_range_reader(file)
         )
     for patch in patches:
@@ -193,13 +194,13 @@ def key_pages(path):
     """Return (page id, whether it is a leaf) for the bucket `key`, in the order of its revisions."""
     content = path.read_bytes()
     with path.open("rb") as file:
-        root = bbolt.read_meta(snapshot.file_range_reader(file)).root * PAGE
+        root = read_meta(snapshot.file_range_reader(file)).root * PAGE
 
     def elements(at):
         return range(at + 16, at + 16 + 16 * struct.unpack_from("<H", content, at + 10)[0], 16)
 
     def below(page):
-        leaf = content[page * PAGE + 8] == bbolt.LEAF
+        leaf = content[page * PAGE + 8] == LEAF
         yield page, leaf
         for at in () if leaf else elements(page * PAGE):
             yield from below(struct.unpack_from("<Q", content, at + 8)[0])
@@ -250,7 +251,7 @@ def old_leaf_moved_to_the_end(member, _past, number=30):
                 overwrite(path, at, struct.pack("<Q", end))
     for at in (16, PAGE + 16):
         meta = content[at : at + 40] + struct.pack("<Q", end + 1) + content[at + 48 : at + 56]
-        overwrite(path, at, meta + struct.pack("<Q", bbolt.fnv64a(meta)))
+        overwrite(path, at, meta + struct.pack("<Q", fnv64a(meta)))
 
 
 def metas_zeroed(member, _past):

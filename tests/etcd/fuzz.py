@@ -24,6 +24,7 @@ from fleetrecover.etcd import bbolt, etcdctl, protobuf, snapshot
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import CRC, ENTRY, FRAME, Damage, encode_wal_frame, parse_record, record_span
 from fleetrecover.etcd.log import Log, compare_logs
+from fleetrecover.etcd.pages import Ranges, fnv64a
 from fleetrecover.etcd.snap import parse_snap_file
 from fleetrecover.etcd.stores import complete_members_from_db, diff_wal_and_db_members
 from fleetrecover.etcd.wal import build_commit_advance_record, read_log
@@ -164,7 +165,7 @@ def read_wal(source: Source, data: bytes) -> object:
     return compare_logs(log, source.log)
 
 
-def reader(data: bytes) -> Callable[[bbolt.Ranges], list[bytes]]:
+def reader(data: bytes) -> Callable[[Ranges], list[bytes]]:
     return lambda ranges: [data[offset : offset + size] for offset, size in ranges]
 
 
@@ -181,7 +182,7 @@ def reseal_db(chance: random.Random, data: bytes) -> bytes:
     for base in (0, 4096):
         out[base + 16 : base + 72] = mutate(chance, bytes(out[base + 16 : base + 72]))[:56].ljust(56, b"\0")
         out[base + 16 : base + 24] = data[base + 16 : base + 24]
-        out[base + 72 : base + 80] = bbolt.fnv64a(bytes(out[base + 16 : base + 72])).to_bytes(8, "little")
+        out[base + 72 : base + 80] = fnv64a(bytes(out[base + 16 : base + 72])).to_bytes(8, "little")
     return bytes(out)
 
 
@@ -192,13 +193,11 @@ def reseal_snap(chance: random.Random, body: bytes) -> bytes:
 
 ANSWERS: tuple[Callable[[str], object], ...] = (
     etcdctl.parse_endpoint_status,
-    etcdctl.parse_endpoint_health,
     etcdctl.parse_endpoint_hashkv,
     etcdctl.parse_member_list,
     etcdctl.parse_member_add,
     etcdctl.parse_alarm_list,
     etcdctl.parse_key_count,
-    etcdctl.parse_snapshot_status,
     etcdctl.parse_get,
 )
 """The readers of what etcdctl answers."""

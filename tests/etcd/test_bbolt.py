@@ -10,6 +10,7 @@ import pytest
 
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, pages as _pages, snapshot
+from fleetrecover.etcd.pages import fnv64a, parse_meta, read_meta, run_read_plan
 from fleetrecover.etcd.stored_keys import count_existing_keys
 from tests.etcd.writers import DbWriter, bytes_field, etcd_db, revision, varint_field
 
@@ -59,12 +60,12 @@ def test_the_last_writes_are_found_in_a_tree_of_any_depth(below: int, keys: int)
     content = {b"key": rows | no_write, b"auth": {revision(1): b""}, b"lease": {b"1": b""}, b"meta": {}}
     data = DbWriter(below=below).build(content)
     read = Recorder(data)
-    last = bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), read)
+    last = run_read_plan(bbolt.plan_write_digests_read("db"), read)
     assert [*last] == [key[:17] for key in sorted(rows)[-len(last) :]]
     assert len(last) == len(rows) or len(last) > 500
     assert sum(len(each) for each in read.batches) < 500, "however many there are, few pages are read"
     for first, end in ((2, 2), (40, 49), (2900, 2900), (2999, 9999)):
-        found = bbolt.run_read_plan(bbolt.plan_write_digests_read("db", revision(first), revision(end, 1)), read)
+        found = run_read_plan(bbolt.plan_write_digests_read("db", revision(first), revision(end, 1)), read)
         assert [*found] == [key[:17] for key in sorted(rows) if revision(first) <= key[:17] <= revision(end, 1)]
         assert found.items() <= last.items() or min(found) < min(last)
 
@@ -73,11 +74,9 @@ def test_of_large_values_only_the_last_ones_are_read(monkeypatch: pytest.MonkeyP
     """What is taken from a node is bounded, whatever its database claims."""
     rows = {revision(n): b"x" * 20_000 for n in range(2, 12)}
     data = DbWriter().build({b"key": rows, b"meta": {}})
-    assert len(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))) == 10
+    assert len(run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))) == 10
     monkeypatch.setattr(_pages, "MAX_NODE", 3 * 4 * 4096)  # four pages behind the first one of each
-    assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [
-        revision(n) for n in (9, 10, 11)
-    ]
+    assert [*run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))] == [revision(n) for n in (9, 10, 11)]
 
 
 def test_for_one_write_only_its_own_pages_are_read() -> None:
@@ -88,7 +87,7 @@ def test_for_one_write_only_its_own_pages_are_read() -> None:
     levels = deepest(writer)
     for key in rows:
         read = Recorder(data)
-        assert [*bbolt.run_read_plan(bbolt.plan_write_digests_read("db", key, key), read)] == [key]
+        assert [*run_read_plan(bbolt.plan_write_digests_read("db", key, key), read)] == [key]
         assert [len(batch) for batch in read.batches] == [6, 1, *[1] * levels]
 
 
@@ -108,7 +107,7 @@ def test_the_tree_depth_limit_is_exact(monkeypatch: pytest.MonkeyPatch) -> None:
     assert levels > 3
     reads: dict[str, Callable[[], object]] = {
         "the last revision": lambda: bbolt.read_db_facts(Recorder(data)).revision,
-        "the last writes": lambda: max(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))),
+        "the last writes": lambda: max(run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(data))),
         "all keys": lambda: len(list(dict(bbolt.walk_buckets(Recorder(data)))[b"key"])),
     }
     monkeypatch.setattr(_pages, "MAX_DEPTH", levels)
@@ -155,7 +154,7 @@ def test_overlapping_overflow_pages_are_refused() -> None:
     writer = DbWriter(inline=False)
     gone = {format(number, "x").encode(): b"removed" for number in range(1, 900)}
     data = bytearray(writer.build({b"key": {}, b"meta": {}, b"members_removed": gone}))
-    pages = bbolt.read_meta(Recorder(bytes(data))).high_water
+    pages = read_meta(Recorder(bytes(data))).high_water
     for page, content in writer.pages.items():
         if b"removed" in content[:4096] and content[8:10] == b"\x02\0":
             struct.pack_into("<I", data, page * 4096 + 12, pages - page - 1)
@@ -182,14 +181,14 @@ def test_a_damaged_branch_page_of_the_key_bucket_is_a_format_error(at: int, form
     struct.pack_into(f"<{form}", data, branch + at, value)
     if said:
         with pytest.raises(FormatError, match=said):
-            bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))
+            run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))
     else:
-        assert max(bbolt.run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))) == revision(199)
+        assert max(run_read_plan(bbolt.plan_write_digests_read("db"), Recorder(bytes(data)))) == revision(199)
 
 
 def test_a_deletion_differs_from_a_put_at_the_same_revision() -> None:
     one, other = (
-        bbolt.run_read_plan(
+        run_read_plan(
             bbolt.plan_write_digests_read("db"), Recorder(DbWriter().build({b"key": {key: b"x"}, b"meta": {}}))
         )
         for key in (revision(5), revision(5, tombstone=True))
@@ -259,12 +258,12 @@ def test_an_implausible_meta_page_is_refused_despite_a_valid_checksum(change: di
     """Its checksum matches each time: whoever damaged it may have made that, too."""
     one = GOOD | change
     body = struct.pack("<IIIIQQQQQ", one["magic"], one["version"], one["size"], 0, one["root"], 0, 2, one["high"], 7)
-    page = struct.pack("<QHHI", 0, one["flags"], 0, 0) + body + struct.pack("<Q", bbolt.fnv64a(body))
+    page = struct.pack("<QHHI", 0, one["flags"], 0, 0) + body + struct.pack("<Q", fnv64a(body))
     if not said:
-        assert bbolt.parse_meta(page, source="db", offset=0).high_water == one["high"]
+        assert parse_meta(page, source="db", offset=0).high_water == one["high"]
         return
     with pytest.raises(FormatError, match=said):
-        bbolt.parse_meta(page, source="db", offset=0)
+        parse_meta(page, source="db", offset=0)
 
 
 @pytest.mark.parametrize(
@@ -289,7 +288,7 @@ def test_an_implausible_meta_page_is_refused_despite_a_valid_checksum(change: di
 )
 def test_a_damaged_page_is_a_format_error(inline: bool, at: int | str, form: str, value: int, said: str) -> None:
     data = bytearray(etcd_db(inline=inline))
-    root = bbolt.read_meta(Recorder(bytes(data))).root * 4096
+    root = read_meta(Recorder(bytes(data))).root * 4096
     position, name = struct.unpack_from("<II", data, root + 20)
     place = at if isinstance(at, int) else 16 + position + name + int(at.partition("+")[2] or 0)
     struct.pack_into(f"<{form}", data, root + place, value)
@@ -435,7 +434,7 @@ def test_the_last_key_page_may_not_overflow_past_the_end_of_the_database(at: int
     """Only that page tells the revision. Its overflow may reach up to the last page, and not to the one behind."""
     writer = DbWriter(inline=False)
     data = bytearray(writer.build({b"key": {revision(n): b"x" * 100 for n in range(500)}, b"meta": {}}))
-    pages = bbolt.read_meta(Recorder(bytes(data)), "").high_water
+    pages = read_meta(Recorder(bytes(data)), "").high_water
     last = max(page for page, content in writer.pages.items() if content[8:10] == b"\x02\0" and b"x" * 100 in content)
     struct.pack_into(form, data, last * 4096 + at, 65535 if form == "<H" else pages - last)
     with pytest.raises(FormatError, match=said):

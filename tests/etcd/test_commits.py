@@ -3,7 +3,7 @@
 import pytest
 
 from fleetrecover.etcd.commits import LastCommit
-from fleetrecover.etcd.integrity import KeyVersion
+from fleetrecover.etcd.stored_keys import KeyVersion
 
 KEY = b"/registry/pods/web"
 

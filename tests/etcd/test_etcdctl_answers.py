@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd.etcdctl import parse_alarm_list, parse_endpoint_health, parse_endpoint_status, parse_member_list
+from fleetrecover.etcd.etcdctl import parse_alarm_list, parse_endpoint_status, parse_member_list
 
 LARGE = 2**64 - 1
 
@@ -76,9 +76,7 @@ def test_errors_that_are_no_list_of_texts_are_refused(errors: object) -> None:
         parse_endpoint_status(json.dumps([{"Endpoint": "x", "Status": STATUS | {"errors": errors}}]))
 
 
-def test_omitted_health_and_alarm_fields_get_defaults() -> None:
-    [health] = parse_endpoint_health("127.0.0.1:2379 is healthy: successfully committed proposal")
-    assert (health.endpoint, health.healthy, health.took) == ("127.0.0.1:2379", True, None)
+def test_omitted_alarm_fields_get_defaults() -> None:
     [alarm] = parse_alarm_list('{"alarms":[{"memberID":1}]}')
     assert (alarm.member_id, alarm.kind) == (1, "NONE")
 

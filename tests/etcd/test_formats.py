@@ -322,13 +322,6 @@ def test_etcdctl_output_of_every_version_is_parsed(version: str) -> None:
     assert status.leader == status.header.member_id > 0
     assert status.db_size > 0
     assert (status.db_size_in_use > 0) == (version > "3.4")
-    (health,) = etcdctl.parse_endpoint_health(text("endpoint-health.json"))
-    assert health.healthy
-    assert health.took is not None
-    assert 0 < health.took < 5
-    (as_text,) = etcdctl.parse_endpoint_health(text("endpoint-health.txt"))
-    assert as_text.healthy
-    assert as_text.took is not None
     (hashed,) = etcdctl.parse_endpoint_hashkv(text("endpoint-hashkv.json"))
     assert hashed.hash > 0
     assert etcdctl.parse_alarm_list(text("alarm-list.json")) == ()
@@ -352,21 +345,9 @@ def test_etcdctl_output_without_quorum_is_parsed(version: str) -> None:
     (status,) = etcdctl.parse_endpoint_status(recorded(version, "lost-endpoint-status"))
     assert status.leader == 0
     assert status.errors == (("etcdserver: no leader",) if version > "3.4" else ())
-    (health,) = etcdctl.parse_endpoint_health(recorded(version, "lost-endpoint-health"))
-    assert not health.healthy
-    assert "deadline" in health.error
     (hashed,) = etcdctl.parse_endpoint_hashkv(recorded(version, "lost-endpoint-hashkv"))
     assert hashed.compact_revision == -1
     assert etcdctl.parse_get(recorded(version, "lost-get-serializable")).count == 1
-
-
-def test_a_plain_text_unhealthy_response_is_parsed() -> None:
-    (health,) = etcdctl.parse_endpoint_health(
-        "http://1:2379 is unhealthy: failed to commit proposal: context deadline exceeded\nError: unhealthy cluster\n"
-    )
-    assert health == etcdctl.EndpointHealth(
-        "http://1:2379", False, None, "failed to commit proposal: context deadline exceeded"
-    )
 
 
 def test_the_alarm_list_is_parsed() -> None:

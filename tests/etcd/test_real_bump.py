@@ -16,9 +16,10 @@ from fleetrecover.commands.etcdctl import KEYS_PER_PAGE, Etcdctl
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.shell import join
 from fleetrecover.errors import FormatError
-from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd import snapshot
 from fleetrecover.etcd.bump import plan_revision_bump
 from fleetrecover.etcd.local import inspect_path
+from fleetrecover.etcd.pages import run_read_plan
 from fleetrecover.etcd.seed import MARGIN, Seed
 from fleetrecover.lab.system import wait_until
 from fleetrecover.model import Result
@@ -60,7 +61,7 @@ def bump(data: Path) -> int:
     """Patch a stopped member's database with the script that a node runs. Returns the new revision."""
     target = inspect_path(data).db.revision + BUMP
     with (data / "member/snap/db").open("rb") as file:
-        patches = bbolt.run_read_plan(plan_revision_bump("db", target), snapshot.file_range_reader(file))
+        patches = run_read_plan(plan_revision_bump("db", target), snapshot.file_range_reader(file))
     action = patch_database(RunPaths(str(data.parent.parent), data.parent.name), data.name, patches)
     subprocess.run(["sh", "-c", action.command.script], check=True)
     return target

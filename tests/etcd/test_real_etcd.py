@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import shutil
 import time
 from collections.abc import Iterator
@@ -265,16 +266,16 @@ def test_the_status_of_a_large_snapshot_matches_etcds(version: str, tmp_path: Pa
         cluster.ctl("put", "big", "b" * 100_000)
         target = tmp_path / "snapshot.db"
         cluster.ctl("snapshot", "save", str(target))
-        said = etcdctl.parse_snapshot_status(cluster.snapshot_status(target))
+        said = json.loads(cluster.snapshot_status(target))
     with target.open("rb") as file:
         facts = snapshot.read_snapshot(file, full=True)
     assert facts.checksum.sound
     assert facts.status is not None
-    assert (facts.status.hash, facts.status.revision) == (said.hash, said.revision)
-    assert facts.status.total_size == said.total_size
-    assert said.total_key > 1000
+    assert (facts.status.hash, facts.status.revision) == (said["hash"], said["revision"])
+    assert facts.status.total_size == said["totalSize"]
+    assert said["totalKey"] > 1000
     if parse_version_tuple(version) < (3, 6):
-        assert facts.status.total_keys == said.total_key
+        assert facts.status.total_keys == said["totalKey"]
 
 
 def test_a_downgrade_that_is_enabled_is_read(version: str, tmp_path: Path) -> None:

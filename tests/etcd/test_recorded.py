@@ -182,19 +182,19 @@ def test_db_agrees_with_etcd(version: str) -> None:
 
 def test_snapshot_agrees_with_snapshot_status(version: str) -> None:
     content = cases.file(version, "single", "snapshot.db")
-    said = etcdctl.parse_snapshot_status(cases.text(version, "snapshot-status.json"))
+    said = json.loads(cases.text(version, "snapshot-status.json"))
     facts = snapshot.read_snapshot(io.BytesIO(content), full=True)
     assert facts.checksum.present
     assert facts.checksum.sound
     assert facts.status is not None
-    assert facts.status.hash == said.hash
-    assert facts.status.revision == said.revision == facts.db.revision
+    assert facts.status.hash == said["hash"]
+    assert facts.status.revision == said["revision"] == facts.db.revision
     if parse_version_tuple(version) < (3, 6):
-        assert facts.status.total_keys == said.total_key
+        assert facts.status.total_keys == said["totalKey"]
     else:
-        assert facts.status.total_keys > said.total_key == 9  # names that live
-        assert facts.db.storage_version == said.version == version[:3] + ".0"
-    assert facts.status.total_size == said.total_size == facts.db.size
+        assert facts.status.total_keys > said["totalKey"] == 9  # names that live
+        assert facts.db.storage_version == said["version"] == version[:3] + ".0"
+    assert facts.status.total_size == said["totalSize"] == facts.db.size
     (hashed,) = etcdctl.parse_endpoint_hashkv(cases.text(version, "endpoint-hashkv.json"))
     assert facts.db.compact_revision == hashed.compact_revision == 15
 

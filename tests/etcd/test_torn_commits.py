@@ -10,6 +10,7 @@ from itertools import chain
 import pytest
 
 from fleetrecover.etcd import bbolt, integrity, local, protobuf, snapshot, wal
+from fleetrecover.etcd.pages import read_meta
 from fleetrecover.etcd.salvage import LogFiles, find_database_damage
 from fleetrecover.lab.system import wait_until
 from tests.etcd import damage
@@ -81,7 +82,7 @@ class Workload:
 
 def between(before, after):
     """Rebuild the file at the commit between two others. bbolt has left that one's pages in place."""
-    content, older = bytearray(before.ljust(len(after), b"\0")), (bbolt.read_meta(pages(after)).txid - 1) % 2 * PAGE
+    content, older = bytearray(before.ljust(len(after), b"\0")), (read_meta(pages(after)).txid - 1) % 2 * PAGE
     content[older : older + PAGE] = after[older : older + PAGE]
 
     def copying(ranges):
@@ -102,7 +103,7 @@ def consecutive_commits(version, directory, count):
             with (cluster.nodes[0].data / "member/wal" / SEGMENT).open("rb") as file:
                 logged = file.read(4 << 20)
             content, end = load.database.read_bytes(), wal.read_log([(SEGMENT, logged)]).tail.offset
-            txid = bbolt.read_meta(pages(content)).txid
+            txid = read_meta(pages(content)).txid
             made, last = txid - (last or txid - 1), txid
             assert made <= 2
             commits += [Commit(between(commits[-1].content, content), end)] if made == 2 else []
@@ -214,7 +215,7 @@ def test_the_wal_alone_shows_a_lost_last_write_and_no_rejected_one(version, befo
         if after is not None:
             after(client)
         cluster.stop(cluster.nodes[0])
-    newest = bbolt.read_meta(pages((member / "snap/db").read_bytes())).txid
+    newest = read_meta(pages((member / "snap/db").read_bytes())).txid
     damage.overwrite(member / "snap/db", (newest - 1) % 2 * PAGE, bytes(PAGE))
     assert local.inspect_path(member).damage == ""
     damage.last_leaf_short(member, None)

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from fleetrecover.etcd.bbolt import fnv64a
 from fleetrecover.etcd.crc import crc32c
 from fleetrecover.etcd.frames import CRC, ENTRY, METADATA, SNAPSHOT, STATE, encode_wal_frame
+from fleetrecover.etcd.pages import fnv64a
 from fleetrecover.etcd.protobuf import encode_varint
 
 SEGMENT = 1 << 16

@@ -7,7 +7,7 @@ from rich.console import Console
 
 from fleetrecover.commands.history import StoredKey
 from fleetrecover.etcd import snapshot
-from fleetrecover.etcd.clock import LEASES, RevisionClock, parse_lease_renew_time
+from fleetrecover.etcd.clock import LEASES, RevisionClock, parse_lease_renewal
 from fleetrecover.etcd.history import KeyHistory
 from fleetrecover.etcd.protobuf import encode_bytes_field, encode_number_field
 from fleetrecover.etcd.rewind import write_database
@@ -83,9 +83,8 @@ class Story:
     @property
     def clock(self):
         writes = self.history.iter_writes(LEASES)
-        return RevisionClock(
-            ((each.revision, parse_lease_renew_time(each.key, self.history.read_value(each))) for each in writes), 1e9
-        )
+        renewals = ((each.revision, parse_lease_renewal(each.key, self.history.read_value(each))) for each in writes)
+        return RevisionClock(((revision, renewal and renewal.time) for revision, renewal in renewals), 1e9)
 
     def existing(self, keys):
         return set(self.values(keys))

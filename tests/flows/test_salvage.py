@@ -26,7 +26,8 @@ from fleetrecover.commands import probes
 from fleetrecover.commands.paths import RunPaths
 from fleetrecover.commands.salvage import verify_tree_and_read_rows
 from fleetrecover.errors import CommandFailed, FormatError, InputError
-from fleetrecover.etcd import bbolt, integrity, local, snapshot
+from fleetrecover.etcd import integrity, local, snapshot
+from fleetrecover.etcd.pages import read_meta
 from fleetrecover.etcd.pair import BaseKind
 from fleetrecover.etcd.salvage import LogFiles, describe_obvious_damage, find_database_damage
 from fleetrecover.etcd.seed import MARGIN, Seed
@@ -646,7 +647,7 @@ def test_the_tree_check_on_the_host_agrees_with_the_local_walk(pasts, tmp_path, 
     past, path, rng, outcomes = pasts(), tmp_path / "db", random.Random(1), Counter()
     good, db = past.commits[-1].read_bytes(), damage.facts_of(past.commits[-1])
     reader, wanted = NodeReader(Host("n1", "127.0.0.1"), LocalTransport()), {b"/k/00300", b"/k/00210", b"/k/none"}
-    meta, pages = bbolt.read_meta(snapshot.file_range_reader(io.BytesIO(good))), damage.key_pages(past.commits[-1])
+    meta, pages = read_meta(snapshot.file_range_reader(io.BytesIO(good))), damage.key_pages(past.commits[-1])
     kinds = ([meta.root], [page for page, leaf in pages if not leaf], [page for page, leaf in pages if leaf])
     for _ in range(cases):
         page, content = rng.choice(rng.choice(kinds)) * damage.PAGE, bytearray(good)

@@ -281,8 +281,8 @@ def _snapshots() -> Iterator[Asked]:
     yield "restore_state nothing", state, ""
     neighbours = restore.inspect_dependents("docker", ["x"])
     yield "neighbours", neighbours, "/a id running always 2026 3\n/b id exited 2026 0\n/c id\n"
-    yield "scheduler", schedule.detect_scheduler("docker"), "systemd\n"
-    yield "scheduler nothing", schedule.detect_scheduler("docker"), "\n"
+    yield "scheduler", schedule.detect_scheduler(), "systemd\n"
+    yield "scheduler nothing", schedule.detect_scheduler(), "\n"
     status = schedule.read_schedule_status(schedule.SchedulePaths("/s"))
     full = "installed=1\nmeans=cron\nevery=60\nkeep=6\nfor=7\nlast=8\noutcome=ok\nmessage=m=n\ngood=9\nname=x\nfailures=2\n"
     yield "schedule_status", status, full + "clock=10\nclock=11\n"

@@ -54,11 +54,12 @@ from fleetrecover.commands import (
 )
 from fleetrecover.commands.base import Action, Probe
 from fleetrecover.commands.paths import RunPaths
+from fleetrecover.commands.probes import read_file_part
 from fleetrecover.commands.restore import RestoredIdentity
 from fleetrecover.commands.schedule import SchedulePaths
-from fleetrecover.etcd.bbolt import MetaPage
 from fleetrecover.etcd.bump import Patch
 from fleetrecover.etcd.log import Append, HardState
+from fleetrecover.etcd.pages import MetaPage
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
 from fleetrecover.etcd.seed import Piece
 from fleetrecover.model import Command
@@ -306,7 +307,6 @@ def _probes() -> Iterator[Made]:
     yield "etcd_is_working", activity.probe_etcd_activity()
     yield "written", activity.read_disk_usage(SHELL_ODD)
     yield "is_root", login_shell.probe_root_access()
-    yield "sudo_asks", login_shell.probe_sudo_needs_password()
     yield "engine_offer", login_shell.probe_root_via_engine("docker")
 
 
@@ -334,7 +334,7 @@ def _peers() -> Iterator[Made]:
 def _salvage() -> Iterator[Made]:
     pair = DataPair(Base(BaseKind.OWN, size=8192, sha256="ab" * 32), ("0.wal", "1.wal"), 512, "00ff", "1.snap")
     yield "intact_rows", salvage.verify_tree_and_read_rows(SHELL_ODD, MetaPage(4096, 3, 9, 7), 5, {b"key"})
-    yield "file_part", salvage.read_file_part(SHELL_ODD, 10, 20)
+    yield "file_part", read_file_part(SHELL_ODD, 10, 20)
     yield "begin", salvage.create_salvage_dirs(PLAIN, 5000)
     yield "copy_base", salvage.copy_base_database(PLAIN, SHELL_ODD, 8192)
     yield "receive_base", salvage.receive_base_database(PLAIN, 8192)
@@ -448,7 +448,7 @@ def _snapshots() -> Iterator[Made]:
     yield "save_by_copy", s.save_snapshot_via_cp("docker", CTL, "/in/x", "/w/x", need=5000)
     yield "save_in_data_dir", s.save_snapshot_via_data_dir(CTL, "/in/x", "/d/x", "/w/x", need=5000)
     yield "schedule_status", schedule.read_schedule_status(WHERE)
-    yield "scheduler", schedule.detect_scheduler("docker")
+    yield "scheduler", schedule.detect_scheduler()
     yield "start_neighbours", restore.start_dependent_containers("docker", ["kube-apiserver", "x"])
     yield "start_neighbours none", restore.start_dependent_containers("docker", [])
     yield "stop_neighbours", restore.stop_dependent_containers("docker", PLAIN, ["kube-apiserver", "x"])
@@ -571,7 +571,7 @@ def _services() -> Iterator[Made]:
         "by_name start": v.control_service("start", "etcd"),
         "by_name stop": v.control_service("stop", "etcd"),
         "by_name restart": v.control_service("restart", "etcd"),
-        "fence": v.fence_service("etcd.service+1f", "etcd", "etcd.kept"),
+        "fence": v.fence_service("etcd.service+1f", "etcd.kept"),
         "launch": v.launch_service(
             "etcd-q", files={"argv": "etcd\n@ID@"}, isolated=True, unit="[Service]\n", shown="etcd …"
         ),

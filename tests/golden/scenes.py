@@ -7,8 +7,7 @@ from dataclasses import dataclass
 
 from fleetrecover.checks.base import SnapshotSeen
 from fleetrecover.cluster.options import RecoverOptions
-from fleetrecover.diagnosis.verification import Hashes
-from fleetrecover.facts import RESEED, WorkDir
+from fleetrecover.facts import RESEED, Hashes, WorkDir
 from tests.fakes.nodes import FakeFleet, Unit
 from tests.fakes.recovery import RUN
 from tests.fakes.restore import broken as to_restore

@@ -34,8 +34,7 @@ from fleetrecover.checks.base import Observed, SnapshotSeen
 from fleetrecover.cli import context, root
 from fleetrecover.cli.context import settings
 from fleetrecover.commands.restore import RestoreState, RestoreTool
-from fleetrecover.diagnosis.verification import Hashes
-from fleetrecover.facts import Survey, WorkDir
+from fleetrecover.facts import Hashes, Survey, WorkDir
 from fleetrecover.kubernetes.losses import Effect, Losses, summarize_losses
 from fleetrecover.planning.conclusion import Conclusion
 from fleetrecover.planning.restore.inputs import ChosenSnapshot

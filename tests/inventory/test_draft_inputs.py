@@ -13,6 +13,7 @@ from fleetrecover import bounds
 from fleetrecover.errors import InputError
 from fleetrecover.inventory.ansible import ini, program
 from fleetrecover.inventory.ansible.files import read_ansible_inventory
+from fleetrecover.inventory.ansible.groups import Groups
 from fleetrecover.inventory.ansible.ssh_options import parse_proxy_jump_host, parse_ssh_options
 from fleetrecover.inventory.detect import draft_from_path
 from fleetrecover.inventory.draft import format_gateway, hoist_shared_settings, render_inventory_toml
@@ -380,6 +381,6 @@ def test_an_ipv6_jump_host_is_written_in_brackets() -> None:
 
 def test_a_hosts_line_over_the_limit_is_refused_before_it_is_split():
     longest = "a note=".ljust(bounds.INI_HOST_LINE, "x")
-    ini.parse_ini_inventory(longest, ini.Groups())
+    ini.parse_ini_inventory(longest, Groups())
     with pytest.raises(ValueError, match="line 1: a host's line may have at most"):
-        ini.parse_ini_inventory(longest + "'", ini.Groups())
+        ini.parse_ini_inventory(longest + "'", Groups())

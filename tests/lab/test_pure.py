@@ -137,7 +137,7 @@ class TestFiles:
 
     def test_the_hosts_file_lists_the_other_hosts(self) -> None:
         state = lab_state()
-        assert "10.77.1.12 node2 etcd2" in files.render_etc_hosts(state, state.hosts[0])
+        assert "10.77.1.12 node2 etcd2" in files.render_etc_hosts(state)
 
 
 class TestContainers:

@@ -115,7 +115,6 @@ def test_errors_findings_and_layouts_have_no_unmarked_sentence(modules: dict[str
     unmarked = [
         f"{name}:{call.lineno}"
         for name, module in modules.items()
-        if not name.startswith("_legacy/")
         for call in calls(module, *takers, "FindingType", "print_wrapped", "format_text")
         for argument in (*call.args, *(keyword.value for keyword in call.keywords if keyword.arg != "source"))
         if isinstance(argument, ast.Constant | ast.JoinedStr) and _is_sentence(argument)

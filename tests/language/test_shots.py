@@ -7,7 +7,6 @@ import re
 import pytest
 from rich.cells import cell_len
 
-from fleetrecover.language.translator import HAN
 from tests.golden.terminals import ESCAPES
 from tests.golden.test_golden import same
 from tests.language.shots import KEPT, NAMES, shot
@@ -23,6 +22,6 @@ def test_chinese_terminal_output_matches_its_golden_text_and_fits(name: str) -> 
         width = int(re.findall(r"(\d+) columns", head)[0])
         lines = ESCAPES.sub("", text.replace("␛", "\x1b")).splitlines()
         # what is answered at a prompt is not seen, so the next line stands behind it; a command is not broken, to be pasted
-        said = [line for line in lines if HAN.search(line) and "输入集群名称" not in line]
+        said = [line for line in lines if re.search(r"[\u3400-\u9fff]", line) and "输入集群名称" not in line]
         assert not [line for line in said if cell_len(line) > width]
     same((KEPT / f"{name}.term").read_text(encoding="utf-8"), now, f"{name}, by python -m tests.language --write")

@@ -13,9 +13,8 @@ from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Finding, Severity
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Degraded, FleetRecoverError
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role, Survey
+from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Hashes, Role, Survey
 from fleetrecover.flows.recovery import flow, observe
 from fleetrecover.flows.recovery.observe import RecoverEnvironment, check_and_conclude
 from fleetrecover.planning.conclusion import (

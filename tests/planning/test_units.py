@@ -17,7 +17,7 @@ from fleetrecover.cluster.supervisors import (
 from fleetrecover.diagnosis.advice import missing_instance_advice
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.finding import Severity
-from fleetrecover.diagnosis.rules.supervisors import UNIT_HELD, supervisor_findings
+from fleetrecover.diagnosis.rules.supervisors import supervisor_findings
 from fleetrecover.errors import Refused
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, NodeFacts, RunDir, Survey
 from fleetrecover.planning.guards import blocking_finding
@@ -403,12 +403,12 @@ def test_a_unit_is_an_info_finding_and_a_leftover_hold_is_a_warning_with_command
     for told in supervisor_findings(survey):
         assert (told.code, told.severity, "then releases it" in told.advice) == ("managed-by-unit", Severity.INFO, True)
     left = with_supervisor(survey, 0, held_by="r-gone", was_active=True, active=False)
-    [found] = [each for each in supervisor_findings(left) if each.code == UNIT_HELD]
+    [found] = [each for each in supervisor_findings(left) if each.code == "unit-held"]
     assert (found.node, found.severity) == ("n1", Severity.WARNING)
     assert "rm /etc/systemd/system/etcd.service.d/50-fleetrecover.conf" in found.advice
     assert "systemctl start etcd.service" in found.advice
     [other] = [
-        each for each in supervisor_findings(with_supervisor(left, 0, was_active=False)) if each.code == UNIT_HELD
+        each for each in supervisor_findings(with_supervisor(left, 0, was_active=False)) if each.code == "unit-held"
     ]
     assert "systemctl start" not in other.advice
 
@@ -419,7 +419,7 @@ def test_a_unit_held_by_the_open_run_is_not_reported() -> None:
         fleet.do(part.steps)
     fleet.do(step for step in first_plan(fleet).steps if isinstance(step, s.OpenRun))
     assert plan.run == RUN
-    assert not any(each.code == UNIT_HELD for each in supervisor_findings(fleet.survey()))
+    assert not any(each.code == "unit-held" for each in supervisor_findings(fleet.survey()))
 
 
 def test_a_container_recreated_by_its_unit_does_not_change_the_confirmed_plan() -> None:

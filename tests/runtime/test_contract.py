@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.commands import pods
+from fleetrecover.commands.pod_scripts import DOCKER
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.config import flag_to_env_variable
 from fleetrecover.facts import Definition
@@ -74,7 +74,7 @@ def service(*, variables: bool = False) -> Definition:
         pytest.param(Systemd(), service(), id="systemd"),
         pytest.param(Systemd(), service(variables=True), id="systemd, by variables"),
         pytest.param(StaticPods(), static_pod(), id="static-pod"),
-        pytest.param(StaticPods(), static_pod(pods.DOCKER), id="static-pod on Docker"),
+        pytest.param(StaticPods(), static_pod(DOCKER), id="static-pod on Docker"),
         pytest.param(Processes(), plain_process(), id="process"),
     ],
 )
@@ -94,9 +94,3 @@ def test_a_host_has_the_runtime_that_the_inventory_gives_it() -> None:
     assert found(EtcdSettings(cli=docker[1])) == [docker, podman, docker, systemd]
     assert found(EtcdSettings(runtime="podman")) == [podman, podman, ("docker", "docker"), systemd]
     assert set(KINDS) <= set(CHOICES["runtime"])
-
-
-def test_no_runtime_needs_a_manual_restore_of_a_members_database() -> None:
-    assert Containers().restored_by_hand(container(), "/d/member/snap/db") == ""
-    assert Systemd().restored_by_hand(service(), "/d/member/snap/db") == ""
-    assert StaticPods().restored_by_hand(None, "/d/member/snap/db") == ""

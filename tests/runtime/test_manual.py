@@ -23,7 +23,7 @@ CHANGING_COMMAND = re.compile(
     r"|(?:docker|podman|crictl) (?!ps|inspect|image inspect|logs|run`|run --[\w-]+`|compose up` there)"
     r"|kubectl .*edit|mv |rm |cp |usermod )"
 )
-NOT_ADVICE = ("fleetrecover.lab", "fleetrecover.steps", "fleetrecover._legacy", "fleetrecover.cli")
+NOT_ADVICE = ("fleetrecover.lab", "fleetrecover.steps", "fleetrecover.cli")
 """The lab's own errors, the descriptions of what a plan runs, and help texts."""
 
 

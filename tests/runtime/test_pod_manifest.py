@@ -12,6 +12,7 @@ import yaml
 
 from fleetrecover import bounds
 from fleetrecover.commands import pods
+from fleetrecover.commands.pod_scripts import CRIO, DOCKER
 from fleetrecover.errors import FormatError, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Role
@@ -97,8 +98,8 @@ def test_a_temporary_pod_is_shown_with_its_nodes_runtime_command() -> None:
     rt = StaticPods()
     for engine, words in (
         ("containerd", "ctr -n k8s.io run -d --label "),
-        (pods.CRIO, "podman run --name=c --detach "),
-        (pods.DOCKER, "docker run --name=fleetrecover-pod-c --detach "),
+        (CRIO, "podman run --name=c --detach "),
+        (DOCKER, "docker run --name=fleetrecover-pod-c --detach "),
     ):
         row = {"file": "etcd.yaml", "placed": True, "running": False, "id": "1f", "changed": 1, "kubelet": True}
         row |= {"text": base64.b64encode(TEXT.encode()).decode(), "engine": engine, "pods": True}

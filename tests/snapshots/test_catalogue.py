@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
+from fleetrecover.commands.schedule import PREFIX
 from fleetrecover.errors import InputError, Refused
 from fleetrecover.report.snapshots import print_catalogue
 from fleetrecover.snapshots.archive import ArchiveKind
@@ -24,7 +25,7 @@ from fleetrecover.snapshots.catalogue import (
     select_snapshot,
     snapshot_finding,
 )
-from fleetrecover.snapshots.prune import PREFIX, select_expired_snapshots
+from fleetrecover.snapshots.prune import select_expired_snapshots
 from fleetrecover.snapshots.store import list_local_snapshots
 from tests.snapshots.files import rke_zip, snapshot
 

@@ -75,7 +75,7 @@ def test_the_schedule_runs_under_real_systemd(tmp_path: Path) -> None:
     script = Path(node.paths.script).read_text()
     try:
         with systemd(shared) as machine:
-            found = machine.run("sh", script=detect_scheduler("docker").command.script)
+            found = machine.run("sh", script=detect_scheduler().command.script)
             assert found.stdout.strip() == SYSTEMD
 
             install = install_schedule(node.paths, script, SYSTEMD, 1).command.script

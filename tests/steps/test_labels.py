@@ -13,6 +13,7 @@ from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.errors import InputError, Undetermined
 from fleetrecover.facts import Problem, RunDir, RunManifest
 from fleetrecover.flows.recovery import single_step
+from fleetrecover.language import pluralize
 from fleetrecover.model import Fleet
 from fleetrecover.planning.plan import Plan
 from fleetrecover.planning.recovery.planner import make_plan
@@ -20,7 +21,6 @@ from fleetrecover.remote.retry import MEMBER_ADD_POLICY, PROMOTE_POLICY
 from fleetrecover.steps import ActionStep, EnsureImage, MarkUndone, OwnAffair, SendSnapshot, Step
 from fleetrecover.steps.labels import list_step_classes, step_display_name, step_time_limit
 from fleetrecover.util.run_names import LAST, MIN_SUFFIX, find_similar_run_ids, match_run_id
-from fleetrecover.util.text import pluralize
 from tests.fakes.nodes import FakeFleet
 from tests.fakes.surveys import node, survey
 

@@ -7,6 +7,7 @@ import pytest
 from fleetrecover.commands.probes import WalFile
 from fleetrecover.errors import FormatError
 from fleetrecover.etcd import bbolt, snapshot
+from fleetrecover.etcd.pages import read_meta
 from fleetrecover.model import Host
 from fleetrecover.survey.live_file import read_member_db
 from fleetrecover.survey.reader import NodeReader
@@ -19,7 +20,7 @@ def test_the_root_page_is_read_with_the_meta_pages_and_the_revision_comes_from_e
     path = tmp_path / "member/snap/db"
     with path.open("rb") as opened:
         meta, facts = (
-            bbolt.read_meta(snapshot.file_range_reader(opened)),
+            read_meta(snapshot.file_range_reader(opened)),
             bbolt.read_db_facts(snapshot.file_range_reader(opened)),
         )
     whole, root = path.read_bytes(), meta.root * meta.page_size

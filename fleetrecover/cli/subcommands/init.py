@@ -11,14 +11,11 @@ import typer
 
 from fleetrecover.cli.context import print_json, settings
 from fleetrecover.cli.discovery import (
-    build_unreachable_node_error,
     draft_inventory_from_host,
     print_draft_hosts_and_notes,
     print_draft_summary,
 )
 from fleetrecover.cli.source import (
-    FILE_ENDS,
-    TARGET,
     ClusterName,
     ClusterSource,
     Gateway,
@@ -35,7 +32,6 @@ from fleetrecover.language.message import join_paragraphs
 if TYPE_CHECKING:
     from fleetrecover.inventory.draft import Draft
 
-__all__ = ["FILE_ENDS", "TARGET", "Origin", "app", "build_unreachable_node_error", "init"]
 
 app = typer.Typer()
 

@@ -194,12 +194,8 @@ def restore(
         cache = ReadCache()
         start_background_survey(fleet, transport, cache)
         # These imports run while the nodes respond.
-        from fleetrecover.flows.restore.flow import (
-            RestoreEnvironment,
-            RestoreOptions,
-            preview_restore,
-            restore_snapshot,
-        )
+        from fleetrecover.flows.restore.flow import preview_restore, restore_snapshot
+        from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions
         from fleetrecover.planning.data_loss import assess_restore_loss
         from fleetrecover.report.snapshots import (
             print_restore_plan,

@@ -42,12 +42,6 @@ def tls_file_findings(survey: Survey, node: NodeFacts) -> tuple[Finding, ...]:
     return (NO_CERTIFICATES.build_finding(node.name, paths=paths, advice=found[0].advice),)
 
 
-def first_tls_file_finding(survey: Survey, hosts: tuple[str, ...]) -> Finding | None:
-    """Return the finding for the first file that keeps etcd from starting on one of these hosts."""
-    found = [finding for host in hosts for finding in tls_file_findings(survey, survey.node(host))]
-    return next(iter(found), None)
-
-
 _FROM_RKE = _(
     "put the files back from a backup, or give RKE's state file as --like cluster.rkestate. The state of a custom cluster "
     "is also in Rancher's own cluster, in a Secret of the namespace cattle-system"
@@ -186,7 +180,6 @@ def expired_quorum_finding(survey: Survey) -> Finding | None:
     return late[0] if late and good < quorum(len(there)) else None
 
 
-EXPIRED = CERTIFICATE_EXPIRED.code
 SOON = 30 * 86400.0
 """How long before its expiry a certificate gets a warning, in seconds."""
 

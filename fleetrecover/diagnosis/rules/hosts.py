@@ -30,7 +30,7 @@ from fleetrecover.diagnosis.rules.prerequisites import (
     other_ca_findings,
     peer_trust_findings,
 )
-from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE as ADDRESS_GONE, lost_peer_address_finding
+from fleetrecover.diagnosis.rules.reachability import ADDRESS_GONE, lost_peer_address_finding
 from fleetrecover.diagnosis.rules.runs import remaining_backup_findings
 from fleetrecover.diagnosis.rules.unconfigured import unconfigured_etcd_findings
 from fleetrecover.diagnosis.rules.unknown import absent_disk_finding

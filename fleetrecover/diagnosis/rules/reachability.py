@@ -78,7 +78,7 @@ def unaccounted_voters_finding(
         )
     hosts, without_host = [], []
     for label in labels:
-        host = _find_node_for_label(survey, label, by_label.get(label))
+        host = _find_node(survey, by_label.get(label))
         if host is None:
             without_host.append(label)
         else:
@@ -327,7 +327,7 @@ def unreachable_survivor_finding(survey: Survey, node: NodeFacts, otherwise: str
     return replace(finding, hosts=(node.name,))
 
 
-def _find_node_for_label(survey: Survey, label: str, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
+def _find_node(survey: Survey, found: ClusterMember | NodeFacts | None) -> NodeFacts | None:
     if isinstance(found, NodeFacts):
         return found
     name = found.host if found is not None else None

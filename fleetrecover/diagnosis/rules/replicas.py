@@ -166,7 +166,7 @@ def _restore_or_discard_advice(survey: Survey, best: NodeFacts, source: NodeFact
         return render_advice("{first}`{recover}` recovers without it", first=so + first, recover=recover)
     return render_advice(
         "{restore}; to discard that data: {first}`{recover}`",
-        restore=restore_database_advice(survey, best),
+        restore=restore_database_advice(best),
         first=first,
         recover=recover,
     )
@@ -458,6 +458,6 @@ def _disqualified_wal_finding(survey: Survey, disqualified: Disqualified) -> Fin
         advice = rebuild_database_advice(survey, survey.node(disqualified.host)) or None
     elif declared is WAL_LOST_DATA:
         advice = render_advice(
-            "as a last resort: {restore}", restore=restore_database_advice(survey, survey.node(disqualified.host))
+            "as a last resort: {restore}", restore=restore_database_advice(survey.node(disqualified.host))
         )
     return declared.build_finding(disqualified.host, problem=disqualified.reason, advice=advice)

@@ -18,9 +18,6 @@ from fleetrecover.facts import Container, NodeFacts, Supervisor, SupervisorKind,
 from fleetrecover.language import N_, _, format_text
 from fleetrecover.runtime import MANAGERS, Manager, find_container_managers, manual, uses_systemd_unit
 
-UNIT_HELD = "unit-held"
-"""The code of `UNIT_STILL_HELD`."""
-
 
 def supervisor_findings(survey: Survey) -> list[Finding]:
     """Return a finding for each supervised container, and for each unit that runs another etcd on a node."""

@@ -64,7 +64,6 @@ READS = (3, 6)
 
 
 GHOST, LEARNER, MISSING, MOVED = "ghost-member", "stale-learner", "member-not-stored", "stale-peer-url"
-V2_KEYS, V2_ENTRIES = "v2-keys", "v2-entries"
 _SNAPSHOT = _(
     "wait until every member has taken a Raft snapshot (every 10,000 entries, or 100,000 in 3.5; see "
     "--snapshot-count). To force one, restart the members one at a time with --snapshot-count=100 and write 100 keys. "
@@ -228,7 +227,7 @@ def _advice_while_nothing_serves(
 ) -> str:
     """A member that its database does not list cannot start. If that is true of all, only a restore is left."""
     if all(lacks_own_member(node.log, node.db) for node in survey.nodes if node.log and node.db):
-        return restore_database_advice(survey, max(survey.nodes, key=lambda node: node.db.revision if node.db else 0))
+        return restore_database_advice(max(survey.nodes, key=lambda node: node.db.revision if node.db else 0))
     return _("after the recovery: {advice}", advice=_stale_membership_advice(kind, version, survey, members))
 
 

@@ -18,7 +18,7 @@ from fleetrecover.errors import (
     StoppedPartWay,
 )
 from fleetrecover.etcd.leases import LeasedKeys
-from fleetrecover.facts import Survey
+from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.flows.leased_keys import read_leased_keys_from_file
 from fleetrecover.flows.losses import compute_restore_losses
 from fleetrecover.flows.restore.observe import RestoreEnvironment, RestoreOptions, RestorePlanner
@@ -29,7 +29,7 @@ from fleetrecover.language import _
 from fleetrecover.planning.data_loss import assess_restore_loss, refuse_grown_loss
 from fleetrecover.planning.ending import failed_checks_detail_and_advice
 from fleetrecover.planning.restore import planner as r
-from fleetrecover.planning.restore.inputs import KIND, RestorePlan
+from fleetrecover.planning.restore.inputs import RestorePlan
 from fleetrecover.records.documents import stages_document
 from fleetrecover.util.signals import scratch_directory
 from fleetrecover.util.text import join_host_messages
@@ -90,7 +90,7 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             "snapshot": plan.chosen.display_name,
             "taken": plan.chosen.taken,
             "bump": plan.bump,
-            "remedy": KIND,
+            "remedy": RESTORE,
             "dead": sorted(plan.left_out.keys() - plan.unable),
             "sha256": plan.chosen.sha256,
             "revision": plan.chosen.revision,
@@ -124,6 +124,3 @@ class _Restore(Flow[RestorePlan, RestoreReport]):
             error.guard = result.guard
             raise error.record_failures(result.failures)
         return result
-
-
-__all__ = ["RestoreEnvironment", "RestoreOptions", "RestoreReport", "preview_restore", "restore_snapshot"]

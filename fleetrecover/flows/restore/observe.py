@@ -42,7 +42,7 @@ from fleetrecover.errors import (
     RemoteError,
     Undetermined,
 )
-from fleetrecover.facts import NodeFacts, Survey
+from fleetrecover.facts import RESTORE, NodeFacts, Survey
 from fleetrecover.flows.history import open_history_reader
 from fleetrecover.flows.new_hosts import (
     DefinitionFinder,
@@ -58,7 +58,7 @@ from fleetrecover.inventory.rke_state import has_encryption_key
 from fleetrecover.language import _, format_text
 from fleetrecover.model import Fleet, Transport
 from fleetrecover.planning.restore import planner as r
-from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
+from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreInputs, RestorePlan, is_restore_binding
 from fleetrecover.planning.restore.new_hosts import Made, data_and_wal_dirs_by_host
 from fleetrecover.planning.restore.preflight import require_old_cluster_down
 from fleetrecover.records.journal import read_highest_journaled_revision
@@ -171,7 +171,7 @@ class RestorePlanner:
         if (undo := interrupted_undo_finding(survey)) is not None:
             raise Refused.with_nothing_changed(undo.message, hint=undo.advice)
         under_way = find_open_run(survey, with_idle_restores=True)
-        open_restore = under_way if under_way is not None and under_way.kind == KIND else None
+        open_restore = under_way if under_way is not None and under_way.kind == RESTORE else None
         states = self.read_restore_states(survey, open_restore.run) if open_restore else {}
         refuse_dead_hosts_that_respond(survey, RecoverOptions(self.options.dead))
         declared = self.options.dead | self.dead_hosts_of_open_run(

@@ -21,7 +21,6 @@ from fleetrecover.language import _, format_text
 from fleetrecover.util import files as input_files
 from fleetrecover.util.documents import OverLimit, check_yaml_limits
 
-MAX_BYTES = bounds.SOURCE_FILE
 MOST_FILES = 2000
 IGNORED = (".pyc", ".pyo", ".swp", ".bak", "~", ".rpm", ".md", ".txt", ".rst", ".orig", ".cfg", ".retry")
 """The extensions that Ansible ignores in an inventory directory (INVENTORY_IGNORE_EXTS)."""
@@ -38,7 +37,7 @@ def read_inventory_text(path: Path) -> str:
             )
     except OSError as error:
         raise input_files.unreadable_file_error(path, error) from error
-    return input_files.read_text(path, MAX_BYTES)
+    return input_files.read_text(path, bounds.SOURCE_FILE)
 
 
 def list_inventory_files(path: Path) -> list[Path]:
@@ -55,7 +54,7 @@ def check_inventory_limits(path: Path) -> None:
     for each in list_inventory_files(path):
         try:
             with suppress(yaml.YAMLError):
-                check_yaml_limits(input_files.read_bytes(each, MAX_BYTES).decode("utf-8", "replace"))
+                check_yaml_limits(input_files.read_bytes(each, bounds.SOURCE_FILE).decode("utf-8", "replace"))
         except OverLimit as error:
             raise InputError(format_text("{}, {}", each, error)) from error
         except OSError as error:

@@ -11,7 +11,6 @@ from dataclasses import replace
 from fleetrecover.cluster.certificates import list_tls_file_faults
 from fleetrecover.cluster.declared_dead import resolve_dead_arguments
 from fleetrecover.cluster.histories import hide_data_of_hosts
-from fleetrecover.cluster.instances import original_restart_policy
 from fleetrecover.cluster.interrupted import mark_run_superseded
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
@@ -37,7 +36,6 @@ from fleetrecover.planning.kubelets import api_server_end_notes, with_api_server
 from fleetrecover.planning.left_out import note_second_cluster_risk
 from fleetrecover.planning.plan import LeftOutReason, Plan, RevisionAction, RevisionChange
 from fleetrecover.planning.recovery.alarms import stale_clients_warning, with_free_space_stage
-from fleetrecover.planning.recovery.fingerprint import fingerprint
 from fleetrecover.planning.recovery.join import joiner_definition
 from fleetrecover.planning.recovery.methods.estimates import Link
 from fleetrecover.planning.recovery.methods.registry import REGISTRY
@@ -246,6 +244,3 @@ def _with_systemd_unit_stages(ctx: PlanContext, stages: list[Stage | None]) -> l
     return unit_planner_for(ctx).add_unit_steps(
         stages, spared=spared, alone=frozenset(ctx.left_out), release=release, kept=kept
     )
-
-
-__all__ = ["Plan", "check_plan_invariants", "fingerprint", "make_plan", "original_restart_policy"]

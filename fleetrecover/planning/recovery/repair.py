@@ -251,7 +251,7 @@ def _order_removal_stages(
 ) -> list[Stage | None]:
     """Order the removals and the stage that stops their members. Raises Refused if they would cost the quorum."""
     if not (ctx.survey.content_hashes and ctx.survey.same_content):
-        return [prepare, *(_removal_stage(ctx, step, contact) for step in work.removing)]
+        return [prepare, *(_removal_stage(step, contact) for step in work.removing)]
     # The members that differ from --survivor may be a quorum, so each keeps voting until it is removed.
     voters, gone = voting_members(ctx.members), {step.member_id for step in work.removing}
     healthy = {member.id for member in voters if _is_member_healthy(ctx, member)}
@@ -265,10 +265,10 @@ def _order_removal_stages(
             hint=_("start etcd there, or declare the host --dead, and run the same command again"),
         )
     ordered = sorted(work.removing, key=lambda step: step.member_id in healthy)
-    return [*(_removal_stage(ctx, step, contact) for step in ordered), prepare]
+    return [*(_removal_stage(step, contact) for step in ordered), prepare]
 
 
-def _removal_stage(ctx: PlanContext, step: RemoveMember, contact: NodeFacts) -> Stage | None:
+def _removal_stage(step: RemoveMember, contact: NodeFacts) -> Stage | None:
     """Wrap a removal in its own stage."""
     return build_stage(
         f"remove-{step.member_name}",

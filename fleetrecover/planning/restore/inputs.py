@@ -15,9 +15,7 @@ from fleetrecover.etcd.leases import LeasedKeys
 from fleetrecover.etcd.membership import Member
 from fleetrecover.facts import RESTORE, Definition, LiveMember, NodeFacts, Survey
 from fleetrecover.kubernetes.losses import Losses
-from fleetrecover.steps import SendSnapshot, Stage, Step
-
-KIND = RESTORE
+from fleetrecover.steps import Stage, Step
 
 
 @dataclass(frozen=True)
@@ -142,11 +140,6 @@ class RestorePlan:
         """Return the stage with that name, if the plan has one."""
         return next((part for part in self.stages if part.name == name), None)
 
-    @property
-    def needs_snapshot_upload(self) -> bool:
-        """Whether the snapshot still has to be uploaded to a node."""
-        return any(isinstance(step, SendSnapshot) for step in self.steps)
-
 
 def is_from_other_cluster(survey: Survey, inputs: RestoreInputs) -> bool:
     """Return whether no member id or peer address in the snapshot is known here. False if the snapshot lists no members."""
@@ -185,7 +178,7 @@ def has_restore_moved_data(inputs: RestoreInputs) -> bool:
     run = inputs.open_run
     return (
         run is not None
-        and run.kind == KIND
+        and run.kind == RESTORE
         and any(
             state.note is not None and ("original" in state.parts or state.is_installed)
             for state in inputs.states.values()

@@ -277,7 +277,7 @@ def do_all_members_agree(survey: Survey, inputs: RestoreInputs) -> bool:
     return len(serving) == 1 or (survey.hashes is not None and survey.hashes.are_equal is True)
 
 
-def build_restored_cluster_record(ctx: PlanContext, job: RestoreJob, note: Mapping[str, Any]) -> Restored:
+def build_restored_cluster_record(job: RestoreJob, note: Mapping[str, Any]) -> Restored:
     """Describe the restored cluster for the run manifest, so that a returning host's old data can be recognised."""
     chosen = job.inputs.chosen
     members = [compute_member_id(urls, str(note["token"])) for _, urls in note["cluster"]]

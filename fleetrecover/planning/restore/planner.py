@@ -19,26 +19,22 @@ from dataclasses import replace
 from shlex import quote
 from typing import Any
 
-from fleetrecover.cluster.bumps import BUMP
 from fleetrecover.cluster.interrupted import mark_run_withdrawn
 from fleetrecover.cluster.options import RecoverOptions
 from fleetrecover.cluster.runs import ActiveRun, Run, can_undo, find_open_run, run_by_id
 from fleetrecover.cluster.supervisors import is_recreated_by_unit
 from fleetrecover.commands.restore import RestoreState
 from fleetrecover.errors import FleetRecoverError, Refused
-from fleetrecover.facts import Survey
+from fleetrecover.facts import RESTORE, Survey
 from fleetrecover.language import _, join_text
 from fleetrecover.model import Fleet
 from fleetrecover.planning.context import PlanContext
 from fleetrecover.planning.guards import blocking_finding
 from fleetrecover.planning.restore.inputs import (
-    KIND,
-    ChosenSnapshot,
     RestoreInputs,
     RestoreJob,
     RestorePlan,
     has_restore_moved_data,
-    is_from_other_cluster,
     is_restore_binding,
 )
 from fleetrecover.planning.restore.members import do_all_members_agree
@@ -51,19 +47,6 @@ from fleetrecover.planning.restore.stages import build_restore_plan
 from fleetrecover.runtime import runtime_of
 from fleetrecover.steps import Fence, KeepData, RestoreAndBump, RestoreData, SendSnapshot, StartNew, StartOriginal, Step
 
-__all__ = [
-    "BUMP",
-    "KIND",
-    "ChosenSnapshot",
-    "RestoreInputs",
-    "RestorePlan",
-    "check_restore_invariants",
-    "fingerprint_restore_plan",
-    "has_restore_moved_data",
-    "is_from_other_cluster",
-    "make_restore_plan",
-]
-
 
 def make_restore_plan(
     survey: Survey, inputs: RestoreInputs, *, run: str, token: str, started: str, tool: str
@@ -73,7 +56,7 @@ def make_restore_plan(
     require_old_cluster_down(survey, inputs)
     survey, inputs = _withdraw_outdated_restore(survey, inputs)
     known = inputs.open_run
-    ours = known if known is not None and known.kind == KIND else None
+    ours = known if known is not None and known.kind == RESTORE else None
     note = next((s.note for s in inputs.states.values() if s.note is not None), None) if ours is not None else None
     # Some nodes may already have the first snapshot's data, and all members must get the same.
     if note is not None and note.get("identity") != inputs.chosen.identity:
@@ -184,7 +167,7 @@ def _build_changed_name_refusal(run: Run, note: Mapping[str, Any], inputs: Resto
 
 def _refuse_other_open_run(survey: Survey, open_run: ActiveRun | None) -> None:
     # The only copy of a member's data may be in that run's directory, where a restore would not back it up.
-    if open_run is not None and open_run.kind != KIND and open_run.has_moved_data:
+    if open_run is not None and open_run.kind != RESTORE and open_run.has_moved_data:
         back = (
             _(", or roll it back with `fleetrecover undo {run}`", run=open_run.run)
             if can_undo(survey, open_run.run)

@@ -16,7 +16,7 @@ from fleetrecover.cluster.obstacles import exclude_supplied_paths
 from fleetrecover.cluster.supervisors import units_starting_etcd
 from fleetrecover.commands.packed import PackedDatabase
 from fleetrecover.commands.restore import RestoredIdentity
-from fleetrecover.facts import Definition, NodeFacts, Role
+from fleetrecover.facts import RESTORE, Definition, NodeFacts, Role
 from fleetrecover.language import _
 from fleetrecover.planning.certificates import with_certificates_stage
 from fleetrecover.planning.context import PlanContext
@@ -28,7 +28,7 @@ from fleetrecover.planning.plan import LeftOutReason
 from fleetrecover.planning.recovery.election import build_restored_candidate
 from fleetrecover.planning.recovery.methods.estimates import BULK
 from fleetrecover.planning.recovery.methods.routes import find_peer_route
-from fleetrecover.planning.restore.inputs import KIND, ChosenSnapshot, RestoreJob, RestorePlan, has_restore_moved_data
+from fleetrecover.planning.restore.inputs import ChosenSnapshot, RestoreJob, RestorePlan, has_restore_moved_data
 from fleetrecover.planning.restore.members import (
     add_operator_notes,
     build_restore_record,
@@ -244,7 +244,7 @@ def _withdraw_earlier_steps(ctx: PlanContext, job: RestoreJob, node: NodeFacts) 
 def _open_run_step(ctx: PlanContext, job: RestoreJob, node: NodeFacts, note: Mapping[str, Any]) -> OpenRun:
     """Return the step that writes the run manifest."""
     manifest = replace(
-        build_base_manifest(ctx, KIND, str(note["hosts"][0])), restored=build_restored_cluster_record(ctx, job, note)
+        build_base_manifest(ctx, RESTORE, str(note["hosts"][0])), restored=build_restored_cluster_record(job, note)
     )
     theirs = tuple(c.id for c in node.own_containers)
     return OpenRun(*ctx.step_location(node), pin=manifest, containers=theirs)

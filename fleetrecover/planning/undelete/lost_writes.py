@@ -13,9 +13,9 @@ from fleetrecover.commands.history import StoredKey
 from fleetrecover.diagnosis.suggestions import Rerun
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.history import KeyHistory, KeyWrite
-from fleetrecover.etcd.integrity import KeyVersion
 from fleetrecover.etcd.requests import Request, iter_requests_backwards
 from fleetrecover.etcd.salvage import UnbrokenLog
+from fleetrecover.etcd.stored_keys import KeyVersion
 from fleetrecover.kubernetes import objects
 from fleetrecover.kubernetes.losses import Effect, Losses, classify_key, summarize_losses
 from fleetrecover.language import _, join_text, ngettext, pluralize
@@ -55,7 +55,6 @@ class LostWrites:
     doubts: tuple[str, ...] = ()
     problem: str = ""
     rewritten: tuple[bytes, ...] = ()
-    predates_recovery: bool = False  # unused; it stays for programs that pass it
     leased: tuple[bytes, ...] = ()
     changed_and_gone: tuple[bytes, ...] = ()
     is_incomplete: bool = False

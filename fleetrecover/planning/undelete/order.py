@@ -38,7 +38,7 @@ def owner_chain(key: bytes, coming: Mapping[bytes, ObjectMetadata], by_uid: Mapp
 
 
 def order_writes_safely(
-    history: KeyHistory, writes: Mapping[bytes, KeyWrite], coming: Mapping[bytes, ObjectMetadata], *, paused: bool
+    writes: Mapping[bytes, KeyWrite], coming: Mapping[bytes, ObjectMetadata], *, paused: bool
 ) -> tuple[KeyWrite, ...]:
     """Return the writes of the keys that are `coming`, in a safe order."""
     by_uid = {meta.uid: key for key, meta in coming.items()}

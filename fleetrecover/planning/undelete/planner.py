@@ -34,11 +34,10 @@ from fleetrecover.planning.undelete.cautions import (
 )
 from fleetrecover.planning.undelete.conflicts import (
     ClusterAfter,
-    Conflict as Conflict,
+    Conflict,
     Protections,
     Rehearsal,
     find_conflict,
-    fingerprint_object as fingerprint_object,
 )
 from fleetrecover.planning.undelete.helm_records import find_inconsistent_helm_records
 from fleetrecover.planning.undelete.order import may_trigger_controllers, order_writes_safely, owner_chain
@@ -628,7 +627,7 @@ class _Planner:
         self.companions = trial.coming.keys() - self.coming.keys() - self.conflicts.keys()
 
     def build_plan(self, revision: int, missing: Sequence[Dependency], *, paused: bool) -> UndeletePlan:
-        writes = order_writes_safely(self.history, self.wanted, self.coming, paused=paused)
+        writes = order_writes_safely(self.wanted, self.coming, paused=paused)
         left_out: dict[Obstacle, list[bytes]] = {}
         for key, obstacle in self.left_out.items():
             if key not in self.conflicts:

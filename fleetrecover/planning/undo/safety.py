@@ -86,9 +86,7 @@ def _restore_run_backup_advice(survey: Survey, run: str) -> str:
     )
     if best is None:
         return _("`fleetrecover verify` checks the cluster")
-    line = restore_own_database_advice(
-        survey, best[0], "--replace-living", where=posixpath.join(best[1].path, "original")
-    )
+    line = restore_own_database_advice(best[0], "--replace-living", where=posixpath.join(best[1].path, "original"))
     return _(
         "`fleetrecover verify` checks the cluster. To return every member to the data that {best} had before that "
         "run, and lose all later writes: {line}",

@@ -8,7 +8,8 @@ from typing import Any
 
 import pytest
 
-from fleetrecover.diagnosis.rules.hosts import SPACE_MARGIN, host_findings
+from fleetrecover.cluster.obstacles import SPACE_MARGIN
+from fleetrecover.diagnosis.rules.hosts import host_findings
 from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.etcd.bbolt import Alarm
 from fleetrecover.etcd.config import EtcdConfig

@@ -135,7 +135,7 @@ def test_the_restore_advice_uses_the_nodes_real_data_path(data: str | None, plac
     there = node(1)
     assert there.data is not None
     there = replace(there, data=None if data is None else replace(there.data, real=data))
-    assert f"`fleetrecover snapshot restore {place}/member/snap/db" in restore_database_advice(survey(there), there)
+    assert f"`fleetrecover snapshot restore {place}/member/snap/db" in restore_database_advice(there)
 
 
 def test_a_named_survivor_overrides_a_member_that_is_ahead() -> None:

@@ -16,7 +16,6 @@ from fleetrecover.commands import evidence, probes
 from fleetrecover.commands.evidence import CertificateBytes, CertificateFiles
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Diagnosis, Verdict
-from fleetrecover.diagnosis.rules.certificates import first_tls_file_finding
 from fleetrecover.errors import Refused
 from fleetrecover.facts import Certificate, FileFault, Survey
 from fleetrecover.flows.recovery.observe import refuse_blocked_diagnosis
@@ -198,13 +197,6 @@ def test_a_bad_tls_file_blocks_a_reset_on_the_survivor_but_not_on_a_joiner() -> 
     assert (found.remedy, found.why) == (Remedy.BLOCKED, f"n1: {KEY} is empty")
     joiner = judged(with_certificates(survey, n3=certificate(FileFault(KEY, "is empty"))))
     assert joiner.remedy is Remedy.RESET
-
-
-def test_only_the_hosts_to_be_started_are_checked_for_bad_tls_files() -> None:
-    survey = with_certificates(whole(), n3=certificate(FileFault(CA, "is missing")))
-    assert first_tls_file_finding(survey, ("n1", "n2")) is None
-    blocked = first_tls_file_finding(survey, ("n1", "n3"))
-    assert blocked is not None and blocked.node == "n3"
 
 
 def test_a_crash_looping_container_is_reported_and_restarted() -> None:

@@ -15,9 +15,9 @@ from fleetrecover import limits
 from fleetrecover.cluster.histories import SeenRevision, highest_stopped_revision
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
-from fleetrecover.diagnosis.verification import Expectation, Hashes, highest_retained_revision, run_verification_checks
+from fleetrecover.diagnosis.verification import Expectation, highest_retained_revision, run_verification_checks
 from fleetrecover.errors import CommandFailed, FleetRecoverError, Held, Refused, StoppedPartWay, Undetermined
-from fleetrecover.facts import RESEED, Container, NodeFacts, Problem, RunDir, RunManifest, Survey
+from fleetrecover.facts import RESEED, Container, Hashes, NodeFacts, Problem, RunDir, RunManifest, Survey
 from fleetrecover.flows import salvage
 from fleetrecover.flows.recovery import flow, observe, run as recover_run, single_step
 from fleetrecover.flows.recovery.observe import merge_dead_hosts, survey_and_plan

@@ -8,12 +8,11 @@ from typing import Any
 import pytest
 
 from fleetrecover import steps as s
-from fleetrecover.cluster.instances import find_leftover_containers, original_restart_policy
+from fleetrecover.cluster.instances import choose_template_node, find_leftover_containers, original_restart_policy
 from fleetrecover.cluster.interrupted import mark_stale_runs_finished
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.cluster.run_data import is_reset_copy_installed
 from fleetrecover.cluster.runs import ActiveRun as UnderWay
-from fleetrecover.diagnosis.advice import choose_template_node
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.result import Verdict
 from fleetrecover.docker.spec import require_container_spec

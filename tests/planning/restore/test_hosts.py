@@ -15,9 +15,9 @@ from fleetrecover.docker.argv import parse_docker_run_argv
 from fleetrecover.errors import Refused, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member
-from fleetrecover.facts import ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
+from fleetrecover.facts import RESTORE, ROLE_LABEL, RUN_LABEL, Container, EtcdStatus, Survey
 from fleetrecover.planning.restore import planner as r
-from fleetrecover.planning.restore.inputs import KIND, has_restore_moved_data, is_from_other_cluster
+from fleetrecover.planning.restore.inputs import has_restore_moved_data, is_from_other_cluster
 from fleetrecover.planning.space import SPACE_MARGIN
 from tests.fakes import surveys
 from tests.fakes.nodes import FakeFleet
@@ -36,7 +36,7 @@ from tests.planning.builders import (
 @cache
 def begun(nodes: int = 2) -> Survey:
     """All are down, and a restore has moved data."""
-    return with_open_run(FakeFleet.broken(nodes).survey(), KIND, original=True)
+    return with_open_run(FakeFleet.broken(nodes).survey(), RESTORE, original=True)
 
 
 def own(state: str = "exited", **more: Any) -> Container:
@@ -145,7 +145,7 @@ def test_the_fingerprint_changes_with_moved_data_containers_or_host_access() -> 
     assert r.fingerprint_restore_plan(seen, plan) == r.fingerprint_restore_plan(FakeFleet.broken(2).survey(), plan)
     assert len(r.fingerprint_restore_plan(seen, plan)) == 16
     assert r.fingerprint_restore_plan(begun(), plan) != r.fingerprint_restore_plan(
-        with_open_run(seen, KIND, original=False), plan
+        with_open_run(seen, RESTORE, original=False), plan
     )
     [own] = seen.node("n2").containers
     for change in (

@@ -19,10 +19,10 @@ from fleetrecover.docker.spec import require_container_spec
 from fleetrecover.errors import FleetRecoverError, Refused, Undetermined, Unsupported
 from fleetrecover.etcd.config import EtcdConfig
 from fleetrecover.etcd.membership import Member, compute_member_id
-from fleetrecover.facts import EtcdStatus, Problem, RunDir
+from fleetrecover.facts import RESTORE, EtcdStatus, Problem, RunDir
 from fleetrecover.planning.recovery import election
 from fleetrecover.planning.restore import planner as r
-from fleetrecover.planning.restore.inputs import KIND, RestorePlan, is_from_other_cluster
+from fleetrecover.planning.restore.inputs import RestorePlan, is_from_other_cluster
 from fleetrecover.runtime.containers import Containers
 from tests.fakes import surveys
 from tests.fakes.logs import log
@@ -250,7 +250,7 @@ def test_an_open_reset_that_has_moved_no_data_does_not_block_a_restore() -> None
 
 
 def test_a_restore_that_has_moved_data_resumes_despite_an_unreachable_node() -> None:
-    away = with_open_run(FakeFleet.broken(3, dead=1).survey(), KIND, original=True)
+    away = with_open_run(FakeFleet.broken(3, dead=1).survey(), RESTORE, original=True)
     plan = plan_restore(away, states={"n1": restore_state("original"), "n2": restore_state("restored")})
     assert (plan.resumed, plan.targets) == (True, ("n1", "n2"))
     with pytest.raises(Undetermined):
@@ -258,7 +258,7 @@ def test_a_restore_that_has_moved_data_resumes_despite_an_unreachable_node() -> 
 
 
 def test_a_host_that_the_run_had_not_reached_gets_the_same_restore_record() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=False)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=False)
     begun = restore_state("restored")
     plan = plan_restore(survey, states={"n1": RestoreState(), "n2": begun})
     assert [(step.node, step.note) for step in plan.steps if isinstance(step, s.NoteRestore)] == [("n1", begun.note)]
@@ -271,14 +271,14 @@ def test_a_host_that_the_run_had_not_reached_gets_the_same_restore_record() -> N
 
 
 def test_an_open_restore_blocks_recover() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=True)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=True)
     found = diagnose(survey, RecoverOptions())
     assert found.remedy.value == "blocked"
     assert any(finding.code == "restore-open" for finding in found.findings)
 
 
 def test_a_partial_restore_is_diagnosed_as_an_open_restore_and_not_as_two_clusters() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=True)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=True)
     other = replace(survey.nodes[1], log=log(2, [(1, 3)], cluster=77))
     found = diagnose(replace(survey, nodes=(survey.nodes[0], other)), RecoverOptions())
     assert found.remedy.value == "blocked"
@@ -287,29 +287,29 @@ def test_a_partial_restore_is_diagnosed_as_an_open_restore_and_not_as_two_cluste
 
 
 def test_a_resumed_restore_keeps_its_token_and_plans_only_the_missing_steps() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=True)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=True)
     states = {"n1": restore_state("snapshot.db", "original", "adopted"), "n2": restore_state("snapshot.db", "restored")}
     plan = plan_restore(survey, states=states)
     assert plan.resumed
     assert plan.run == "r0"
     assert plan.token == "first"
-    assert not plan.needs_snapshot_upload
+    assert "SendSnapshot" not in kinds(plan, "n1") + kinds(plan, "n2")
     assert "KeepData" not in kinds(plan, "n1")
     assert {"KeepData", "AdoptRestored", "StartOriginal"} <= set(kinds(plan, "n2"))
     assert "TrialBoot" not in kinds(plan, "n1")
 
 
 def test_a_resumed_restore_sends_the_snapshot_only_to_hosts_without_staged_data() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=False)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=False)
     plan = plan_restore(survey, states={"n1": restore_state("restored"), "n2": restore_state()})
-    assert plan.needs_snapshot_upload
+    assert "SendSnapshot" in kinds(plan, "n2")
     assert "RestoreData" not in kinds(plan, "n1")
     assert "RestoreData" in kinds(plan, "n2")
     assert plan.token == "first"
 
 
 def test_an_open_restore_refuses_another_snapshot() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=True)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=True)
     states = {"n1": restore_state("original"), "n2": restore_state()}
     for name, hint in (("snap", ""), ("later", "finish it with `fleetrecover snapshot restore snap`, or ")):
         with pytest.raises(Refused, match="another snapshot") as told:
@@ -377,7 +377,7 @@ def test_a_restore_keeps_each_containers_restart_policy(policy: str) -> None:
 
 
 THREE = FakeFleet.broken(3).survey()
-OPEN = with_open_run(THREE, KIND, original=True)
+OPEN = with_open_run(THREE, RESTORE, original=True)
 HALF = {"n1": restore_state("original", "adopted"), "n2": restore_state("restored")}
 """It has begun on two hosts, and the first has its new data in place."""
 
@@ -581,7 +581,7 @@ OTHER_SNAPSHOT = replace(SNAPSHOT, identity="c" * 64, revision=99)
 
 @pytest.mark.parametrize(("original", "run"), [(False, "r1"), (True, None)])
 def test_another_snapshot_replaces_an_open_restore_only_until_that_has_changed_a_member(original, run) -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=original)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=original)
     states, chosen = dict.fromkeys(("n1", "n2"), restore_state("restored")), replace(OTHER_SNAPSHOT, name="other")
     if run is None:
         with pytest.raises(Refused, match="already restoring another snapshot"):
@@ -594,7 +594,7 @@ def test_another_snapshot_replaces_an_open_restore_only_until_that_has_changed_a
 
 
 def test_a_name_that_has_moved_on_is_refused_with_both_snapshots() -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=False)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=False)
     begun = restore_state("snapshot.db", note={**restore_state().note, "file": "monday.zip", "revision": 77})
     with pytest.raises(Refused, match=r"friday.zip \(revision 99\).*monday.zip \(revision 77\)") as refused:
         plan_restore(survey, states={"n1": begun}, chosen=replace(OTHER_SNAPSHOT, file="friday.zip"))
@@ -603,14 +603,14 @@ def test_a_name_that_has_moved_on_is_refused_with_both_snapshots() -> None:
 
 @pytest.mark.parametrize(("parts", "has_moved"), [("restored", False), ("original", True)])
 def test_a_resumed_restore_counts_its_losses_until_it_has_moved_data(parts, has_moved) -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=has_moved)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=has_moved)
     plan = plan_restore(survey, states=dict.fromkeys(("n1", "n2"), restore_state(parts)))
     assert (plan.resumed, plan.has_moved_data) == (True, has_moved)
 
 
 @pytest.mark.parametrize(("original", "fits"), [(False, True), (True, False)])
 def test_a_resumed_restore_counts_its_copies_as_free_space_but_not_a_backup(original, fits) -> None:
-    survey = with_open_run(FakeFleet.broken(2).survey(), KIND, original=original)
+    survey = with_open_run(FakeFleet.broken(2).survey(), RESTORE, original=original)
     nodes = tuple(
         replace(n, data=replace(n.data, free=70 << 20), keeps=(replace(n.run_dirs[0], bytes=65 << 20),))
         for n in survey.nodes

@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from fleetrecover._legacy.replicas import has_served_since_recovery
 from fleetrecover.cluster.lineage import ForkPoint
 from fleetrecover.cluster.replica import DataLoss
 from fleetrecover.commands.history import StoredKey
@@ -239,23 +238,6 @@ BEGAN = 1_800_000_000.0
 def request_id(started):
     """The id of a request, as an etcd makes it that was started at this Unix time."""
     return 0xBEEF << 48 | int(started * 1000) % 2**40 << 8 | 7
-
-
-@pytest.mark.parametrize(
-    ("payload", "renewed", "has_served"),
-    [
-        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN - 60))), BEGAN - 1, False),
-        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN + 60))), None, True),
-        (varint_field(1, request_id(BEGAN + 60)) + bytes_field(2, b"PUT"), None, True),
-        (put("/a") + bytes_field(100, varint_field(1, request_id(BEGAN - 60))), BEGAN + 1, True),
-    ],
-    ids=["before", "a-write-after-a-boot", "a-leader-after-a-boot", "behind-a-partition"],
-)
-def test_a_member_has_served_since_if_its_log_has_a_later_request_or_lease(payload, renewed, has_served):
-    wal = wal_with(payload)
-    member, lost = node(2, replace(wal.log, renewed=renewed)), list(read_newest_requests_after(wal, 3))
-    assert has_served_since_recovery(member, lost, replace(FORK, began=BEGAN)) is has_served
-    assert has_served_since_recovery(member, lost, replace(FORK, began=None))
 
 
 def test_a_long_list_of_keys_can_be_shown_as_a_few_and_a_count():

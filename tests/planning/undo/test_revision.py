@@ -4,11 +4,12 @@ from dataclasses import replace
 
 import pytest
 
-from fleetrecover.cluster.runs import LAST, find_run_id_on_nodes, run_by_id
+from fleetrecover.cluster.runs import find_run_id_on_nodes, run_by_id
 from fleetrecover.facts import RunDir, RunManifest, Supervisor, SupervisorKind
 from fleetrecover.planning.undo import planner, revision
 from fleetrecover.planning.undo.start_order import StartOrder
 from fleetrecover.steps import PutContainerBack
+from fleetrecover.util.run_names import LAST
 from tests.fakes.logs import log
 from tests.fakes.surveys import container, node, status, survey
 

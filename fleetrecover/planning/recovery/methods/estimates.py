@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
-from fleetrecover.cluster.members import quorum
 from fleetrecover.commands.bump import WITH_VALUES
 from fleetrecover.language import _, format_text
 
@@ -88,11 +87,6 @@ class TimeEstimates:
         """Every member gets the data, then all start."""
         whole = self._seconds_to_seed(self.hosts - 1)
         return TimeEstimate(whole, whole)
-
-    @property
-    def quorum_first_estimate(self) -> TimeEstimate:
-        """A reseed whose quorum starts before the others have the data."""
-        return TimeEstimate(self._seconds_to_seed(quorum(self.hosts) - 1), self.reseed_estimate.whole)
 
     @property
     def is_too_large_to_reseed(self) -> bool:

@@ -8,10 +8,9 @@ from fleetrecover import steps as s
 from fleetrecover.cluster.options import RecoverOptions, Remedy
 from fleetrecover.diagnosis.diagnose import diagnose
 from fleetrecover.diagnosis.rules.damage import mark_hash_outliers
-from fleetrecover.diagnosis.verification import Hashes
 from fleetrecover.errors import Refused
 from fleetrecover.etcd.pair import Base, BaseKind, DataPair
-from fleetrecover.facts import AWAITS_QUORUM, RESET, DataCheck, Problem
+from fleetrecover.facts import AWAITS_QUORUM, RESET, DataCheck, Hashes, Problem
 from fleetrecover.flows.recovery.observe import plan_from_diagnosis
 from fleetrecover.report.data_loss import describe_data_loss
 from fleetrecover.survivor.choice import ProofKind

@@ -28,14 +28,6 @@ def test_data_that_is_sent_to_no_other_host_does_not_count_as_large() -> None:
     assert not TimeEstimates(2000 * MB, 1).is_too_large_to_reseed
 
 
-def test_writable_first_accepts_writes_sooner_and_finishes_at_the_same_time() -> None:
-    ways = TimeEstimates(1100 * MB, 5)
-    assert ways.quorum_first_estimate.writable == pytest.approx(ways.reseed_estimate.writable - 20), (
-        "two of four copies"
-    )
-    assert ways.quorum_first_estimate.whole == ways.reseed_estimate.whole
-
-
 def test_the_note_gives_the_link_speed_only_if_it_was_measured() -> None:
     note = "with 1,000 MB of database and WAL, a reset accepts writes sooner than a reseed"
     assert TimeEstimates(1000 * MB, 3).describe_slow_reseed() == note

@@ -1,6 +1,0 @@
-"""The released command for `python -m tests.harness.roundtrip`."""
-
-import runpy
-
-if __name__ == "__main__":
-    runpy.run_module("tests.harness.roundtrip", run_name="__main__", alter_sys=True)
